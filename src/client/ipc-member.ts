@@ -53,6 +53,8 @@ const MAX_ORDERED_BYTES = 256 << 20
 /** Between attempts while the ring is busy: first, and at most. */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
+/** A message up to this length fits into the queue of a C daemon, unless it follows a longer one. */
+const SHORT_BYTES = 16 << 10
 /** How long the last words to the daemon may take. */
 const FINALIZE_MS = 1000
 
@@ -75,8 +77,9 @@ export class IpcMemberChannel implements MemberChannel {
   readonly #delivery: CpgDelivery = { nodeId: 0, pid: 0, dataOff: 0, dataLength: 0, type: 0, total: 0 }
   #client: IpcClient | undefined
   readonly #openSends = new OpenSends()
-  /** The daemon is known to tell what every node has. */
-  #tellsSafety = false
+  /** Whether the daemon tells what every node has, as ours does and a C daemon does not; undefined until asked. */
+  #tellsSafety: boolean | undefined
+  #lastWasLong = false
   #refusal: CsErrorCode | undefined
   lostBy: Error | undefined
   #ended = false
@@ -140,14 +143,17 @@ export class IpcMemberChannel implements MemberChannel {
   }
 
   #enter(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
-    const isPossible = guarantee === AGREED || this.#tellsSafety
+    const isLong = bytes.length > SHORT_BYTES
+    const needsRoom = isLong || this.#lastWasLong
+    this.#lastWasLong = isLong
+    const isPossible = this.#tellsSafety === true || (guarantee === AGREED && !needsRoom)
     if (this.#order === undefined && isPossible && bytes.length <= this.#wholeBytes) return this.#send(bytes, guarantee)
     if (this.#ordered >= MAX_ORDERED || this.#orderedBytes >= MAX_ORDERED_BYTES) {
       return Promise.resolve(CsError.QUEUE_FULL)
     }
     this.#ordered++
     this.#orderedBytes += bytes.length
-    const result = (this.#order ?? Promise.resolve()).then(() => this.#sendNext(bytes, guarantee))
+    const result = (this.#order ?? Promise.resolve()).then(() => this.#sendNext(bytes, guarantee, needsRoom))
     const done = result.then(() => {
       this.#ordered--
       this.#orderedBytes -= bytes.length
@@ -180,17 +186,31 @@ export class IpcMemberChannel implements MemberChannel {
     return Math.min(CPG_MAX_ATOMIC_LENGTH, this.#client.maxMessage - PARTIAL_DATA)
   }
 
-  async #sendNext(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
+  async #sendNext(bytes: Uint8Array, guarantee: number, needsRoom: boolean): Promise<CsErrorCode> {
+    const isWhole = bytes.length <= this.#wholeBytes
     try {
       if (guarantee !== AGREED && !(await this.#asksSafety())) return CsError.NOT_SUPPORTED
+      if (isWhole && needsRoom && !(await this.#asksSafety())) return this.#sendWhenRoom(bytes, guarantee)
     } catch (error) {
       return error instanceof ClusterError ? error.number : CsError.LIBRARY
     }
-    return bytes.length <= this.#wholeBytes ? this.#send(bytes, guarantee) : this.#sendPieces(bytes, guarantee)
+    return isWhole ? this.#send(bytes, guarantee) : this.#sendPieces(bytes, guarantee)
+  }
+
+  /**
+   * A C daemon switches flow control off after a membership change, even if its queue is full. It notices that at the
+   * next request, and drops it if it is a message (spec: ipc 13.3). So a request that is answered goes first.
+   */
+  async #sendWhenRoom(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
+    do {
+      const code = await this.#insist(bareRequest(CpgRequest.localGet))
+      if (code !== CsError.OK) return code
+    } while (this.#client?.isThrottled)
+    return this.#send(bytes, guarantee)
   }
 
   async #asksSafety(): Promise<boolean> {
-    this.#tellsSafety ||= await this.#options.tellsSafety()
+    this.#tellsSafety ??= await this.#options.tellsSafety()
     return this.#tellsSafety
   }
 

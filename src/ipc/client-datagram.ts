@@ -77,6 +77,10 @@ export class DatagramClientTransport implements ClientTransport {
     this.#events = new SocketBuffer(maxMessage)
   }
 
+  get level(): number {
+    return Atomics.load(this.#control.words, LEVEL_WORD)
+  }
+
   send(
     head: Uint8Array,
     headLength: number,
@@ -85,7 +89,7 @@ export class DatagramClientTransport implements ClientTransport {
     bodyLength: number,
     threshold: number,
   ): ClientSendResult {
-    const level = Atomics.load(this.#control.words, LEVEL_WORD)
+    const { level } = this
     if (level > 0 && level <= threshold) return 'busy'
     const { bytes } = this.#requests.memory
     copyBytes(head, 0, bytes, 0, headLength)

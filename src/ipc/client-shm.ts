@@ -67,6 +67,10 @@ export class ShmClientTransport implements ClientTransport {
     this.#events = new ShownRing(new ShmRingReader(slot, event))
   }
 
+  get level(): number {
+    return Atomics.load(this.#slot.words, this.#requestHeader + LEVEL_WORD)
+  }
+
   send(
     head: Uint8Array,
     headLength: number,
@@ -77,7 +81,7 @@ export class ShmClientTransport implements ClientTransport {
   ): ClientSendResult {
     const { words } = this.#slot
     if (Atomics.load(words, this.#requestHeader + REFERENCES_WORD) !== REFERENCES_CONNECTED) return 'lost'
-    const level = Atomics.load(words, this.#requestHeader + LEVEL_WORD)
+    const { level } = this
     if (level > 0 && level <= threshold) return 'busy'
     switch (this.#requests.write(head, 0, headLength, body, bodyOffset, bodyLength)) {
       case 'written':

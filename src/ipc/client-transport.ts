@@ -12,6 +12,8 @@ export type ClientSendResult = 'sent' | 'busy' | 'lost'
 export interface ClientTransport {
   /** Longest message that can be sent. */
   readonly maxMessage: number
+  /** The server's level of flow control; 0 while it takes all requests. */
+  readonly level: number
   /**
    * Hands a request of two parts over, copied. `busy`: there is no room at present, or the server's level of flow
    * control is between 1 and `threshold`; nothing has happened then.

@@ -127,6 +127,11 @@ export class IpcClient {
     return this.#transport.maxMessage
   }
 
+  /** The server has switched flow control on. */
+  get isThrottled(): boolean {
+    return this.#end === undefined && this.#transport.level > 0
+  }
+
   /**
    * Sends a request, which may have a body that stands elsewhere, and resolves with the answer, a copy. Requests are
    * performed in the order of the calls. Neither part may change before the promise is settled. `threshold`: up to

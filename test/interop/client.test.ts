@@ -141,14 +141,29 @@ for (const [name, daemon] of Object.entries(DAEMONS)) {
       const program = start(testbed.host(1), 'upheaval')
       await says(program, 'sending')
       const host = testbed.host(3)
+      // A ring that ends before its services are synchronised is not shown to programs.
+      const sees = (nodes: number) =>
+        until(`a ring of ${nodes}`, FORM_MS, () => program.stdout.endsWith(`: ${nodes} nodes\n`) || undefined)
       for (let n = 0; n < 3; n++) {
         host.cut()
-        await formed(testbed.host(1), 2)
+        await sees(2)
         host.heal()
-        await formed(testbed.host(1), 3)
+        await sees(3)
       }
       program.child.stdin!.write('enough\n')
       await succeeds(program)
+    })
+
+    it('loses nothing that fills the queue of the daemon while the ring changes', async () => {
+      const host = testbed.host(3)
+      for (let n = 0; n < 4; n++) {
+        const program = start(testbed.host(1), 'backlog')
+        await says(program, 'ready')
+        host.cut()
+        program.child.stdin!.write('cut\n')
+        await succeeds(program).finally(() => host.heal())
+        await formed(testbed.host(1), 3)
+      }
     })
 
     it('waits for each event until every node has it, where the daemon can tell', async () => {

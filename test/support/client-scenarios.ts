@@ -206,7 +206,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     let total: number | undefined
     const receiving = (async () => {
       for await (const event of group) {
-        if (event.type === 'ring') rings++
+        if (event.type === 'ring') say(`ring ${++rings}: ${event.members.length} nodes`)
         if (event.type !== 'message') continue
         const number = new DataView(event.data.buffer, event.data.byteOffset).getUint32(0, true)
         assert.equal(number, next)
@@ -224,8 +224,21 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     total = sent + 1
     await send(sent++)
     await receiving
-    assert.ok(rings >= 6, `${rings} rings`)
     say(`${sent} messages, ${rings} rings`)
+  },
+
+  /** More than the daemon's queue holds is sent while the ring stands still. */
+  async backlog(cluster) {
+    const group = await cluster.cpg.join('backlog')
+    const sizes = [3_000_000, 1_047_552, 1_047_552, 1_047_552, 10]
+    const receiving = take(group, list => messages(list).at(-1)?.length === sizes.at(-1))
+    say('ready')
+    await told()
+    for (const size of sizes) await group.send(new Uint8Array(size))
+    assert.deepEqual(
+      messages(await receiving).map(data => data.length),
+      sizes,
+    )
   },
 
   /** Safe delivery, while the ring loses a node and gets it back. A C daemon cannot tell, and goes on as before. */
