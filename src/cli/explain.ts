@@ -14,7 +14,13 @@ import { recordedObjects } from '../log/flight-text.js'
 import { departureOf, refusalOf } from '../observe/departure.js'
 import { explainAbsence, type JoiningFacts } from '../observe/explain-joining.js'
 import { explainLinks } from '../observe/explain-links.js'
-import { formingSentence, groundLine, membershipEvidence, membershipSentence } from '../observe/explain-membership.js'
+import {
+  cutLines,
+  formingSentence,
+  groundLine,
+  membershipEvidence,
+  membershipSentence,
+} from '../observe/explain-membership.js'
 import { type Explanation, explainQuorum, type QuorumFacts, quorumData } from '../observe/explain-quorum.js'
 import { explainRings } from '../observe/explain-rings.js'
 import { explainTimers, type TimerFacts, timerData } from '../observe/explain-timers.js'
@@ -381,10 +387,18 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
     const known = key.endsWith('.latency_min') && value.type === 'u32' && value.value < NO_LATENCY
     if (known) latency = Math.max(latency, value.value)
   }
+  const file = await readJson<Record<string, number>>(stats, EXPLAIN_FILE_TOTEM)
+  const word = async (name: string): Promise<unknown> => (await daemon.map.get(`totem.${name}`))?.value
+  const removesEarly = {
+    deadDaemons: (await word('remove_dead_daemons')) !== 'no',
+    silentHosts: (await word('remove_silent_hosts')) === 'yes',
+  }
   return {
     effective: await numbers(daemon.map, 'runtime.config.totem.'),
     given: await numbers(daemon.map, 'totem.'),
-    file: await readJson<Record<string, number>>(stats, EXPLAIN_FILE_TOTEM),
+    file,
+    // Only this project's daemon reports its file.
+    removesEarly: file === undefined || wire === '1.4' || wire === '2.4' ? undefined : removesEarly,
     nodes: await countedNodes(session, wire),
     wire,
     rotationMs: rotation?.type === 'u32' ? rotation.value / 1000 : 0,
@@ -466,7 +480,11 @@ async function explainAbsences(
       transport,
       links: links.get(node.nodeId) ?? [],
       hostAnswers: answers[i] === true,
-      ...(went && { departure: departureOf(went, node.nodeId), refusedBy: refusalOf(went, node.nodeId) }),
+      ...(went && {
+        departure: departureOf(went, node.nodeId),
+        refusedBy: refusalOf(went, node.nodeId),
+        cuts: cutLines(went),
+      }),
     }
     return { nodeId: node.nodeId, ...explainAbsence(facts) }
   })

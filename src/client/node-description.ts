@@ -21,7 +21,7 @@ export interface NodeDescription {
   /** Token timeout in milliseconds (1000); the other timers are derived from it. */
   readonly token?: number
   /**
-   * How long the other nodes take to notice that a node has died, and to continue without it: 500 to 600 000 ms. It
+   * How long the other nodes take at most to notice that a node has died, and to continue: 500 to 600 000 ms. It
    * takes the place of `token`, and sets `token`, `token_coefficient` and `consensus` of the totem section. Give all
    * nodes the same value.
    */

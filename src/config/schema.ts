@@ -186,6 +186,8 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.max_messages', 'u32', '1 2 3', '17', 'live', 'honour', 'Maximum number of messages that one node sends per token visit.', ZERO),
   key('totem.miss_count_const', 'u32', '1 2 3', '5', 'live', 'honour', 'Number of token visits before a missing message is requested.', ZERO),
   key('totem.cancel_token_hold_on_retransmit', 'str', '2 3', '-|no|no', 'live', 'honour', '`yes` releases a held token when a retransmission is requested.', { words: YES_NO }),
+  key('totem.remove_dead_daemons', 'str', 'project', 'yes', 'live', 'honour', 'Whether a node whose host refuses packets, because its daemon has died, is removed within 0.3 s. `no` waits for the token and consensus timeouts. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
+  key('totem.remove_silent_hosts', 'str', 'project', 'no', 'live', 'honour', 'Whether a node whose host answers nothing is removed within 1.5 s. That node may believe in its old ring until its own timeouts, so fencing by watchdog has to wait longer. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
   key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'silent', 'Crypto threads of 1.x. Other nodes may have them; this one encrypts in the thread of the ring.', RO),
   key('totem.vsftype', 'str', '1', 'ykd', 'none', 'silent', 'Primary component filter of 1.x; unused since 1.0. Values other than ykd and none cause a warning.'),
   // --- totem: knet

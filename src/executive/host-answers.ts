@@ -7,7 +7,6 @@ import { connect } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { parseIp } from '../config/ip.js'
 import { ErrorQueue } from '../sys/error-queue.js'
-import { SocketOption } from '../sys/layout.js'
 import { UdpSocket } from '../sys/socket.js'
 
 /** The discard service: hardly anybody runs one. */
@@ -46,9 +45,7 @@ async function whoRefusesDatagram(address: string): Promise<'host' | 'router' | 
   if (ip === undefined) return undefined
   const socket = new UdpSocket(ip.family)
   try {
-    const { SOL_IP, IP_RECVERR, SOL_IPV6, IPV6_RECVERR } = SocketOption
-    if (ip.family === 4) socket.setInt(SOL_IP, IP_RECVERR, 1)
-    else socket.setInt(SOL_IPV6, IPV6_RECVERR, 1)
+    socket.keepErrors()
     if (!socket.sendEmpty(ip.bytes, UNUSED_PORT)) return undefined
     const errors = new ErrorQueue()
     for (let waited = 0; waited < ANSWER_MS; waited += LOOK_MS) {

@@ -13,6 +13,7 @@ import {
   type DataHeader,
   KnetType,
   linkOf,
+  markPong,
   PING_LENGTH,
   PROBE_HEADER,
   packetType,
@@ -20,6 +21,7 @@ import {
   pingNumber,
   pingReadsZstd,
   pingSent,
+  pongIsMarked,
   pongStamp,
   probeSize,
   readData,
@@ -50,6 +52,8 @@ import {
 const NUMBERS_PER_PING = 8191
 /** A call that is late by this time means that this endpoint was paused: missing answers do not count for that time. */
 const STANDSTILL_MS = 50
+/** Between the pings to a peer that is coming back. The ping interval grows with the cluster: 5.6 s at 32 nodes. */
+const HURRY_MS = 100
 const CONTROL = 0x80
 /** MTU of the loopback link, as status shows it. */
 const LOOPBACK_MTU = 65535
@@ -224,11 +228,20 @@ export class KnetEndpoint implements KnetEndpointApi {
     return true
   }
 
+  ping(now: number, nodeId: number): void {
+    for (const link of this.#hosts.get(nodeId)?.links ?? []) this.#ping(now, link, true)
+  }
+
+  heardAt(nodeId: number): number {
+    return Math.max(...(this.#hosts.get(nodeId)?.links ?? []).map(link => link.heardAt))
+  }
+
   #pingAll(now: number): void {
     for (const link of this.#links) if (link !== undefined) this.#ping(now, link, false)
   }
 
   #ping(now: number, link: KnetLink, timed: boolean): void {
+    link.hurryAt = Number.POSITIVE_INFINITY
     const stamp = link.heartbeat.pinged(now, timed) + this.#hostClockUs
     const at = this.#sender.begin(PING_LENGTH)
     const { output, nodeId } = this.#options
@@ -304,12 +317,15 @@ export class KnetEndpoint implements KnetEndpointApi {
           host.readsZstd = pingReadsZstd(buf, off)
         stats.tx_pong_packets++
         stats.tx_pong_bytes += this.#answer(link, buf, off, PING_LENGTH, 'pong')
+        this.#hurry(now, host, link)
         break
       case KnetType.pong:
         if (len < PING_LENGTH) return
         stats.rx_pong_packets++
         stats.rx_pong_bytes += len
         if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
+        host.isLibknet = !pongIsMarked(buf, off)
+        this.#hurry(now, host, link)
         break
       case KnetType.probe:
         if (len < PROBE_HEADER) return
@@ -331,6 +347,7 @@ export class KnetEndpoint implements KnetEndpointApi {
   #answer(link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
     const at = this.#sender.begin(length)
     writeAnswer(this.#options.output.bytes, at, buf, off, this.#options.nodeId)
+    if (kind === 'pong') markPong(this.#options.output.bytes, at)
     return this.#sender.end(length, link.paths, kind)
   }
 
@@ -421,6 +438,21 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   // ---- links come up and go down ---------------------------------------------------------------------------------
 
+  /** A peer that cannot be reached is heard again. */
+  #hurry(now: number, host: KnetHost, link: KnetLink): void {
+    if (host.reachable) return
+    link.hurryAt = Math.min(link.hurryAt, now + HURRY_MS)
+    this.#deadline = Math.min(this.#deadline, link.hurryAt)
+  }
+
+  /** libknet keeps its pace. A node whose other links came up sooner would hold up the ring until then. */
+  get #mayHurry(): boolean {
+    for (const { isLibknet, links } of this.#hosts.values()) {
+      if (isLibknet && links.some(({ heartbeat }) => heartbeat.answered)) return false
+    }
+    return true
+  }
+
   #up(now: number, host: KnetHost, link: KnetLink): void {
     this.#options.log('info', 'KNET', `rx: host: ${host.nodeId} link: ${link.number} is up`)
     link.up(now, this.#settings.manualMtu)
@@ -441,7 +473,12 @@ export class KnetEndpoint implements KnetEndpointApi {
     const host = this.#hostOf(link)
     if (link === undefined || host === undefined) return
     link.refused(now, why)
-    if (link.heartbeat.connected) this.#down(now, host, link, why)
+    const wasUp = link.heartbeat.connected
+    if (wasUp) this.#down(now, host, link, why)
+    if (why !== 'unreachable') return
+    if (!host.reachable) this.#options.upper.refused?.(now, host.nodeId)
+    // If the daemon has died, the other links are refused, too.
+    else if (wasUp) this.ping(now, host.nodeId)
   }
 
   pathShrunk(now: number, path: number, mtu: number): void {
@@ -509,7 +546,9 @@ export class KnetEndpoint implements KnetEndpointApi {
     heartbeat.expire(now)
     link.judge(now)
     if (now >= heartbeat.deadline(now, host.isAlone(link))) this.#down(now, host, link, 'no-answer')
-    if (now >= heartbeat.nextPing()) this.#ping(now, link, true)
+    const hurries = now >= link.hurryAt
+    if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
+    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, true)
     if (discovery.state === 'waiting' && now >= discovery.deadline) {
       discovery.expired(heartbeat.answeredAt > discovery.askedAt)
     }
@@ -523,7 +562,7 @@ export class KnetEndpoint implements KnetEndpointApi {
         const { heartbeat, discovery } = link
         const alone = host.isAlone(link)
         next = Math.min(next, heartbeat.nextPing(), heartbeat.deadline(now, alone))
-        next = Math.min(next, discovery.deadline, link.nextDiscovery())
+        next = Math.min(next, discovery.deadline, link.nextDiscovery(), link.hurryAt)
       }
     }
     return next

@@ -17,6 +17,8 @@ export class KnetHost {
   reachable = false
   /** It said so in its last ping. Nodes of libknet never do. */
   readsZstd = false
+  /** Its last pong was one of libknet. */
+  isLibknet = false
   /** The paths of one packet, of the next, and so on round; only `rr` has more than one turn. */
   turns: readonly (readonly number[])[] = []
   readonly window = new SequenceWindow()

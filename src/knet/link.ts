@@ -31,6 +31,8 @@ export class KnetLink {
   readonly heartbeat: Heartbeat
   /** Time of the last packet from the peer. */
   heardAt = Number.NEGATIVE_INFINITY
+  /** When to ping out of turn, because the peer has come back; Infinity if not. */
+  hurryAt = Number.POSITIVE_INFINITY
   /** See KnetLinkView. */
   pings = 0
   /** Why it is not up, where it is not, as far as was known when time passed last. */

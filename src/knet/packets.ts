@@ -12,7 +12,7 @@
 //
 // The time in a ping is for the pinging node alone: two numbers of 64 bits, seconds and nanoseconds. The upper half of
 // the second one is always 0 in libknet, which returns it unread; here it may say that its sender reads packets
-// compressed with zstd.
+// compressed with zstd. libknet does not read `timed` in a pong; here its highest bit says that this engine answers.
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../wire/cursor.js'
 
@@ -52,6 +52,7 @@ const READS_ZSTD = 19
 const READS_ZSTD_MARK = 0x6474737a
 const PING_NUMBER = 23
 const TIMED = 25
+const OURS = 0x80
 
 const BIG = false
 /** What only its sender reads stands in the order of the hosts that the protocol was made on. */
@@ -182,6 +183,15 @@ export function pingIsTimed(buf: Uint8Array, off: number): boolean {
 /** Whether who sent this ping can do with packets compressed with zstd. */
 export function pingReadsZstd(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + READS_ZSTD, OWN) === READS_ZSTD_MARK
+}
+
+export function markPong(buf: Uint8Array, off: number): void {
+  buf[off + TIMED] = buf[off + TIMED]! | OURS
+}
+
+/** Whether this engine has sent the pong, not libknet. */
+export function pongIsMarked(buf: Uint8Array, off: number): boolean {
+  return (buf[off + TIMED]! & OURS) !== 0
 }
 
 /** The `stamp` of the ping that a pong answers; NaN when it cannot have been one of ours. */

@@ -91,6 +91,8 @@ export interface KnetOutput {
 export interface KnetUpper {
   /** One packet of totem, valid for the length of the call. `from`: as given to `receive`. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
+  /** The host of a peer has refused a datagram, and no other link to it is up. */
+  refused?(now: number, nodeId: number): void
 }
 
 /** Why a received packet was not opened. */
@@ -269,6 +271,10 @@ export interface KnetEndpointApi {
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   expire(now: number): void
   nextDeadline(): number
+  /** Pings a peer on each of its links, out of turn. */
+  ping(now: number, nodeId: number): void
+  /** When the last datagram of a peer came, on any link; -Infinity if none has. */
+  heardAt(nodeId: number): number
   /** An ICMP error for this path: the port is closed, or there is no route. */
   pathRefused(now: number, path: number, why?: Exclude<LinkDown, 'no-answer'>): void
   /** The kernel says that IP packets on this path may have `mtu` bytes, fewer than we sent. */

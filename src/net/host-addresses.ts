@@ -2,7 +2,7 @@
 // interfaces without a cable. Where the native binding does not work, the list of node:os has to do.
 
 import { networkInterfaces } from 'node:os'
-import { parseIp } from '../config/ip.js'
+import { isLinkLocal, parseIp, sameIp } from '../config/ip.js'
 import { type InterfaceAddress, listAddresses } from '../sys/netlink.js'
 
 export function hostAddresses(): InterfaceAddress[] {
@@ -24,4 +24,11 @@ function addressesOfNode(): InterfaceAddress[] {
       return [{ name, index, up: true, family: address.family, address: address.bytes, prefixLength }]
     }),
   )
+}
+
+/** The interface that a link-local address belongs to; 0 for other addresses. */
+export function scopeOf(address: string): number {
+  const parsed = parseIp(address)
+  if (parsed === undefined || !isLinkLocal(parsed.bytes)) return 0
+  return hostAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
 }

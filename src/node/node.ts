@@ -166,6 +166,12 @@ export class ClusterNode {
     this.#receive(buf, off, len, from)
   }
 
+  /** The host of that node has refused a datagram: its port is closed. */
+  refused(now: number, nodeId: number): void {
+    this.#now = now
+    this.ring.refused(now, nodeId)
+  }
+
   /** Time has passed: before requests of programs are handed to services, which set timers by it. */
   advance(now: number): void {
     this.#now = now

@@ -1,7 +1,7 @@
 // The way out of the ring: to other nodes through the network, to this node itself through the loopback. Joins and hold
 // cancels go both ways. In: datagrams of the single-ring machine. Out: the driver's network. Copies nothing for others.
 
-import type { TotemLower } from '../totem/types.js'
+import type { LifeSigns, TotemLower } from '../totem/types.js'
 import type { Loopback } from './loopback.js'
 import type { NodeNetwork, NodeOutput } from './types.js'
 
@@ -34,6 +34,14 @@ export class RingOutput implements TotemLower {
 
   receiveRoom(): number {
     return this.#network.receiveRoom?.() ?? Number.POSITIVE_INFINITY
+  }
+
+  droppedInput(): number {
+    return this.#network.droppedInput?.() ?? 0
+  }
+
+  get signs(): LifeSigns | undefined {
+    return this.#network.signs
   }
 
   joinReceived(nodeId: number): void {

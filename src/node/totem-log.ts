@@ -62,6 +62,24 @@ export class TotemLog {
       case 'silentProcessors':
         log('debug', 'TOTEM', `No consensus in time, declared failed: ${event.nodeIds.join(' ')}`)
         break
+      case 'failedByEvidence': {
+        const why = event.evidence === 'refused' ? 'its host refuses packets' : 'its host does not answer'
+        const facts = `failed=${event.nodeIds.join()} reported_by=${event.by}`
+        log('notice', 'TOTEM', `A processor failed, forming new configuration: ${why}. ${facts}`)
+        break
+      }
+      case 'doubtsItself': {
+        const why = event.cause === 'paused' ? 'This node was paused' : 'The socket of this node overflowed'
+        log('notice', 'TOTEM', `${why}, so it waits longer for consensus. wait_ms=${event.waitMs}`)
+        break
+      }
+      case 'yields':
+        log(
+          'warning',
+          'TOTEM',
+          `This node leaves the ring to the others, because it does not hear all of them. unheard=${event.nodeIds.join()}`,
+        )
+        break
       case 'membershipFormed': {
         const joined = event.joined.length > 0 ? ` joined: ${event.joined.join(' ')}` : ''
         const left = event.left.length > 0 ? ` left: ${event.left.join(' ')}` : ''

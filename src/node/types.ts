@@ -9,7 +9,7 @@ import type { HostReadings } from '../services/host-readings.js'
 import type { TrackingStore } from '../services/votequorum/service.js'
 import type { TotemEvent } from '../totem/events.js'
 import type { TotemParameters } from '../totem/parameters.js'
-import type { RingIdentity, TotemObserver } from '../totem/types.js'
+import type { LifeSigns, RingIdentity, TotemObserver } from '../totem/types.js'
 import type { WireGeneration } from '../wire/generation.js'
 
 export interface NodeConfig {
@@ -30,6 +30,10 @@ export interface NodeNetwork {
   discardInput(): number
   /** How many bytes the receive buffers hold before something is lost. Left out: more than any window has. */
   receiveRoom?(): number
+  /** A counter of the datagrams that the receive buffers have dropped. Left out: they drop none. */
+  droppedInput?(): number
+  /** Left out where the driver reports no refusals. Only timeouts find failed nodes then. */
+  readonly signs?: LifeSigns | undefined
   /** The datagram being received is a join of that node; 0: a leave message. Left out: nobody needs to know. */
   joinReceived?(nodeId: number): void
 }
@@ -93,6 +97,8 @@ export interface DrivenNode {
   start(now: number, ringSequence: number): void
   /** One datagram that passed the checks of net/. `from` is only for log text. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
+  /** The host of that node has refused a datagram. Datagrams that came earlier have been handed in. */
+  refused?(now: number, nodeId: number): void
   expire(now: number): void
   /** When `expire` is wanted; Infinity if never, in the past when work is pending. */
   nextDeadline(): number

@@ -1,7 +1,7 @@
 // Why a node is no longer a member, as far as this node can tell. In: the record of a change. Out: one reason from a
 // closed list; the log, the metrics and the status page use it.
 
-import type { MembershipRecord, Order, Refusal } from './membership-record.js'
+import type { Ground, MembershipRecord, Order, Refusal } from './membership-record.js'
 import { refusalsOf } from './refused-packets.js'
 
 export type Departure =
@@ -18,6 +18,8 @@ export type Departure =
   | 'frozen'
   /** Neither its daemon nor its host answers. */
   | 'silent'
+  /** It runs, but the network is cut between some nodes, so not all of them can be in one ring. */
+  | 'parted'
   /** Its packets arrive here, but it does not receive those of this node. */
   | 'deaf'
   /** The network between it and this node loses too much. */
@@ -64,7 +66,10 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   const order = orderOf(record, nodeId)
   if (order !== undefined) return order.kind
   const own = links.filter(link => link.nodeId === nodeId)
-  if (own.some(link => link.down === 'unreachable')) return 'ended'
+  const proves = (kind: Ground['kind']) =>
+    grounds.some(ground => ground.kind === kind && ground.nodes?.includes(nodeId))
+  if (proves('hostRefuses') || own.some(link => link.down === 'unreachable')) return 'ended'
+  if (proves('hostUnanswering') && !isCut(record, nodeId)) return 'silent'
   if (pausedTooLong(record)) return 'pause'
   if (record.unlisted) return 'dismissed'
   if (grounds.some(ground => ground.kind === 'failedToReceive')) return 'unreceived'
@@ -75,7 +80,8 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   if (barred && !heard) return 'barred'
   const loss = lossOf(record)
   if (heard && loss.nodes.includes(nodeId)) return loss.own ? 'ownLoss' : 'lossy'
-  const silent = grounds.some(ground => ground.kind === 'silent' && ground.nodes?.includes(nodeId))
+  if ((isCut(record, nodeId) || isCut(record, record.localNodeId)) && (answered || !heard)) return 'parted'
+  const silent = proves('silent')
   const refusing = refusalOf(record, nodeId)
   if (refusing === nodeId && !silent && (own.length === 0 || answered)) return 'turned'
   // Without measured links it is unknown whether this node can still reach it.
@@ -85,6 +91,11 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   if (hostsAnswering?.includes(nodeId) !== true) return 'silent'
   if (own.length > 0) return 'frozen'
   return doubleOf(record, nodeId) === undefined ? 'gone' : 'doubled'
+}
+
+/** Whether the node is at one end of a broken way. */
+function isCut({ brokenWays = [] }: MembershipRecord, nodeId: number): boolean {
+  return brokenWays.some(({ from, to }) => from === nodeId || to === nodeId)
 }
 
 export function orderOf({ orders }: MembershipRecord, nodeId: number): Order | undefined {

@@ -30,6 +30,8 @@ export interface JoiningFacts {
   /** If it was a member: why it left, and which node declared it failed. */
   readonly departure?: Departure
   readonly refusedBy?: number | undefined
+  /** The pairs of nodes that were cut then, in words. */
+  readonly cuts?: readonly string[]
 }
 
 export function explainAbsence(facts: JoiningFacts): Explanation {
@@ -47,10 +49,11 @@ export function explainAbsence(facts: JoiningFacts): Explanation {
 }
 
 function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
-  const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy } = facts
+  const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy, cuts } = facts
   if (addresses.every(address => address === '')) return 'has no address in the nodelist'
   const refused = refusalReason(nodeId, own)
   if (refused !== undefined) return refused
+  if (departure === 'parted' && cuts !== undefined) return `was lost to a cut in the network: ${cuts.join('; ')}`
   if (links.some(link => link.connected)) {
     if (departure === 'refused')
       return `was declared failed by node ${refusedBy}: the network between those two nodes is cut`

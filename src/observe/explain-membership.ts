@@ -17,6 +17,8 @@ import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
 
 /** From this share of lost pings, in thousandths, a link is reported. */
 export const LOSS_WORTH_TELLING = 50
+/** The sentence names this many pairs of nodes that are cut; the evidence has all. */
+const CUTS_NAMED = 3
 
 /**
  * What follows the name of one node, and the names of several. `departed` has the sentences about this node itself, and
@@ -53,6 +55,7 @@ const WORDS: Readonly<
     'answers pings, but took no part in forming the ring: its daemon hangs or is overloaded',
     'answer pings, but took no part in forming the ring: their daemons hang or are overloaded',
   ],
+  parted: ['was lost to a cut in the network', 'were lost to a cut in the network'],
   turned: ['declared this node failed', 'declared this node failed'],
   gone: [
     'stopped answering, but its host answers: its daemon has stopped, is frozen, or is cut off',
@@ -86,8 +89,23 @@ export function membershipSentence(record: MembershipRecord): string {
   const fresh = joined.filter(nodeId => !left.includes(nodeId))
   if (back.length > 0) parts.push(`${nodes(back)} ${back.length === 1 ? 'is' : 'are'} back in the ring`)
   if (fresh.length > 0) parts.push(`${nodes(fresh)} ${fresh.length === 1 ? 'has' : 'have'} joined`)
-  if (parts.length === 0) parts.push(`the ring was formed again with the same members: ${noChange(record)}`)
+  const cuts = cutLines(record)
+  if (parts.length === 0) {
+    parts.push(`the ring was formed again with the same members${cuts.length === 0 ? `: ${noChange(record)}` : ''}`)
+  }
+  parts.push(...cuts.slice(0, CUTS_NAMED))
+  if (cuts.length > CUTS_NAMED) parts.push(`${cuts.length - CUTS_NAMED} more pairs of nodes are cut`)
   return parts.join('; ')
+}
+
+/** One for each pair of nodes. */
+export function cutLines({ brokenWays = [] }: MembershipRecord): string[] {
+  return brokenWays.flatMap(({ from, to }) => {
+    if (!brokenWays.some(back => back.from === to && back.to === from)) {
+      return [`packets of node ${from} do not reach node ${to}`]
+    }
+    return from < to ? [`nodes ${from} and ${to} do not reach each other`] : []
+  })
 }
 
 function departed(record: MembershipRecord, how: Departure, who: readonly number[]): string {
@@ -176,7 +194,7 @@ export function membershipEvidence(record: MembershipRecord): string[] {
   if (retransmitsAsked > 0) lines.push(`${retransmitsAsked} retransmissions were requested in the minute before`)
   // Whether a link works shows only after some pings.
   const watched = tookMs >= token.timeoutMs / 2
-  lines.push(...grounds.map(groundLine), ...record.links.map(link => linkLine(link, watched)))
+  lines.push(...grounds.map(groundLine), ...cutLines(record), ...record.links.map(link => linkLine(link, watched)))
   for (const nodeId of record.hostsAnswering ?? []) lines.push(`the host of node ${nodeId} answers`)
   for (const refusal of record.refusals) lines.push(refusalLine(refusal))
   return lines
@@ -205,6 +223,13 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   joinInCommit: 'a node asks for a new ring',
   joinInRecovery: 'a node asks for a new ring',
   interfaceChange: 'the network interface came up or changed',
+  daemonDied: 'a daemon has died',
+  hostSilent: 'a host does not answer',
+  hostRefuses: 'packets are refused by the host of',
+  hostUnanswering: 'no answer for a second from the host of',
+  yielded: 'this node left the ring to the others, because it does not hear',
+  waitedAfterPause: 'this node waited longer, because it had been paused',
+  waitedAfterOverflow: 'this node waited longer, because its socket had overflowed',
   tokenLost: 'the token did not come back',
   silent: 'no answer from',
   heldForFailed: 'declared failed:',

@@ -22,6 +22,8 @@ export interface TimerFacts {
   readonly latencyMs: number
   /** The longest pause of the daemon in the last hour, ms. */
   readonly standstillMs: number
+  /** What is removed without waiting for the timers; undefined if the daemon or its wire cannot do that. */
+  readonly removesEarly?: { readonly deadDaemons: boolean; readonly silentHosts: boolean } | undefined
 }
 
 const DEFAULT = 'default'
@@ -64,6 +66,14 @@ export function explainTimers(facts: TimerFacts): Explanation {
       : 'the time of one token rotation is unknown: the ring is idle',
   )
   if (latencyMs > 0) details.push(`the slowest link has a round trip of ${latencyMs.toFixed(2)} ms`)
+  if (facts.removesEarly?.deadDaemons) {
+    details.push('a dead daemon does not wait for these timers: it is removed within 0.3 s (totem.remove_dead_daemons)')
+  }
+  if (facts.removesEarly?.silentHosts) {
+    details.push(
+      `a silent host is removed within 1.5 s, but may believe in its quorum for ${token + consensus} ms (totem.remove_silent_hosts)`,
+    )
+  }
   details.push(...advice(facts))
   const summary = `A dead node is detected after ${token} ms, and the others continue after ${token + consensus} ms.`
   return { summary, details }
@@ -79,8 +89,8 @@ function formulasOf({ wire = '' }: TimerFacts): Readonly<Record<string, string>>
 
 /** The timers as data, for programs. */
 export function timerData(facts: TimerFacts): object {
-  const { rotationMs, latencyMs, standstillMs } = facts
-  return { values: timersOf(facts), rotationMs, latencyMs, standstillMs }
+  const { rotationMs, latencyMs, standstillMs, removesEarly } = facts
+  return { values: timersOf(facts), rotationMs, latencyMs, standstillMs, ...(removesEarly && { removesEarly }) }
 }
 
 interface Timer {

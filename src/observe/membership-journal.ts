@@ -5,6 +5,7 @@
 import type { TotemEvent } from '../totem/events.js'
 import type { RingIdentity } from '../totem/types.js'
 import {
+  type CutWay,
   type FormingRing,
   type Ground,
   type LinkFacts,
@@ -19,6 +20,8 @@ import {
 export const RECORDS_MAX = 16
 /** Maximum number of steps recorded for one change; a ring that cannot form would add steps for ever. */
 const GROUNDS_MAX = 24
+/** Steps that decide which node is lost are recorded up to this number. */
+const EVIDENCE_MAX = 2 * GROUNDS_MAX
 /** A record includes trouble of this time before the change. */
 const WINDOW_MS = 60_000
 /** Maximum number of pauses kept for that. */
@@ -61,6 +64,7 @@ interface Change {
   readonly tokenAgeMs: number
   readonly links: readonly LinkReading[]
   readonly grounds: Ground[]
+  brokenWays: readonly CutWay[]
   attempts: number
   state: FormingRing['state']
 }
@@ -109,6 +113,23 @@ export class MembershipJournal {
       case 'heldForFailed':
         if (event.because === 'leaves') this.#add(now, { kind: 'leaves', nodes: event.nodeIds })
         else this.#add(now, { kind: 'heldForFailed', nodes: event.nodeIds, by: event.by })
+        break
+      case 'failedByEvidence': {
+        const kind = event.evidence === 'refused' ? 'hostRefuses' : 'hostUnanswering'
+        this.#add(now, { kind, nodes: event.nodeIds, by: event.by }, EVIDENCE_MAX)
+        break
+      }
+      case 'doubtsItself':
+        this.#add(now, {
+          kind: event.cause === 'paused' ? 'waitedAfterPause' : 'waitedAfterOverflow',
+          ms: event.waitMs,
+        })
+        break
+      case 'yields':
+        this.#add(now, { kind: 'yielded', nodes: event.nodeIds }, EVIDENCE_MAX)
+        break
+      case 'waysBroken':
+        if (this.#change !== undefined) this.#change.brokenWays = event.ways
         break
       case 'pauseDetected':
         this.stoodStill(now, event.gapMs)
@@ -170,9 +191,9 @@ export class MembershipJournal {
     return this.records[place]
   }
 
-  #add(now: number, ground: Omit<Ground, 'afterMs'>): Change {
+  #add(now: number, ground: Omit<Ground, 'afterMs'>, most = GROUNDS_MAX): Change {
     const change = this.#change ?? this.#begin(now)
-    if (change.grounds.length < GROUNDS_MAX) {
+    if (change.grounds.length < most) {
       change.grounds.push({ afterMs: Math.round(now - change.since), ...ground })
     }
     return change
@@ -187,6 +208,7 @@ export class MembershipJournal {
       tokenAgeMs: lastTokenAt === 0 ? 0 : Math.max(0, Math.round(now - lastTokenAt)),
       links: links(),
       grounds: [],
+      brokenWays: [],
       attempts: 0,
       state: 'gather',
     }
@@ -221,6 +243,7 @@ export class MembershipJournal {
       retransmitsAsked: now - this.#asked.at <= WINDOW_MS ? this.#asked.count : 0,
       links: linkFacts(change.links, this.#options.links(), [...event.joined, ...event.left]),
       refusals: refusals().filter(refusal => refusal.last >= time - (now - near)),
+      ...(change.brokenWays.length === 0 ? {} : { brokenWays: change.brokenWays }),
       ...(orders.length === 0 ? {} : { orders }),
       ...(now - this.#unlistedAt <= WINDOW_MS ? { unlisted: true as const } : {}),
     }

@@ -25,6 +25,15 @@ export interface Ground {
     | 'silent'
     /** `by` declared these nodes failed, or these nodes declared this node failed. */
     | 'heldForFailed'
+    /** Node `by` has seen that the hosts of these nodes refuse packets: their daemons have died. */
+    | 'hostRefuses'
+    /** Node `by` has seen that the hosts of these nodes answer nothing. */
+    | 'hostUnanswering'
+    /** This node left the ring to the others, because it does not hear these nodes. */
+    | 'yielded'
+    /** This node waited `ms` longer for consensus, because it had been paused, or its socket had overflowed. */
+    | 'waitedAfterPause'
+    | 'waitedAfterOverflow'
     /** These nodes announced that they leave. */
     | 'leaves'
     /** This node was paused. */
@@ -88,6 +97,12 @@ export type Order =
   /** A reload removed it from the nodelist. */
   | { readonly kind: 'removed'; readonly nodeId: number }
 
+/** Packets of node `from` do not reach node `to`. */
+export interface CutWay {
+  readonly from: number
+  readonly to: number
+}
+
 /** A new ring that has not formed yet. */
 export interface FormingRing {
   /** Members of the last ring. */
@@ -132,6 +147,8 @@ export interface MembershipRecord {
   /** Links to nodes that joined or left, or that have links in trouble. */
   readonly links: readonly LinkFacts[]
   readonly refusals: readonly Refusal[]
+  /** The ring lacks a running node because of these; absent if none is known. */
+  readonly brokenWays?: readonly CutWay[]
   /** Orders about the nodes of `left`; absent if there are none. */
   readonly orders?: readonly Order[]
   /** In the minute before, a reload did not find this host in its own nodelist. The old nodelist remains in use. */
@@ -152,6 +169,10 @@ export function shortenedRecord(record: MembershipRecord): MembershipRecord {
   // The links to lost nodes show why they were lost.
   const links = record.links.filter(({ nodeId }) => record.unannounced.includes(nodeId))
   const refusals = record.unannounced.flatMap(nodeId => refusalsOf(nodeId, record.refusals))
-  const shorter = { ...record, links, refusals, grounds: record.grounds.slice(0, 4) }
+  const grounds = record.grounds.filter(
+    ({ kind }, place) => place < 4 || kind === 'hostRefuses' || kind === 'hostUnanswering',
+  )
+  const ways = record.brokenWays === undefined ? {} : { brokenWays: record.brokenWays.slice(0, 48) }
+  const shorter = { ...record, links, refusals, grounds, ...ways }
   return fits(shorter) ? shorter : { ...shorter, links: links.slice(0, 48), refusals: refusals.slice(0, 48) }
 }

@@ -58,6 +58,18 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
       }
     case 'leave':
       return { kind: 'leave', host, forMs: prng.chance(0.3) ? prng.between(0, 50) : forMs }
+    case 'poweroff':
+      return { kind: 'poweroff', host, forMs }
+    case 'reject':
+      return {
+        kind: 'reject',
+        host,
+        senders: prng.chance(0.5) ? [other] : everyHost(nodes),
+        link: prng.int(links),
+        forMs,
+      }
+    case 'forge':
+      return { kind: 'forge', from: host, to: other, everyMs: prng.pick([2, 20, 200]), forMs }
     case 'interface':
       return { kind: 'interface', host }
     case 'link': {
@@ -93,6 +105,8 @@ const NEEDS_TWO: ReadonlySet<FaultName> = new Set([
   'mtu',
   'link',
   'linkmtu',
+  'reject',
+  'forge',
 ])
 
 /** A link fails between two hosts, at one of them, or everywhere; one way or both. */

@@ -56,6 +56,24 @@ export type Fault =
   | { readonly kind: 'pause'; readonly host: number; readonly forMs: number; readonly inputFirst: boolean }
   /** `disk`: what the power failure did to the ring-id file; without it the disk is as the node left it. */
   | { readonly kind: 'crash'; readonly host: number; readonly forMs: number; readonly disk?: DiskDamage }
+  /** The node dies with its host, which refuses and answers nothing until it starts again. */
+  | { readonly kind: 'poweroff'; readonly host: number; readonly forMs: number }
+  /** On one link, a firewall of the host rejects what these hosts send. Its node runs, and is heard. */
+  | {
+      readonly kind: 'reject'
+      readonly host: number
+      readonly senders: readonly number[]
+      readonly link: number
+      readonly forMs: number
+    }
+  /** `to` gets forged refusals in the name of `from`, on every link. */
+  | {
+      readonly kind: 'forge'
+      readonly from: number
+      readonly to: number
+      readonly everyMs: number
+      readonly forMs: number
+    }
   | { readonly kind: 'leave'; readonly host: number; readonly forMs: number }
   | { readonly kind: 'interface'; readonly host: number }
   /** One link: a share of what passes is lost, all of it at 1, and the rest takes longer. */
@@ -119,6 +137,9 @@ export const FAULT_NAMES = [
   'disk',
   'clock',
   'misconfigured',
+  'poweroff',
+  'reject',
+  'forge',
 ] as const
 
 /** The same for a transport that uses several links: with these behind the others. */
@@ -137,6 +158,7 @@ export const FAULT_SETS: Readonly<Record<string, readonly FaultName[]>> = {
   none: [],
   network: ['loss', 'duplicate', 'reorder', 'partition', 'oneway', 'freeze', 'bandwidth', 'mtu', 'clog', 'swizzle'],
   process: ['pause', 'crash', 'leave', 'overflow', 'disk', 'clock'],
+  evidence: ['crash', 'overflow', 'poweroff', 'reject', 'forge'],
   all: FAULT_NAMES,
 }
 
@@ -278,6 +300,31 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
       startAgain(target, now + fault.forMs, host)
       break
     }
+    case 'poweroff': {
+      const host = target.hosts[fault.host]!
+      if (host.state === 'down') break
+      host.crash()
+      host.hasPower = false
+      startAgain(target, now + fault.forMs, host)
+      break
+    }
+    case 'reject': {
+      const ways = fault.senders.map(from => network.way(from, fault.host, fault.link))
+      for (const way of ways) network.rejected.begin(way, 1)
+      ends(() => {
+        for (const way of ways) network.rejected.end(way, 1)
+      }, fault.forMs)
+      break
+    }
+    case 'forge': {
+      const forge = (at: number): void => {
+        for (let link = 0; link < network.linksPerPair; link++) network.icmp(at, fault.from, fault.to, link, 'refusal')
+        const next = at - now + Math.max(FORGERY_MS, fault.everyMs)
+        if (next < fault.forMs) later(next, forge)
+      }
+      forge(now)
+      break
+    }
     case 'leave': {
       const host = target.hosts[fault.host]!
       if (host.state === 'down' || host.isLeaving) break
@@ -343,6 +390,9 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
   }
 }
 
+/** The least time between two forged refusals. */
+const FORGERY_MS = 1
+
 /** Between two hosts that do the same as their configuration changes. */
 const RELOAD_SPREAD_MS = 0.5
 
@@ -406,6 +456,12 @@ export function describeFault(hosts: readonly { readonly nodeId: number }[], fau
       return `node ${id(fault.host)} is stopped for ${ms(fault.forMs)}`
     case 'crash':
       return `node ${id(fault.host)} crashes${fault.disk === undefined ? '' : `, ${describeDamage(fault.disk)}`}, down for ${ms(fault.forMs)}`
+    case 'poweroff':
+      return `the host of node ${id(fault.host)} loses its power for ${ms(fault.forMs)}`
+    case 'reject':
+      return `a firewall of node ${id(fault.host)} rejects ${named(fault.senders)} on link ${fault.link} for ${ms(fault.forMs)}`
+    case 'forge':
+      return `node ${id(fault.to)} gets a forged refusal of ${id(fault.from)} every ${ms(fault.everyMs)} for ${ms(fault.forMs)}`
     case 'leave':
       return `node ${id(fault.host)} leaves, down for ${ms(fault.forMs)}`
     case 'interface':

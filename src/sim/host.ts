@@ -4,7 +4,7 @@
 
 import type { LogLevel, LogSink, Subsystem } from '../log/types.js'
 import type { NodeOutput } from '../node/types.js'
-import type { TotemObserver, TotemState } from '../totem/types.js'
+import type { LifeSigns, TotemObserver, TotemState } from '../totem/types.js'
 import { HostClock } from './clock.js'
 import { SimDisk } from './disk.js'
 import { HostConfiguration } from './host-configuration.js'
@@ -55,6 +55,8 @@ export class SimHost {
   totemState: TotemState = 'gather'
   /** Between the halves of an orderly end. */
   isLeaving = false
+  /** False from a power failure until the next start: the host refuses and answers nothing. */
+  hasPower = true
   readonly disk = new SimDisk()
   readonly clock: HostClock
   readonly configuration: HostConfiguration
@@ -75,6 +77,11 @@ export class SimHost {
   /** What the socket holds. */
   readonly #input: Datagram[] = []
   #inputBytes = 0
+  /** Datagrams that the socket had no room for. */
+  #overflows = 0
+  /** Per host, on this one's clock: when its last datagram was read, and when it last answered an echo request. */
+  readonly #heardAt: Float64Array
+  readonly #echoedAt: Float64Array
   /** While the host is slow: time that it takes to read one datagram, and what its socket holds, in bytes. */
   readonly #readMs = new Worst(1, 0, Math.max)
   readonly #bufferBytes = new Worst(1, Number.POSITIVE_INFINITY, Math.min)
@@ -107,6 +114,8 @@ export class SimHost {
     this.#prng = prng
     this.#events = events
     this.#listed = nodeIds.map(nodeId => config.memberNodeIds.includes(nodeId))
+    this.#heardAt = new Float64Array(nodeIds.length)
+    this.#echoedAt = new Float64Array(nodeIds.length)
     this.configuration = new HostConfiguration(network.linksPerPair)
     // No two hosts agree on the time.
     this.clock = new HostClock(prng.int(1_000_000), clockRate)
@@ -116,6 +125,9 @@ export class SimHost {
     if (this.state !== 'down') return
     this.now = now
     this.state = 'running'
+    this.hasPower = true
+    this.#heardAt.fill(Number.NEGATIVE_INFINITY)
+    this.#echoedAt.fill(Number.NEGATIVE_INFINITY)
     this.incarnation++
     this.totemState = 'gather'
     this.configuration.restart()
@@ -212,23 +224,34 @@ export class SimHost {
   }
 
   receive(now: number, datagram: Datagram): void {
-    if (!this.#listed[datagram.from]) return
-    if (this.state === 'running' && this.#readMs.inForce === 0) {
+    const { from, link, icmp } = datagram
+    const network = this.#network
+    if (!this.#listed[from] || !this.hasPower) return
+    if (icmp === 'echo') {
+      network.icmp(now, this.index, from, link, 'echoReply')
+    } else if (icmp === undefined && network.rejected.current[network.way(from, this.index, link)] !== 0) {
+      network.refuse(now, this.index, datagram)
+    } else if (this.state === 'running' && this.#readMs.inForce === 0) {
       this.now = now
       this.#handIn(now, datagram)
       this.touched()
     } else if (this.state !== 'down') {
       this.#buffer(now, datagram)
     } else {
-      this.#network.refuse(now, this.index, datagram)
+      network.refuse(now, this.index, datagram)
     }
   }
 
   #handIn(now: number, datagram: Datagram): void {
-    const { buf, len, from, link } = datagram
+    const { buf, len, from, link, icmp } = datagram
     const node = this.node!
-    if (len === 0 && this.#network.refuses) node.refused?.(this.clock.local(now), this.#nodeIds[from]!, link)
-    else node.receive(this.clock.local(now), buf, 0, len, this.#addresses[from]![link]!)
+    const local = this.clock.local(now)
+    if (icmp === 'refusal') node.refused?.(local, this.#nodeIds[from]!, link)
+    else if (icmp === 'echoReply') this.#echoedAt[from] = local
+    else {
+      this.#heardAt[from] = local
+      node.receive(local, buf, 0, len, this.#addresses[from]![link]!)
+    }
   }
 
   expire(now: number): void {
@@ -259,6 +282,7 @@ export class SimHost {
   #buffer(now: number, datagram: Datagram): void {
     if (this.#input.length >= INPUT_LIMIT || this.#inputBytes + datagram.len > this.#bufferBytes.current[0]!) {
       this.#network.dropped++
+      this.#overflows++
       return
     }
     datagram.holders++
@@ -340,6 +364,23 @@ export class SimHost {
     }
   }
 
+  /** As the transports udp and udpu have them. */
+  #signs(): LifeSigns {
+    const timeOf = (times: Float64Array, nodeId: number) =>
+      times[this.#indexOf.get(nodeId) ?? -1] ?? Number.NEGATIVE_INFINITY
+    return {
+      heardAt: nodeId => timeOf(this.#heardAt, nodeId),
+      hostAnsweredAt: nodeId => timeOf(this.#echoedAt, nodeId),
+      askHost: nodeId => {
+        const to = this.#indexOf.get(nodeId)
+        if (to === undefined || !this.#listed[to]) return
+        for (let link = 0; link < this.#network.linksPerPair; link++) {
+          this.#network.icmp(this.now, this.index, to, link, 'echo')
+        }
+      },
+    }
+  }
+
   /** The output of one incarnation. */
   #output(): NodeOutput {
     const alive = this.#lives()
@@ -355,6 +396,8 @@ export class SimHost {
           if (alive()) this.#network.multicast(this.now, this.index, this.#listed, buf, off, len)
         },
         discardInput: () => this.#discard(),
+        droppedInput: () => this.#overflows,
+        signs: this.#config.wire.name === '3' ? this.#signs() : undefined,
       },
       persistRingSequence: seq => {
         this.disk.write(seq)

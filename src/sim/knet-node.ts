@@ -36,6 +36,7 @@ export class KnetNode implements SimNode {
 
   constructor(plan: KnetPlan, factory: SimNodeFactory, config: SimNodeConfig, services: HostServices) {
     const { links, output } = services
+    const { signs } = output.network
     const others = config.memberNodeIds.filter(nodeId => nodeId !== config.nodeId)
     this.#linkCount = plan.priorities.length
     this.#processTime = plan.processTime
@@ -55,7 +56,10 @@ export class KnetNode implements SimNode {
       linkMode: plan.mode,
       settings: plannedKnetSettings(plan, config.totem),
       output: this.#wire,
-      upper: { receive: (_now, buf, off, len, from) => this.#node.receive(this.#now, buf, off, len, from) },
+      upper: {
+        receive: (_now, buf, off, len, from) => this.#node.receive(this.#now, buf, off, len, from),
+        refused: (_now, nodeId) => this.#node.refused?.(this.#now, nodeId, 0),
+      },
       log: output.log,
       security: securityOf(links.key),
     })
@@ -64,6 +68,12 @@ export class KnetNode implements SimNode {
       output: {
         ...output,
         network: {
+          ...output.network,
+          signs: signs && {
+            ...signs,
+            heardAt: nodeId => this.#heardAt(nodeId),
+            ping: nodeId => this.endpoint.ping(links.now() - this.#began, nodeId),
+          },
           unicast: (nodeId, buf, off, len) => {
             this.sentPackets++
             this.endpoint.unicast(links.now() - this.#began, nodeId, buf, off, len)
@@ -122,7 +132,13 @@ export class KnetNode implements SimNode {
 
   refused(now: number, nodeId: number, link: number): void {
     const peer = this.#peers.findIndex(other => other.nodeId === nodeId)
+    this.#now = now
     if (peer >= 0) this.endpoint.pathRefused(now - this.#began, this.#pathTo(peer, link))
+  }
+
+  /** On the host's clock. */
+  #heardAt(nodeId: number): number {
+    return this.endpoint.heardAt(nodeId) + this.#began
   }
 
   #pathTo(peer: number, link: number): number {

@@ -6,6 +6,7 @@
 import type { EventSchedule } from './event-schedule.js'
 import { DROPPED, Links } from './links.js'
 import type { Prng } from './prng.js'
+import { RefusalLimit } from './refusal-limit.js'
 import { Worst } from './worst.js'
 
 /** How the network treats datagrams; the same for all pairs, apart from the pair's own delay factor. */
@@ -43,7 +44,11 @@ export interface Datagram {
   link: number
   /** Arrivals that still hold it. */
   holders: number
+  /** What a datagram without content means; it is for the kernel, not for the node. */
+  icmp?: Icmp | undefined
 }
+
+export type Icmp = 'refusal' | 'echo' | 'echoReply'
 
 /** Datagrams up to this size use reused buffers; nearly all traffic is below it. */
 const POOLED_SIZE = 2048
@@ -51,6 +56,7 @@ const POOLED_SIZE = 2048
 const HELD_LIMIT = 2000
 /** A host reaches itself without the network. */
 const SELF_DELAY_MS = 0.01
+const NOTHING = new Uint8Array(0)
 
 export class Network {
   readonly conditions: NetworkConditions
@@ -62,6 +68,10 @@ export class Network {
   readonly linksPerPair: number
   /** Whoever sends to a host that is down is told so, by a datagram without content. */
   refuses = false
+  /** Hosts refuse no more often than Linux does. */
+  limitsRefusals = false
+  /** Per way: 1 while a firewall at its end rejects datagrams. */
+  readonly rejected: Worst
   /** Per way: the longest datagram that passes, in bytes. */
   readonly mtu: Worst
   /** Per way: the longest datagram that the sender's kernel believes to pass. */
@@ -79,6 +89,7 @@ export class Network {
   readonly #clogs: Uint16Array
   readonly #frozen: Map<number, Datagram[]> = new Map()
   readonly #clogged: Map<number, Datagram[]> = new Map()
+  readonly #refusalLimit: RefusalLimit
   readonly #delayFactor: Float64Array
   /** Earliest arrival that keeps the way in order. */
   readonly #lastArrival: Float64Array
@@ -98,6 +109,8 @@ export class Network {
     this.mtu = new Worst(ways, Number.POSITIVE_INFINITY, Math.min)
     this.knownMtu = new Worst(ways, Number.POSITIVE_INFINITY, Math.min)
     this.extraDelayMs = new Worst(ways, 0, Math.max)
+    this.rejected = new Worst(ways, 0, Math.max)
+    this.#refusalLimit = new RefusalLimit(ways)
     this.extraLoss = new Worst(ways, 0, Math.max)
     this.#delayFactor = new Float64Array(ways)
     for (let i = 0; i < ways; i++) this.#delayFactor[i] = prng.between(0.7, 1.3)
@@ -168,7 +181,22 @@ export class Network {
 
   /** Nobody listens where a datagram arrives: its sender hears of it, if the way back is open. */
   refuse(now: number, to: number, datagram: Datagram): void {
-    if (this.refuses && datagram.len > 0) this.unicast(now, to, datagram.from, datagram.buf, 0, 0, datagram.link)
+    const { from, link } = datagram
+    if (!this.refuses || datagram.icmp !== undefined) return
+    if (this.limitsRefusals && !this.#refusalLimit.take(now, this.way(to, from, link))) return
+    this.icmp(now, to, from, link, 'refusal')
+  }
+
+  /** How many refusals a host could send to another at once, on the link that has fewest left. */
+  refusalsLeft(now: number, from: number, to: number): number {
+    return Math.min(...this.ways(from, to).map(way => this.#refusalLimit.left(now, way)))
+  }
+
+  icmp(now: number, from: number, to: number, link: number, icmp: Icmp): void {
+    const datagram = this.#copy(from, link, NOTHING, 0, 0)
+    datagram.icmp = icmp
+    this.#send(now, to, datagram)
+    this.release(datagram)
   }
 
   /** Takes a datagram that is about to arrive, and returns true, if its path is clogged. */
@@ -185,7 +213,7 @@ export class Network {
     this.#freezes.fill(0)
     this.#clogs.fill(0)
     this.links.endAll()
-    for (const changed of [this.mtu, this.knownMtu, this.extraDelayMs, this.extraLoss]) changed.endAll()
+    for (const changed of [this.mtu, this.knownMtu, this.extraDelayMs, this.extraLoss, this.rejected]) changed.endAll()
     for (const held of [this.#frozen, this.#clogged]) {
       for (const way of [...held.keys()].sort((a, b) => a - b)) this.#pour(now, way, held)
     }
@@ -264,7 +292,7 @@ export class Network {
     if (len <= POOLED_SIZE) datagram = this.#spare.pop()
     if (datagram === undefined) {
       const room = Math.max(len, POOLED_SIZE)
-      datagram = { buf: new Uint8Array(room), len: 0, from: 0, link: 0, holders: 0 }
+      datagram = { buf: new Uint8Array(room), len: 0, from: 0, link: 0, holders: 0, icmp: undefined }
     }
     const target = datagram.buf
     if (len < 100) for (let i = 0; i < len; i++) target[i] = buf[off + i]!
@@ -273,6 +301,7 @@ export class Network {
     datagram.from = from
     datagram.link = link
     datagram.holders = 1
+    datagram.icmp = undefined
     return datagram
   }
 }

@@ -80,6 +80,11 @@ export class RingNode implements SimNode {
     this.#drain()
   }
 
+  refused(now: number, nodeId: number): void {
+    this.#now = now
+    this.ring.refused(now, nodeId)
+  }
+
   expire(now: number): void {
     this.#now = now
     this.ring.expire(now)

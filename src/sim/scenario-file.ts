@@ -85,6 +85,8 @@ const TOTEM_READERS = {
   windowOffer: whole(0, WINDOW_OFFER_MAX),
   missCountConst: whole(1, U32_MAX),
   cancelTokenHoldOnRetransmit: flag,
+  removesDeadDaemons: flag,
+  removesSilentHosts: flag,
   netMtu: whole(SMALLEST_MTU, LARGEST_MTU),
 }
 
@@ -242,6 +244,7 @@ export function readScenario(value: unknown): Scenario {
       settleMs: time,
       settleChanges: whole(0, U32_MAX),
       rest: object<RestPlan>({ sinceMs: time, withinMs: time, changes: whole(0, U32_MAX) }),
+      passive: distinct(list(host, 0, nodes)),
       clockRates: list(number(SLOWEST_CLOCK, FASTEST_CLOCK), nodes, nodes),
       misconfigured: list(
         object<Misconfiguration>(
@@ -253,6 +256,7 @@ export function readScenario(value: unknown): Scenario {
       ),
     },
     {
+      passive: undefined,
       clockRates: undefined,
       misconfigured: undefined,
       wire: undefined,

@@ -3,6 +3,7 @@
 
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../totem/parameters.js'
 import type { TotemState } from '../totem/types.js'
+import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
 import { LEGACY_NAMES, type LegacyName } from '../wire/legacy-behaviour.js'
 import { chooseFault } from './choose-fault.js'
 import { type FaultName, KNOWN_FAULTS, type ScheduledFault } from './faults.js'
@@ -15,7 +16,7 @@ import type { SimNodeConfig } from './sim-node.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
 
 export const SMALLEST_CLUSTER = 1
-export const LARGEST_CLUSTER = 16
+export const LARGEST_CLUSTER = PROCESSOR_COUNT_MAX
 
 /** 'node': whole nodes with process groups. 'ring': the single-ring machine alone, with raw packets. */
 export type Engine = 'node' | 'ring'
@@ -89,6 +90,8 @@ export interface Scenario {
   readonly clockRates?: readonly number[]
   /** Where there are any, liveness (L1, L2) is not demanded. */
   readonly misconfigured?: readonly Misconfiguration[]
+  /** Hosts whose nodes send no probes and answer none, like C daemons. */
+  readonly passive?: readonly number[]
   /** The generation that all nodes speak; 3.x when absent. */
   readonly wire?: LegacyName
   /** Nodes talk by knet; by plain datagrams when absent. */
@@ -187,7 +190,12 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
   const known = KNOWN_FAULTS[options.transport ?? 'udpu']
   const allowed = options.faults ?? known
   const faults = chooseNames(prng, allowed, known)
-  const timers = { ...(prng.chance(0.12) ? defaultTimers(nodes) : SHORT_TIMERS), windowOffer: chooseWindowOffer(seed) }
+  const { passive, ...removes } = chooseDetection(seed, nodes, wire)
+  const timers = {
+    ...(prng.chance(0.12) ? defaultTimers(nodes) : SHORT_TIMERS),
+    windowOffer: chooseWindowOffer(seed),
+    ...removes,
+  }
   const totem = knet === undefined ? timers : { ...timers, netMtu: chooseNetMtu(links, timers) }
   const scale = totem.tokenTimeoutMs / SHORT_TIMERS.tokenTimeoutMs
   const warmUpMs = prng.between(500, 1500) * scale
@@ -220,6 +228,7 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
     conditions: chooseConditions(prng, faults),
     ...(clockRates === undefined ? {} : { clockRates }),
     ...(misconfigured === undefined ? {} : { misconfigured }),
+    ...(passive.length === 0 ? {} : { passive }),
     ...(wire === undefined ? {} : { wire }),
     ...(knet === undefined ? {} : { knet }),
     ...(rings === undefined ? {} : { rings }),
@@ -260,6 +269,20 @@ export function linksOf({ knet, rings }: { knet?: KnetPlan | undefined; rings?: 
 function chooseWindowOffer(seed: number): number {
   const prng = new Prng(seed, 'window')
   return prng.chance(0.6) ? prng.pick([60, 150, 300, 1000]) : 0
+}
+
+/** Most rings remove dead daemons early, as the daemon does by default. The older wires cannot. */
+function chooseDetection(
+  seed: number,
+  nodes: number,
+  wire: LegacyName | undefined,
+): Pick<TotemParameters, 'removesDeadDaemons' | 'removesSilentHosts'> & { readonly passive: number[] } {
+  const prng = new Prng(seed, 'detection')
+  const removesDeadDaemons = wire === undefined && prng.chance(0.8)
+  const removesSilentHosts = removesDeadDaemons && prng.chance(0.4)
+  const isMixed = removesDeadDaemons && prng.chance(0.3)
+  const passive = Array.from({ length: nodes }, (_, host) => host).filter(() => isMixed && prng.chance(0.5))
+  return { removesDeadDaemons, removesSilentHosts, passive }
 }
 
 function chooseSize(prng: Prng, nodes: ScenarioOptions['nodes']): number {
@@ -351,7 +374,7 @@ function chooseFaults(
 }
 
 function chooseStayDown(prng: Prng, nodes: number, faults: readonly FaultName[]): number[] {
-  if (!faults.some(name => name === 'crash' || name === 'leave' || name === 'disk')) return []
+  if (!faults.some(name => name === 'crash' || name === 'leave' || name === 'disk' || name === 'poweroff')) return []
   if (nodes < 2 || !prng.chance(0.3)) return []
   const order = prng.shuffled(Array.from({ length: nodes }, (_, index) => index))
   return order.slice(0, 1 + prng.int(Math.max(1, nodes >> 1)))
@@ -413,12 +436,14 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
   return { slow }
 }
 
+const PASSIVE = { removesDeadDaemons: false, removesSilentHosts: false }
+
 /** What the node of a host is configured with, differences of its own included. */
 export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeConfig, 'wire'> {
   const different = scenario.misconfigured?.find(one => one.host === host)
   return {
     nodeId: scenario.nodeIds[host]!,
     memberNodeIds: scenario.nodeIds.filter((_, index) => !different?.unlisted?.includes(index)),
-    totem: { ...scenario.totem, ...different?.totem },
+    totem: { ...scenario.totem, ...(scenario.passive?.includes(host) ? PASSIVE : {}), ...different?.totem },
   }
 }

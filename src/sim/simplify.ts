@@ -92,6 +92,7 @@ export function* withoutHosts(scenario: Scenario, from: number, to: number): Ite
     startMs: without(scenario.startMs),
     stayDown: scenario.stayDown.map(indexOf).filter(host => host !== undefined),
     faults,
+    ...(scenario.passive === undefined ? {} : { passive: scenario.passive.flatMap(host => indexOf(host) ?? []) }),
     ...(scenario.clockRates === undefined ? {} : { clockRates: without(scenario.clockRates) }),
     ...(scenario.misconfigured === undefined
       ? {}
@@ -180,12 +181,14 @@ function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFau
 
 /** First with all times in proportion, then the timers alone. */
 function* shortTimers(scenario: Scenario): Steps {
-  if (JSON.stringify(scenario.totem) === JSON.stringify(SHORT_TIMERS)) return scenario
+  const { removesDeadDaemons, removesSilentHosts } = scenario.totem
+  const short = { ...SHORT_TIMERS, removesDeadDaemons, removesSilentHosts }
+  if (JSON.stringify(scenario.totem) === JSON.stringify(short)) return scenario
   const share = SHORT_TIMERS.tokenTimeoutMs / scenario.totem.tokenTimeoutMs
   const { totem } = scenario
   const settleShare =
     (SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs) / (totem.tokenTimeoutMs + totem.consensusMs)
-  const alone: Scenario = { ...scenario, totem: SHORT_TIMERS, settleMs: Math.ceil(scenario.settleMs * settleShare) }
+  const alone: Scenario = { ...scenario, totem: short, settleMs: Math.ceil(scenario.settleMs * settleShare) }
   const scaled: Scenario = {
     ...alone,
     startMs: scenario.startMs.map(ms => ms * share),
@@ -224,13 +227,16 @@ function* simplerHosts(scenario: Scenario): Steps {
   const hosts = scenario.nodeIds.map((_, host) => host)
   const allEqual = (current: Scenario): Scenario => ({ ...current, bigEndian: hosts.map(() => false) })
   const inOrder = (current: Scenario): Scenario => ({ ...current, nodeIds: hosts.map(host => host + 1) })
-  const without = (part: 'clockRates' | 'misconfigured') => (current: Scenario) => {
+  const without = (part: 'clockRates' | 'misconfigured' | 'passive') => (current: Scenario) => {
     const { [part]: gone, ...rest } = current
     return gone === undefined ? undefined : rest
   }
   return yield* each(scenario, [
     without('clockRates'),
     without('misconfigured'),
+    without('passive'),
+    current => ({ ...current, totem: { ...current.totem, removesSilentHosts: false } }),
+    current => ({ ...current, totem: { ...current.totem, removesDeadDaemons: false } }),
     current => ({ ...current, firstSeq: 0 }),
     allEqual,
     ...hosts.map(host => (current: Scenario) => ({ ...current, bigEndian: current.bigEndian.with(host, false) })),

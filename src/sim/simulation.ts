@@ -4,18 +4,20 @@
 
 import type { LogLevel, Subsystem } from '../log/types.js'
 import { hashBytes } from '../recorder/payload-hash.js'
+import { PROBE_MS } from '../totem/failure-detector.js'
 import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../totem/types.js'
 import type { WireGeneration } from '../wire/generation.js'
 import { Checker } from './checker/checker.js'
 import { GroupChecker } from './checker/groups.js'
 import { checkAtRest, checkFrames, checkHalfMessages } from './checker/memory.js'
 import type { Process, Violation } from './checker/model.js'
+import { NoticeBound } from './checker/notice.js'
 import { ReplicaChecker } from './checker/replicas.js'
 import { quietOf } from './checker/rest.js'
 import { SafeChecker } from './checker/safe.js'
 import { TokenChecker, tokenLimits } from './checker/token.js'
 import { EventSchedule } from './event-schedule.js'
-import { carryOut, type FaultTarget, type ScheduledFault } from './faults.js'
+import { carryOut, type Fault, type FaultTarget, type ScheduledFault } from './faults.js'
 import { type HostEvents, SimHost } from './host.js'
 import { Network } from './network.js'
 import type { SimEventBody, SimObserver } from './observe.js'
@@ -39,6 +41,8 @@ export interface SimulationOptions {
   readonly watch?: TotemObserver
   /** Compare every datagram before and after a node had it: nodes must not write into what they receive. */
   readonly guardInput?: boolean
+  /** For scenarios that need more events than any generated one. */
+  readonly eventLimit?: number
 }
 
 export interface RunResult {
@@ -70,6 +74,8 @@ const DRAIN_POLL_MS = 50
 const STABLE_TOKENS = 2.5
 /** More events than any scenario needs: a machine that loops in no time is stopped here. */
 const EVENT_LIMIT = 5_000_000
+/** Above this size the limit grows like the number of pairs of nodes. */
+const EVENT_LIMIT_NODES = 16
 
 const STATE_CODES: Record<TotemState, number> = { operational: 1, gather: 2, commit: 3, recovery: 4 }
 
@@ -91,7 +97,9 @@ export class Simulation implements FaultTarget, HostEvents {
   readonly #observe: SimObserver | undefined
   readonly #watch: TotemObserver | undefined
   readonly #guardInput: boolean
+  readonly #eventLimit: number
   readonly #stateEntries: Record<TotemState, number> = { operational: 0, gather: 0, commit: 0, recovery: 0 }
+  readonly #notice: NoticeBound
   #waiting: ScheduledFault[] = []
   #events = 0
   #packetsDelivered = 0
@@ -112,6 +120,7 @@ export class Simulation implements FaultTarget, HostEvents {
     this.#watch = options.watch
     this.#guardInput = options.guardInput ?? false
     const size = scenario.nodeIds.length
+    this.#eventLimit = options.eventLimit ?? EVENT_LIMIT * Math.max(1, (size / EVENT_LIMIT_NODES) ** 2)
     this.network = new Network(
       size,
       this.queue,
@@ -119,7 +128,9 @@ export class Simulation implements FaultTarget, HostEvents {
       scenario.conditions,
       linksOf(scenario),
     )
-    this.network.refuses = scenario.knet !== undefined
+    this.network.refuses = scenario.knet !== undefined || scenario.totem.removesDeadDaemons
+    this.network.limitsRefusals = scenario.totem.removesDeadDaemons
+    this.#notice = new NoticeBound(scenario, this.network)
     this.groups = new GroupChecker(this.checker.model)
     this.replicas = new ReplicaChecker(this.checker.model)
     this.tokens = new TokenChecker(
@@ -286,7 +297,8 @@ export class Simulation implements FaultTarget, HostEvents {
     const { totem, conditions, clockRates } = this.scenario
     const running = this.hosts.filter(host => host.state === 'running')
     const fastest = Math.max(1, ...(clockRates ?? []))
-    const quiet = quietOf(totem, conditions, { hosts: this.hosts.length, members: running.length, fastest })
+    const passive = running.filter(host => this.scenario.passive?.includes(host.index)).length
+    const quiet = quietOf(totem, conditions, { hosts: this.hosts.length, members: running.length, passive, fastest })
     if (this.scenario.workload.safe) {
       this.#runUntil(this.now + quiet.safeMs)
       if (this.#over) return
@@ -344,7 +356,7 @@ export class Simulation implements FaultTarget, HostEvents {
         }
       }
       if (time > end) break
-      if (++this.#events > EVENT_LIMIT) throw new Error('the scenario does not end')
+      if (++this.#events > this.#eventLimit) throw new Error('the scenario does not end')
       this.now = time
       this.checker.at(time)
       if (due >= 0) hosts[due]!.expire(time)
@@ -398,7 +410,25 @@ export class Simulation implements FaultTarget, HostEvents {
     this.hash.addTime(now)
     this.hash.addText(scheduled.fault.kind)
     this.#emit(now, 0, { kind: 'fault', fault: scheduled.fault })
+    this.#expectNotice(now, scheduled.fault)
     carryOut(this, now, scheduled.fault)
+  }
+
+  /** L1 for the death of one node in a calm cluster. */
+  #expectNotice(now: number, fault: Fault): void {
+    const running = this.hosts.filter(host => host.state === 'running')
+    // The first probes of a ring find out which hosts answer.
+    const isCalm = this.#isWhole() && now - this.#lastInstallMs > 2 * PROBE_MS
+    const boundMs = this.#notice.faultComes(now, fault, isCalm ? running.map(host => host.index) : undefined)
+    if (boundMs === undefined) return
+    const { disturbances } = this.#notice
+    this.queue.pushAction(now + boundMs, () => {
+      if (this.#notice.disturbances !== disturbances || this.#isWhole()) return
+      this.#missed(
+        'L1',
+        `no ring of the others ${boundMs.toFixed(0)} ms after the death of a node: ${this.#standing()}`,
+      )
+    })
   }
 
   diskDamaged(host: SimHost): void {
@@ -420,6 +450,7 @@ export class Simulation implements FaultTarget, HostEvents {
 
   started(host: SimHost): void {
     host.process = this.checker.start(host.nodeId)
+    this.#notice.disturbances++
     this.hash.add(host.index)
     const { incarnation, disk } = host
     this.#emit(host.now, host.nodeId, { kind: 'started', incarnation, ringSequence: disk.read() })

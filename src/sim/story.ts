@@ -299,6 +299,16 @@ export function declarationText(event: TotemEvent): string | undefined {
       const who = event.nodeIds.includes(event.by) ? 'it' : event.by
       return `declares ${whom} failed, as ${who}, a member of its ring, did`
     }
+    case 'failedByEvidence': {
+      const why = event.evidence === 'refused' ? 'the host refuses packets' : 'the host answers nothing'
+      return `declares ${event.nodeIds.join(' ')} failed at once: ${event.by} has seen that ${why}`
+    }
+    case 'yields':
+      return `leaves the ring to the others: it does not hear ${event.nodeIds.join(' ')}`
+    case 'doubtsItself':
+      return `waits ${event.waitMs} ms longer for consensus: ${event.cause === 'paused' ? 'it was paused' : 'its socket overflowed'}`
+    case 'waysBroken':
+      return `names the broken ways: ${event.ways.map(({ from, to }) => `${from} -> ${to}`).join(', ')}`
     case 'failedToReceive':
       return 'declares itself failed: it misses messages that the others have received'
     default:

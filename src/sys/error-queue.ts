@@ -2,6 +2,7 @@
 // kernel. In: a socket with IP_RECVERR or IPV6_RECVERR. Out: one error at a time, with the address that the datagram
 // was for.
 
+import { Errno } from './errno.js'
 import { LAYOUT, Socket, SocketOption } from './layout.js'
 import { type Native, NativeMemory, native } from './native.js'
 import { SOCKADDR_SIZE, sockaddrAddressOffset } from './sockaddr.js'
@@ -10,6 +11,8 @@ const { msghdr, cmsghdr, sockExtendedErr } = LAYOUT
 const CONTROL_SIZE = 128
 /** SO_EE_ORIGIN_LOCAL */
 const ORIGIN_LOCAL = 1
+/** Errors taken from a socket at a time; the rest makes it readable again. */
+export const ERRORS_PER_TURN = 64
 
 export class ErrorQueue {
   /** The socket address that the datagram was sent to; without a port when the kernel itself refused it. */
@@ -29,6 +32,11 @@ export class ErrorQueue {
     this.#libc = native()
     this.#header.setPointer(msghdr.name, this.destination.address)
     this.#header.setPointer(msghdr.control, this.#control.address)
+  }
+
+  /** The host itself says that nobody listens. A router may say so in the name of a host that is down. */
+  get isRefusal(): boolean {
+    return this.errno === Errno.ECONNREFUSED && this.fromTarget
   }
 
   /** Takes the oldest error. False when there is none. */

@@ -53,6 +53,8 @@ export const LAYOUT = {
   sockaddrIn6: { size: 28, port: 2, flow: 4, address: 8, scope: 24 },
   /** struct sock_extended_err, before which kernels put nothing else in the error queue of a UDP socket. */
   sockExtendedErr: { errno: 0, origin: 4, info: 8, offender: 16 },
+  /** The value of SO_MEMINFO: nine u32. */
+  memInfo: { size: 36, drops: 32 },
   /** struct rlimit: two u64. */
   rlimit: { size: 16, current: 0, maximum: 8 },
 } as const
@@ -98,6 +100,7 @@ export const SocketOption = {
   SO_PEERCRED: 17,
   SO_SNDBUFFORCE: 32,
   SO_RCVBUFFORCE: 33,
+  SO_MEMINFO: 55,
   SOL_IP: 0,
   IP_TOS: 1,
   IP_MTU_DISCOVER: 10,

@@ -1,7 +1,7 @@
 // A UDP socket and its options. Addresses are bytes made with sockaddr.ts. Sending and receiving in bulk is
 // datagrams.ts.
 
-import { Socket, SocketOption } from './layout.js'
+import { LAYOUT, Socket, SocketOption } from './layout.js'
 import { checkResult, NativeMemory, native } from './native.js'
 import { encodeSockaddr, SOCKADDR_SIZE } from './sockaddr.js'
 import { closeFd, closeWithThread } from './thread-fd.js'
@@ -58,6 +58,23 @@ export class UdpSocket {
       'getsockopt',
     )
     return this.#scratch.view.getInt32(0, true)
+  }
+
+  /** The socket keeps the errors of its datagrams, for an ErrorQueue. The next call after one fails in its place. */
+  keepErrors(): void {
+    if (this.family === 4) this.setInt(SocketOption.SOL_IP, SocketOption.IP_RECVERR, 1)
+    else this.setInt(SocketOption.SOL_IPV6, SocketOption.IPV6_RECVERR, 1)
+  }
+
+  /** Datagrams that the receive buffer had no room for; 0 where the kernel does not tell. */
+  get dropped(): number {
+    const { pointer, words } = this.#scratch
+    const { size, drops } = LAYOUT.memInfo
+    words[size >> 2] = size
+    const { SOL_SOCKET, SO_MEMINFO } = SocketOption
+    return native().getsockopt(this.fd, SOL_SOCKET, SO_MEMINFO, pointer, pointer + BigInt(size)) < 0
+      ? 0
+      : words[drops >> 2]!
   }
 
   /** Asks for buffer space beyond the system's limit, within it where that is not allowed; the bytes granted. */

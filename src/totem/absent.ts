@@ -51,10 +51,15 @@ export class Absent {
     return this.#grounds.size
   }
 
+  has(processor: Processor): boolean {
+    return this.#grounds.has(processor)
+  }
+
   /** A packet of an outsider came, but not a join: whether to try to form a ring with it. */
   admits(processor: Processor, members: readonly Processor[], now: number): boolean {
     const why = this.#grounds.get(processor)
     if (why === undefined || why.kind === 'silent' || now >= this.#patientUntil) return true
+    if (why.kind === 'yielded') return false
     if (why.kind === 'told') return !members.includes(why.by)
     return !why.whom.some(other => members.includes(other))
   }

@@ -1,16 +1,19 @@
-// The control messages that a node multicasts besides its tokens: join, leave, merge detect, token hold cancel. In:
-// what they are to say. Out: datagrams. When they are sent is decided in single-ring.ts.
+// The control messages that a node sends besides its tokens: join, leave, merge detect, token hold cancel; and
+// probes. In: what they are to say. Out: datagrams. When they are sent is decided in single-ring.ts.
 
 import {
   copyRingId,
   createJoin,
   createMergeDetect,
   createTokenHoldCancel,
+  type JoinNotes,
   PROCESSOR_COUNT_MAX,
+  type ProbeKind,
   type Processor,
   type RingId,
   type WireGeneration,
 } from '../wire/generation.js'
+import { notesLengthMax } from '../wire/join-notes.js'
 import type { RingEnvironment } from './environment.js'
 import type { TotemStats } from './events.js'
 import type { GatherSets } from './gather-sets.js'
@@ -32,14 +35,13 @@ export class ControlMessages {
     this.#stats = stats
     this.#nodeId = nodeId
     this.#self = self
-    this.#bytes = new Uint8Array(
-      Math.max(wire.maxTokenLength, wire.joinLength(PROCESSOR_COUNT_MAX, PROCESSOR_COUNT_MAX)),
-    )
+    const longestJoin = wire.joinLength(PROCESSOR_COUNT_MAX, PROCESSOR_COUNT_MAX) + notesLengthMax(PROCESSOR_COUNT_MAX)
+    this.#bytes = new Uint8Array(Math.max(wire.maxTokenLength, longestJoin))
   }
 
   /** The sets as they are now. This node gets its own join, too: that is how it consents. */
-  sendJoin(sets: GatherSets, ringSeq: number): void {
-    this.#multicastJoin([...sets.proc], [...sets.failed], ringSeq, false)
+  sendJoin(sets: GatherSets, ringSeq: number, notes: JoinNotes | undefined): void {
+    this.#multicastJoin([...sets.proc], [...sets.failed], ringSeq, false, notes)
   }
 
   /** A join in which this node lists itself as failed, last, and no longer as a member. */
@@ -48,7 +50,13 @@ export class ControlMessages {
     this.#multicastJoin(others(sets.proc), [...others(sets.failed), this.#self], ringSeq, true)
   }
 
-  #multicastJoin(procList: Processor[], failedList: Processor[], ringSeq: number, leave: boolean): void {
+  #multicastJoin(
+    procList: Processor[],
+    failedList: Processor[],
+    ringSeq: number,
+    leave: boolean,
+    notes?: JoinNotes,
+  ): void {
     const join = createJoin()
     join.nodeId = this.#nodeId
     join.systemFrom = this.#self
@@ -56,6 +64,7 @@ export class ControlMessages {
     join.ringSeq = ringSeq
     join.procList = procList
     join.failedList = failedList
+    join.notes = notes
     const length = this.#wire.writeJoin(join, this.#bytes, 0)
     this.#lower.multicast(this.#bytes, 0, length, !leave)
     this.#stats.memb_join_tx++
@@ -66,14 +75,23 @@ export class ControlMessages {
    * sets nor reads it (spec: totem 2.1).
    */
   sendMergeDetect(ring: RingId, targetNodeId: number): void {
+    this.#lower.multicast(this.#bytes, 0, this.#writeMergeDetect(ring, targetNodeId), false)
+    this.#stats.memb_merge_detect_tx++
+  }
+
+  /** A C daemon ignores it, because it names its own ring. A host without a daemon refuses it. */
+  sendProbe(ring: RingId, to: Processor, probe: ProbeKind): void {
+    this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe))
+  }
+
+  #writeMergeDetect(ring: RingId, targetNodeId: number, probe?: ProbeKind): number {
     const message = this.#mergeDetect
+    message.probe = probe
     message.nodeId = this.#nodeId
     message.targetNodeId = targetNodeId
     message.systemFrom = this.#self
     copyRingId(ring, message.ring)
-    const length = this.#wire.writeMergeDetect(message, this.#bytes, 0)
-    this.#lower.multicast(this.#bytes, 0, length, false)
-    this.#stats.memb_merge_detect_tx++
+    return this.#wire.writeMergeDetect(message, this.#bytes, 0)
   }
 
   /** Asks the representative to pass on the token that it holds. */

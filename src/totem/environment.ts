@@ -5,6 +5,7 @@ import type { Processor, WireGeneration } from '../wire/generation.js'
 import type { TotemEvent, TotemStats } from './events.js'
 import type { FramePool } from './frame.js'
 import type { Invariant } from './invariant.js'
+import type { SelfDoubt } from './self-doubt.js'
 import type { RingTimers } from './timers.js'
 import type { TotemLower, TotemObserver, TotemUpper } from './types.js'
 
@@ -24,5 +25,6 @@ export interface RingEnvironment {
   readonly firstSeq: number
   readonly stats: TotemStats
   readonly timers: RingTimers
+  readonly doubt: SelfDoubt
   readonly pool: FramePool
 }

@@ -1,10 +1,11 @@
 // What the single-ring protocol reports: a closed list of events, from which log lines, metrics and explanations are
 // made, and its counters under the names that administrators know (spec: totem 4.2, 4.16).
 
-import type { HeaderReject } from '../wire/generation.js'
+import type { Evidence, HeaderReject } from '../wire/generation.js'
+import type { DoubtCause } from './self-doubt.js'
 import type { RingIdentity } from './types.js'
 
-/** Why GATHER was entered: number and text as in the C engine's log. */
+/** Why GATHER was entered: number and text as in the C engine's log, which ends at 15. */
 export const GATHER_REASONS = {
   consensusTimeout: { number: 0, text: 'consensus timeout' },
   tokenLostInOperational: { number: 2, text: 'The token was lost in the OPERATIONAL state.' },
@@ -21,6 +22,8 @@ export const GATHER_REASONS = {
   joinInCommit: { number: 13, text: 'join during commit state' },
   joinInRecovery: { number: 14, text: 'join during recovery' },
   interfaceChange: { number: 15, text: 'interface change' },
+  daemonDied: { number: 16, text: 'a host refuses packets' },
+  hostSilent: { number: 17, text: 'a host does not answer' },
 } as const
 export type GatherReason = keyof typeof GATHER_REASONS
 
@@ -57,6 +60,19 @@ export type TotemEvent =
       /** The sender lists this node as failed; it is a member of the ring and listed them; it leaves. */
       readonly because: 'holdsMe' | 'names' | 'leaves'
     }
+  /** These nodes are declared failed before any timeout. `by`: the node that has said so; this one, or a member. */
+  | {
+      readonly kind: 'failedByEvidence'
+      readonly nodeIds: readonly number[]
+      readonly evidence: Evidence
+      readonly by: number
+    }
+  /** The round of GATHER lasts longer, because this node may have missed joins. */
+  | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
+  /** This node leaves the ring to a set of nodes that all reach each other. It does not hear `nodeIds`. */
+  | { readonly kind: 'yields'; readonly nodeIds: readonly number[] }
+  /** Before 'membershipFormed': the ring lacks a node that runs, because these ways are cut. By node id. */
+  | { readonly kind: 'waysBroken'; readonly ways: readonly { readonly from: number; readonly to: number }[] }
   /** The ring is idle: this node, its representative, holds the token for a while. */
   | { readonly kind: 'tokenHeld' }
   /** The last token was sent again: there is no sign that the next node has it. */

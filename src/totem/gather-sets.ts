@@ -17,6 +17,8 @@ export type JoinEffect =
 export type Grounds =
   /** It did not agree in time. */
   | { readonly kind: 'silent' }
+  /** This node has left the ring to it, because it does not hear some other node (see connectivity.ts). */
+  | { readonly kind: 'yielded' }
   /** A member of the same ring listed it. */
   | { readonly kind: 'told'; readonly by: Processor }
   /** It lists these processors as failed, or does not hear this node. So the next attempt is up to it. */
@@ -28,6 +30,7 @@ export type Grounds =
     }
 
 const SILENT: Grounds = { kind: 'silent' }
+const YIELDED: Grounds = { kind: 'yielded' }
 
 export class GatherSets {
   readonly #self: Processor
@@ -126,6 +129,18 @@ export class GatherSets {
     return silent
   }
 
+  /** There is evidence that these processors have failed. */
+  failProved(processors: readonly Processor[]): void {
+    for (const processor of processors) this.#fail(processor, SILENT)
+  }
+
+  /** This node goes on alone. Only a packet of one of `unheard` is a reason to try again. */
+  yieldRing(unheard: readonly Processor[]): void {
+    for (const processor of this.proc) {
+      if (processor !== this.#self) this.#fail(processor, unheard.includes(processor) ? SILENT : YIELDED)
+    }
+  }
+
   /** Adds a processor that was heard of. Returns false if a message could not list one more. */
   admit(processor: Processor): boolean {
     if (processor === 0) return false
@@ -173,9 +188,14 @@ export class GatherSets {
   /**
    * Merges a join into the sets (spec: totem 4.3.3 steps 3 to 6). `oldMembers`: members of the last ring.
    * `ignoreRefusal`: if an outsider lists this node as failed, ignore that. The list may be out of date, and the next
-   * join tells.
+   * join tells. `largestSet`: where ways are known to be broken, the largest set of nodes that all reach each other.
    */
-  absorb(join: Join, oldMembers: readonly Processor[], ignoreRefusal: boolean): JoinEffect {
+  absorb(
+    join: Join,
+    oldMembers: readonly Processor[],
+    ignoreRefusal: boolean,
+    largestSet: () => readonly Processor[] = () => [],
+  ): JoinEffect {
     const sender = join.systemFrom
     const current = this.#note(join)
     const procWithin = within(join.procList, this.proc)
@@ -198,16 +218,30 @@ export class GatherSets {
       // A sender that lists this node as failed cannot be in a ring with it now. This node has failed only if it says
       // so itself, and never because of a datagram in its name.
       if (sender !== this.#self && (!ignoreRefusal || oldMembers.includes(sender))) {
-        this.#fail(sender, current ? { kind: 'refuses', whom: [...join.failedList] } : SILENT)
+        this.#fail(
+          sender,
+          current ? { kind: 'refuses', whom: this.#stays(join) ? refusedBy(join) : [...join.failedList] } : SILENT,
+        )
       }
     } else if (oldMembers.includes(sender)) {
+      const largest = failedWithin ? [] : largestSet()
       for (const processor of join.failedList) {
+        // Between a node of the largest set and one outside, this node believes the one inside.
+        if (largest.includes(sender) !== largest.includes(processor)) {
+          if (largest.includes(sender)) this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
+          continue
+        }
         if (this.#takesTheOtherSide(join, processor)) continue
         this.#fail(processor, current && processor !== sender ? this.#groundsOfRumour(processor, sender) : SILENT)
       }
     }
     // The failed list of an outsider changes nothing. An answer to it would be answered in turn, without end.
     return this.proc.size + this.failed.size > before ? 'merged' : 'nothing'
+  }
+
+  /** The sender of the join yields, and leaves the ring to this node among others. */
+  #stays({ notes }: Join): boolean {
+    return notes?.yieldsTo.includes(this.#self) ?? false
   }
 
   /** Returns false for a join older than the sender's newest: it does not show which node listed a failure first. */
@@ -217,7 +251,7 @@ export class GatherSets {
     if (ringSeq < newest) return false
     if (this.proc.has(systemFrom)) {
       this.#answering.add(systemFrom)
-      this.#heard.set(systemFrom, { ringSeq, failed: [...join.failedList] })
+      this.#heard.set(systemFrom, { ringSeq, failed: refusedBy(join) })
     }
     return true
   }
@@ -267,6 +301,11 @@ export class GatherSets {
     // A new map, because `grounds` was handed out: its users keep the old one.
     this.#grounds = new Map()
   }
+}
+
+/** A node that yields lists all others as failed, but it refuses only those that it does not hear. */
+function refusedBy({ failedList, notes }: Join): readonly Processor[] {
+  return (notes?.yieldsTo.length ? notes.unheard : undefined) ?? [...failedList]
 }
 
 function within(list: readonly Processor[], set: ReadonlySet<Processor>): boolean {

@@ -7,7 +7,7 @@
 //
 // In: joins, commit tokens, signs of other rings, timeouts. Out: joins, commit tokens, the first token of a ring,
 // configuration changes. What the token does on its rounds is in single-ring.ts, what becomes of messages in
-// ordering.ts.
+// ordering.ts, and which processors count as failed in verdicts.ts.
 
 import {
   type CommitToken,
@@ -24,16 +24,19 @@ import {
   sameRingId,
 } from '../wire/generation.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
+import { Connectivity } from './connectivity.js'
 import { ControlMessages } from './control-messages.js'
 import type { RingEnvironment } from './environment.js'
 import { CONTINUOUS_GATHER_MAX, type GatherReason } from './events.js'
-import { GatherSets, type JoinEffect } from './gather-sets.js'
+import { GatherSets } from './gather-sets.js'
+import { JoinPace } from './join-pace.js'
 import type { Ordering } from './ordering.js'
 import { Outsiders } from './outsiders.js'
 import { PauseDetector } from './pause-detector.js'
 import { Recovery } from './recovery.js'
 import { seqNext } from './sequence.js'
 import { type ConfigurationChange, ringIdentity, type TotemState } from './types.js'
+import { Verdicts } from './verdicts.js'
 import { agreedWindow, offerWindow } from './window-offer.js'
 
 /** What a byte of a frame takes of a receive buffer: the kernel counts the memory around it, too. */
@@ -54,6 +57,12 @@ const RING_SEQ_MAX = 2 ** 52
  */
 const LOST_RINGS_COUNTED = 128
 
+/** Follows the state of the node. */
+export interface MembershipWatcher {
+  gatherEntered(): void
+  ringInstalled(): void
+}
+
 export class Membership {
   /** The ring installed last, or the one being formed. */
   readonly ring: RingId = createRingId()
@@ -67,6 +76,8 @@ export class Membership {
   /** The ring installed last. Its messages are kept until the next installation. */
   readonly #oldRing = createRingId()
   #highestRingSeq = 0
+  /** Of the last ring that was proposed to this node in vain. */
+  #declinedSeq = 0
   /** The marks of the old ring's messages were saved. This happens once between two installations. */
   #snapshotTaken = false
   /** Members of the ring installed last, in ring order. */
@@ -85,6 +96,10 @@ export class Membership {
   readonly #sets: GatherSets
   /** How long the present round of GATHER waits for consensus. */
   #consensusMs = 0
+  readonly #pace: JoinPace
+  readonly #verdicts: Verdicts
+  readonly #connectivity: Connectivity
+  readonly #watcher: MembershipWatcher
   readonly #outsiders: Outsiders
   readonly #recovery = new Recovery()
   /** This node could not receive the ring's messages: it forms a ring of its own next. */
@@ -100,13 +115,22 @@ export class Membership {
    */
   #lostRings = 0
 
-  constructor(environment: RingEnvironment, ordering: Ordering) {
+  constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
+    this.#watcher = watcher
+    this.#connectivity = new Connectivity(environment)
     this.#environment = environment
     this.#ordering = ordering
     this.#self = environment.self
     const { wire } = environment
     this.#sets = new GatherSets(environment.self, (a, b) => wire.compare(a, b))
     this.#outsiders = new Outsiders(environment.self)
+    this.#pace = new JoinPace(environment)
+    this.#verdicts = new Verdicts(environment, {
+      sets: this.#sets,
+      connectivity: this.#connectivity,
+      outsiders: this.#outsiders,
+      members: () => this.#members,
+    })
     this.messages = new ControlMessages(environment)
   }
 
@@ -133,6 +157,16 @@ export class Membership {
     return (this.#state === 'recovery' ? this.#newMemberIds : this.#memberIds).includes(nodeId)
   }
 
+  /** In GATHER: the processors with which a ring is to be formed, this one included. */
+  candidates(): Processor[] {
+    return this.#sets.candidates()
+  }
+
+  /** Whether another processor is in the ring, or in the one that is being formed. */
+  expects(processor: Processor): boolean {
+    return processor !== this.#self && this.#sets.proc.has(processor) && !this.#sets.failed.has(processor)
+  }
+
   /** The originator is a member, and its node id fits. Any other message of this ring is forged (B4). */
   isOrigin(mcast: McastHeader): boolean {
     return this.#state === 'recovery'
@@ -146,6 +180,7 @@ export class Membership {
     this.ring.seq = ringSequence + 1
     this.#highestRingSeq = this.ring.seq
     this.restartPauses()
+    this.#connectivity.changeBegan()
     this.enterGather('interfaceChange')
   }
 
@@ -161,6 +196,7 @@ export class Membership {
     this.#ordering.log.abandonRecovery()
     this.#ordering.hold.isHeld = false
     this.#originatedToken = false
+    if (this.#state === 'operational') this.#connectivity.changeBegan()
     if (this.#state === 'commit' || this.#state === 'recovery') this.#sets.carryGrounds()
     if (this.#state === 'recovery') this.#lostRings = (this.#lostRings + 1) % LOST_RINGS_COUNTED
     this.#sets.proc.add(this.#self)
@@ -168,6 +204,7 @@ export class Membership {
     if (announced) this.announceJoin()
     timers.startIn('join', timers.parameters.joinMs)
     this.#consensusMs = timers.parameters.consensusMs
+    this.#verdicts.roundBegan(this.#consensusMs)
     timers.startIn('consensus', this.#consensusMs)
     timers.cancel('token')
     timers.cancel('tokenWarning')
@@ -178,6 +215,7 @@ export class Membership {
     timers.cancel('heartbeat')
     this.#sets.resetConsensus()
     this.#state = 'gather'
+    this.#watcher.gatherEntered()
     stats.gather_entered++
     event({ kind: 'gatherEntered', reason })
     observer?.entered?.('gather', reason)
@@ -194,15 +232,12 @@ export class Membership {
   }
 
   announceJoin(): void {
-    const { timers, random } = this.#environment
-    const { sendJoinMs } = timers.parameters
-    if (sendJoinMs === 0) this.sendJoin()
-    // A delayed join says what is true when it is sent. Starting the timer again would delay it for ever.
-    else if (!timers.isRunning('sendJoin')) timers.startIn('sendJoin', random() * sendJoinMs)
+    if (this.#pace.allows(this.#sets.proc.size)) this.sendJoin()
   }
 
   sendJoin(): void {
-    this.messages.sendJoin(this.#sets, this.ring.seq)
+    this.#pace.sent()
+    this.messages.sendJoin(this.#sets, this.#joinSeq, this.#connectivity.notes(this.#sets.proc, this.#members))
   }
 
   receiveJoin(join: Join): void {
@@ -210,6 +245,7 @@ export class Membership {
     if (this.#discardAfterPause()) return
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
     this.#noteRingSeq(join.ringSeq)
+    if (this.#sets.proc.has(join.systemFrom)) this.#connectivity.joinCame(join)
     switch (this.#state) {
       case 'operational':
         if (this.#mayInterrupt(join)) this.#processJoin(join)
@@ -221,7 +257,7 @@ export class Membership {
       case 'recovery':
         if (!this.#newMembers.includes(join.systemFrom) || join.ringSeq < this.ring.seq) return
         this.#noteLeave(join)
-        if (this.#sets.hasRoomFor(join)) this.#absorb(join)
+        if (this.#sets.hasRoomFor(join)) this.#verdicts.absorb(join)
         this.enterGather(this.#state === 'recovery' ? 'joinInRecovery' : 'joinInCommit')
         break
     }
@@ -241,7 +277,7 @@ export class Membership {
   #processJoin(join: Join): void {
     this.#noteLeave(join)
     if (!this.#sets.hasRoomFor(join) && !this.#sets.startAgainFor(join, this.#members)) return
-    const effect = this.#absorb(join)
+    const effect = this.#verdicts.absorb(join)
     if (effect === 'merged') {
       // If this join lists this node as failed, answer with the next periodic join, not at once. Example: 1 and 2 list
       // each other as failed, and the other nodes believe the join that comes first. An answer of 2 that overtakes the
@@ -257,30 +293,12 @@ export class Membership {
         this.#proposeRing()
         return
       }
-      if (this.#isLowestCandidate()) {
+      if (this.#isLowestCandidate() && !this.#connectivity.isYielding) {
         this.#proposeRing()
         return
       }
     }
     if (this.#state === 'operational') this.enterGather('joinInOperational')
-  }
-
-  #absorb(join: Join): JoinEffect {
-    const { timers, wire, event } = this.#environment
-    const { failed } = this.#sets
-    const known = failed.size
-    const sender = join.systemFrom
-    const wasFailed = failed.has(sender)
-    const effect = this.#sets.absorb(join, this.#members, this.#outsiders.ignoresRefusalOf(sender, timers.now))
-    if (!wasFailed && failed.has(sender)) {
-      this.#outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
-    }
-    if (failed.size > known) {
-      const because = join.leave ? 'leaves' : join.failedList.includes(this.#self) ? 'holdsMe' : 'names'
-      const nodeIds = this.nodeIds([...failed].slice(known))
-      event({ kind: 'heldForFailed', nodeIds, by: wire.nodeIdOf(sender), because })
-    }
-    return effect
   }
 
   #noteLeave(join: Join): void {
@@ -302,7 +320,11 @@ export class Membership {
   }
 
   consensusTimeout(): void {
-    const { timers, stats, event } = this.#environment
+    if (!this.#verdicts.extendsRound()) this.#endRound()
+  }
+
+  #endRound(): void {
+    const { timers, stats } = this.#environment
     stats.consensus_timeouts++
     if (this.#sets.agreed()) {
       // Only the commit token of the representative is missing. Wait for it like for any token.
@@ -310,9 +332,19 @@ export class Membership {
       timers.startToken()
       return
     }
-    const silent = this.#sets.failSilent()
-    event({ kind: 'silentProcessors', nodeIds: this.nodeIds(silent) })
+    this.#verdicts.failUnagreed()
     this.enterGather('consensusTimeout')
+  }
+
+  /** The hosts of these processors refuse datagrams. */
+  daemonsDied(processors: readonly Processor[]): void {
+    this.#verdicts.failRefusing(processors)
+    this.enterGather('daemonDied')
+  }
+
+  /** The hosts of these processors answer nothing; said again and again while that lasts. */
+  hostsSilent(processors: readonly Processor[]): void {
+    if (this.#state !== 'gather' || this.#verdicts.failSilentHosts(processors)) this.enterGather('hostSilent')
   }
 
   tokenTimeout(): void {
@@ -326,8 +358,9 @@ export class Membership {
         break
       }
       case 'gather':
+        if (this.#verdicts.extendsRound()) break
         stats.gather_token_lost++
-        this.consensusTimeout()
+        this.#endRound()
         this.enterGather('consensusTimeoutExpired')
         break
       case 'commit':
@@ -373,12 +406,20 @@ export class Membership {
       this.#admitInGather(sender, 'foreignMessageInGather')
     } else if (
       this.#state === 'operational' &&
-      this.#outsiders.admitsMcast(mcast, this.ring, this.#members, this.#environment.timers.now)
+      this.#outsiders.admitsMcast(mcast, this.ring, this.#members, this.#environment.timers.now) &&
+      !this.#isRelayed(mcast)
     ) {
       if (this.#sets.admit(sender)) this.enterGather('foreignMessageInOperational')
     } else {
       this.#environment.stats.rx_msg_dropped++
     }
+  }
+
+  /** Another node has sent the message of an absent one again. That does not show that the way from there is open. */
+  #isRelayed({ systemFrom, nodeId }: McastHeader): boolean {
+    const { lower, timers } = this.#environment
+    if (lower.signs === undefined || !this.#outsiders.isAbsent(systemFrom)) return false
+    return lower.signs.heardAt(nodeId) < timers.now - timers.parameters.joinMs
   }
 
   receiveMergeDetect({ ring, systemFrom, targetNodeId }: MergeDetect): void {
@@ -434,12 +475,11 @@ export class Membership {
       case 'operational':
         return
       case 'gather':
-        if (
-          token.ring.seq > this.ring.seq &&
-          token.ring.seq <= this.#highestRingSeq + RING_SEQ_STEP_MAX &&
-          isAgreedProposal(token, this.#sets.candidates(), this.#self, this.#environment.wire)
-        ) {
+        if (token.ring.seq <= this.#joinSeq || token.ring.seq > this.#highestRingSeq + RING_SEQ_STEP_MAX) return
+        if (isAgreedProposal(token, this.#sets.candidates(), this.#self, this.#environment.wire)) {
           this.#enterCommit(token)
+        } else if (token.members[token.memberIndex] === this.#self && this.expects(token.members[0] as Processor)) {
+          this.#decline(token)
         }
         return
       case 'commit':
@@ -454,6 +494,21 @@ export class Membership {
         }
         return
     }
+  }
+
+  /**
+   * The sets of this node have grown since it agreed to this ring. The nodes before it are in COMMIT, and would ignore
+   * its joins until their token times out. A join with the number of their ring calls them back at once.
+   */
+  #decline(token: CommitToken): void {
+    this.#noteRingSeq(token.ring.seq)
+    this.#declinedSeq = Math.min(token.ring.seq, this.#highestRingSeq)
+    this.announceJoin()
+  }
+
+  /** The ring sequence number in this node's joins. */
+  get #joinSeq(): number {
+    return Math.max(this.ring.seq, this.#declinedSeq)
   }
 
   #enterCommit(token: CommitToken): void {
@@ -631,7 +686,15 @@ export class Membership {
     stats.continuous_gather = 0
     this.pauses.restart(timers.now)
     copyRingId(this.ring, this.#oldRing)
+    this.#watcher.ringInstalled()
     event({ kind: 'operationalEntered', ring })
+    const ways = this.#connectivity.ringInstalled(this.#members)
+    if (ways.length > 0) {
+      event({
+        kind: 'waysBroken',
+        ways: ways.map(way => ({ from: wire.nodeIdOf(way.from), to: wire.nodeIdOf(way.to) })),
+      })
+    }
     event({
       kind: 'membershipFormed',
       ring,

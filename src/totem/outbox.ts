@@ -106,7 +106,8 @@ export class Outbox {
       this.#multicast(frame, seq, ring)
       sent++
     }
-    if (sent > 0) this.#log.high = token.seq
+    // Only a forged message or token puts the highest message received above the token's number.
+    if (sent > 0 && seqLess(this.#log.high, token.seq)) this.#log.high = token.seq
     return sent
   }
 

@@ -71,6 +71,10 @@ export class Outsiders {
     return this.#absent.size > 0
   }
 
+  isAbsent(processor: Processor): boolean {
+    return this.#absent.has(processor)
+  }
+
   /** Absent processors that this node calls by name: they refused, so the next attempt is theirs. */
   awaited(): Iterable<Processor> {
     return this.#absent.refusing()

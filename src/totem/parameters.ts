@@ -34,6 +34,10 @@ export interface TotemParameters {
   /** Token visits during which a message may be missing before it is requested. */
   readonly missCountConst: number
   readonly cancelTokenHoldOnRetransmit: boolean
+  /** A node whose host refuses datagrams is declared failed at once (see failure-detector.ts). */
+  readonly removesDeadDaemons: boolean
+  /** The same for a node whose host answers nothing for a second. */
+  readonly removesSilentHosts: boolean
   /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
   readonly netMtu: number
 }
@@ -57,5 +61,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   windowOffer: 0,
   missCountConst: 5,
   cancelTokenHoldOnRetransmit: false,
+  removesDeadDaemons: false,
+  removesSilentHosts: false,
   netMtu: 1500,
 }

@@ -18,12 +18,14 @@ import {
   type WireGeneration,
 } from '../wire/generation.js'
 import { createTotemStats, type TotemEvent } from './events.js'
+import { FailureDetector } from './failure-detector.js'
 import { type Frame, FramePool } from './frame.js'
 import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
 import { Membership } from './membership.js'
 import { Ordering } from './ordering.js'
 import type { TotemParameters } from './parameters.js'
 import { WRAPPER } from './receive-log.js'
+import { SelfDoubt } from './self-doubt.js'
 import { seqLess, seqNext } from './sequence.js'
 import { RingTimers } from './timers.js'
 import { TokenSamples } from './token-samples.js'
@@ -81,6 +83,8 @@ export class SingleRing {
   readonly #timers: RingTimers
   readonly #ordering: Ordering
   readonly #membership: Membership
+  readonly #detector: FailureDetector
+  readonly #doubt: SelfDoubt
   readonly #samples = new TokenSamples()
   readonly #headersPerFrame: number
   readonly #hasTrailingBytes: boolean
@@ -113,6 +117,7 @@ export class SingleRing {
       ? throwWhenBroken
       : reportWhenBroken(text => this.#event({ kind: 'invariantBroken', text }))
     this.#timers = new RingTimers(parameters)
+    this.#doubt = new SelfDoubt(() => lower.droppedInput?.() ?? 0)
     const environment = {
       nodeId,
       self: wire.processorOfNode(nodeId),
@@ -126,10 +131,15 @@ export class SingleRing {
       firstSeq,
       stats: this.stats,
       timers: this.#timers,
+      doubt: this.#doubt,
       pool: this.pool,
     }
     this.#ordering = new Ordering(environment, (seq, frame, previous) => this.#deliver(seq, frame, previous))
-    this.#membership = new Membership(environment, this.#ordering)
+    this.#membership = new Membership(environment, this.#ordering, {
+      gatherEntered: () => this.#detector.resume(),
+      ringInstalled: () => this.#detector.ringInstalled(),
+    })
+    this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)
   }
 
   // ---- what the driver calls -------------------------------------------------------------------------------------
@@ -145,6 +155,16 @@ export class SingleRing {
     if (!this.#running) return
     this.#timers.now = now
     this.#membership.enterGather('interfaceChange')
+  }
+
+  /**
+   * The host of a node has refused a datagram: its port is closed. Call this after the datagrams that came earlier have
+   * been handed in.
+   */
+  refused(now: number, nodeId: number): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    this.#detector.refused(this.#wire.processorOfNode(nodeId))
   }
 
   /** Forms the ring again, as if the token had been lost. */
@@ -163,9 +183,11 @@ export class SingleRing {
     const { netMtu, heartbeatMs } = this.#timers.parameters
     this.#timers.parameters = { ...parameters, netMtu, heartbeatMs }
     this.#ordering.setLimits(parameters)
+    if (!this.#running) return
+    this.#detector.parametersChanged()
     // Beats come five times in a token timeout. With a shorter timeout, the time since the last beat of the old, slower
     // pace would look like a pause.
-    if (this.#running) this.#membership.restartPauses()
+    this.#membership.restartPauses()
   }
 
   get tokenTimeoutMs(): number {
@@ -194,6 +216,7 @@ export class SingleRing {
     const timers = this.#timers
     const membership = this.#membership
     timers.now = now
+    this.#doubt.woke(now, now - timers.next())
     for (let timer = timers.takeDue(now); timer !== null; timer = timers.takeDue(now)) {
       const { state } = membership
       switch (timer) {
@@ -216,6 +239,7 @@ export class SingleRing {
           break
         case 'join':
           if (state !== 'gather') break
+          this.#doubt.checkSocket(now)
           membership.announceJoin()
           timers.startIn('join', timers.parameters.joinMs)
           break
@@ -233,6 +257,12 @@ export class SingleRing {
           break
         case 'pause':
           this.#beat()
+          break
+        case 'probe':
+          this.#detector.probe()
+          break
+        case 'examine':
+          this.#detector.examine()
           break
       }
     }
@@ -262,9 +292,9 @@ export class SingleRing {
         } else this.#reject('mcast', from)
         break
       case MessageType.mergeDetect:
-        if (wire.readMergeDetect(buf, off, len, this.#mergeDetect)) {
-          this.#membership.receiveMergeDetect(this.#mergeDetect)
-        } else this.#reject('memb_merge_detect', from)
+        if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
+        else if (this.#mergeDetect.probe === undefined) this.#membership.receiveMergeDetect(this.#mergeDetect)
+        else this.#detector.receiveProbe(this.#mergeDetect)
         break
       case MessageType.join:
         if (wire.readJoin(buf, off, len, this.#join)) {
@@ -391,6 +421,7 @@ export class SingleRing {
     const { state } = membership
     this.#invariant(log.isRecovering === (state === 'recovery'), 'the marks count for the ring whose token goes round')
     history.beginVisit(token)
+    this.#detector.tokenCame(this.#timers.now)
     this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
     this.#ordering.hold.decide(membership.isRepresentative, this.#timers.parameters.seqnoUnchangedConst)
     let moreSafe = false

@@ -18,6 +18,8 @@ export const TIMER_NAMES = [
   'call',
   'pause',
   'heartbeat',
+  'probe',
+  'examine',
 ] as const
 export type TimerName = (typeof TIMER_NAMES)[number]
 

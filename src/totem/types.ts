@@ -34,10 +34,21 @@ export interface ConfigurationChange {
   readonly previous: RingIdentity
 }
 
+/** What a transport knows of other nodes. Times are those that the ring is told; -Infinity: never. */
+export interface LifeSigns {
+  /** When the last datagram of the node's daemon came. */
+  heardAt(nodeId: number): number
+  /** Asks the daemon for an answer on every link. Left out where C daemons answer nothing of that kind. */
+  ping?(nodeId: number): void
+  /** Asks the node's host, whose kernel answers also while the daemon is paused. */
+  askHost(nodeId: number): void
+  hostAnsweredAt(nodeId: number): number
+}
+
 /** The layer below. Byte ranges are valid during the call: a layer that keeps them copies them. */
 export interface TotemLower {
   /**
-   * To one processor, named by node id: tokens only. Everything multicast before has to leave first.
+   * To one processor, named by node id: tokens and probes. Everything multicast before has to leave first.
    * The node itself may be the target (a ring of one).
    */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
@@ -52,6 +63,10 @@ export interface TotemLower {
   persistRingSequence(seq: number): void
   /** How many bytes the receive buffers hold before something is lost. Left out: more than any window has. */
   receiveRoom?(): number
+  /** A counter of the datagrams that the receive buffers have dropped. Left out: they drop none. */
+  droppedInput?(): number
+  /** Left out where the transport reports no refusals. Only timeouts find failed nodes then. */
+  readonly signs?: LifeSigns | undefined
   /**
    * The datagram being received is a join of that node (0: a leave message). Called before the ring acts on it, so that
    * the answer finds an address that was learned from its source.

@@ -30,6 +30,8 @@ export type HeaderReject = 'short' | 'magic' | 'version' | 'type'
 export const PROCESSOR_COUNT_MAX = 384
 /** A token holds at most this many retransmission requests. */
 export const RETRANSMIT_ENTRIES_MAX = 30
+/** A join passes on at most this many broken ways. */
+export const BROKEN_WAYS_MAX = 64
 /** The largest frame that a sort queue takes (spec: totem 1). */
 export const FRAME_SIZE_MAX = 65536
 
@@ -87,11 +89,42 @@ export interface McastHeader {
   guarantee: number
 }
 
+/**
+ * A probe is a merge detect message to one member. It has one of these in the header's field `encapsulated`, where the
+ * C engine writes 0 and does not look. Only 3.x has probes.
+ */
+export const Probe = { routine: 0x10, question: 0x11, answer: 0x12 } as const
+export type ProbeKind = (typeof Probe)[keyof typeof Probe]
+
 export interface MergeDetect {
   nodeId: number
   targetNodeId: number
   systemFrom: Processor
   ring: RingId
+  /** Absent in the message that announces a ring. */
+  probe?: ProbeKind | undefined
+}
+
+/** Why a node counts as failed before any timeout: its host refuses datagrams, or answers nothing. */
+export type Evidence = 'refused' | 'silent'
+
+/** What `from` sends does not reach `to`. */
+export interface BrokenWay {
+  readonly from: Processor
+  readonly to: Processor
+}
+
+/** What a join of this engine may say beyond its lists, on the wire of 3.x. It names processors of its proc list. */
+export interface JoinNotes {
+  readonly evidence: ReadonlyMap<Processor, Evidence>
+  /** No joins of these reach the sender. Absent while it is too early to say. */
+  readonly unheard?: readonly Processor[]
+  /** The members of the sender's last ring. */
+  readonly lastRing: readonly Processor[]
+  /** The sender leaves the ring to these, because it does not hear all of them. */
+  readonly yieldsTo: readonly Processor[]
+  /** Ways between other nodes, which the sender hears both. */
+  readonly relayed: readonly BrokenWay[]
 }
 
 export interface Join {
@@ -103,6 +136,7 @@ export interface Join {
   procList: Processor[]
   failedList: Processor[]
   ringSeq: number
+  notes?: JoinNotes | undefined
 }
 
 export interface CommitEntry {

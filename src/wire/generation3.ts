@@ -18,12 +18,14 @@ import {
   type MessageTypeCode,
   type OrfToken,
   PROCESSOR_COUNT_MAX,
+  Probe,
   type Processor,
   RETRANSMIT_ENTRIES_MAX,
   type RingId,
   type TokenHoldCancel,
   type WireGeneration,
 } from './generation.js'
+import { readNotes, writeNotes } from './join-notes.js'
 
 // Common header. The magic's two bytes, as read, tell the sender's byte order.
 //
@@ -89,7 +91,7 @@ const MERGE_LENGTH = 29
 
 // memb_join (3); a leave has header nodeid 0:
 //   13            17       21       25         33
-//   | system_from | n proc | m fail | ring_seq | n x u32 | m x u32
+//   | system_from | n proc | m fail | ring_seq | n x u32 | m x u32 | notes, if any (join-notes.ts)
 //   | u32         | u32    | u32    | u64      |
 const JOIN_SYSTEM_FROM = 13
 const JOIN_PROC_ENTRIES = 17
@@ -116,6 +118,7 @@ const ENTRY_LENGTH = 24
 const CANCEL_RING = 13
 const CANCEL_LENGTH = 25
 
+const PROBES = Object.values(Probe)
 const NODE_ID_LENGTH = 4
 /** No processor has this node id. It marks a leave in the header; anywhere else where one is named, it is malformed. */
 const NOBODY = 0
@@ -261,6 +264,7 @@ class Generation3 implements WireGeneration {
     into.nodeId = this.header.nodeId
     into.targetNodeId = this.header.targetNodeId
     into.systemFrom = readU32(buf, off + MERGE_SYSTEM_FROM, this.#little)
+    into.probe = PROBES.find(probe => probe === this.header.encapsulated)
     if (into.systemFrom === NOBODY) return false
     return readRing(buf, off + MERGE_RING, this.#little, into.ring)
   }
@@ -281,10 +285,10 @@ class Generation3 implements WireGeneration {
     into.leave = this.header.nodeId === NOBODY
     into.ringSeq = ringSeq
     const failedAt = off + JOIN_LISTS + procs * NODE_ID_LENGTH
-    return (
-      readNodeIds(buf, off + JOIN_LISTS, procs, little, into.procList) &&
-      readNodeIds(buf, failedAt, failed, little, into.failedList)
-    )
+    if (!readNodeIds(buf, off + JOIN_LISTS, procs, little, into.procList)) return false
+    const listsEnd = this.joinLength(procs, failed)
+    into.notes = readNotes(into.procList, buf, off + listsEnd, len - listsEnd, little)
+    return readNodeIds(buf, failedAt, failed, little, into.failedList)
   }
 
   readCommitToken(buf: Uint8Array, off: number, len: number, into: CommitToken): boolean {
@@ -359,7 +363,7 @@ class Generation3 implements WireGeneration {
 
   writeMergeDetect(message: MergeDetect, buf: Uint8Array, off: number): number {
     const little = this.littleEndian
-    writeHeader(buf, off, MessageType.mergeDetect, 0, message.nodeId, message.targetNodeId, little)
+    writeHeader(buf, off, MessageType.mergeDetect, message.probe ?? 0, message.nodeId, message.targetNodeId, little)
     writeU32(buf, off + MERGE_SYSTEM_FROM, message.systemFrom, little)
     writeRing(buf, off + MERGE_RING, message.ring, little)
     return MERGE_LENGTH
@@ -374,7 +378,8 @@ class Generation3 implements WireGeneration {
     writeU32(buf, off + JOIN_FAILED_ENTRIES, join.failedList.length, little)
     writeU64(buf, off + JOIN_RING_SEQ, join.ringSeq, little)
     const failedAt = writeNodeIds(buf, off + JOIN_LISTS, join.procList, little)
-    return writeNodeIds(buf, failedAt, join.failedList, little) - off
+    const end = writeNodeIds(buf, failedAt, join.failedList, little)
+    return end - off + (join.notes === undefined ? 0 : writeNotes(join.notes, join.procList, buf, end, little))
   }
 
   writeCommitToken(token: CommitToken, buf: Uint8Array, off: number): number {

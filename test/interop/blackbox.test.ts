@@ -19,7 +19,7 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
     const theirTool = () => cluster.host(1).run('corosync-blackbox', [])
     /** What stands there for people, and in pieces for programs. */
     const EXPLAINED =
-      /notice {2}.{19} totem\(0\):15: Membership explained: node 2 stopped answering.*\ntrace {3}.{19} corosync-membership\/1\(1\):15: \{"schema"/
+      /notice {2}.{19} totem\(0\):15: Membership explained: node 2 stopped without leaving.*\ntrace {3}.{19} corosync-membership\/1\(1\):15: \{"schema"/
 
     before(async () => {
       cluster = await ServiceCluster.form(kinds)
@@ -41,7 +41,6 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
       it(`say why the membership changed after the daemon died of ${signal}`, async () => {
         await cluster.stop(2, 'SIGKILL')
         await cluster.settled([1])
-        // As soon as it is known whether the host still answers.
         await until('the explanation', EXPLAINED_MS, async () =>
           EXPLAINED.test((await cluster.host(1).run('qb-blackbox', ['/var/lib/corosync/fdata'])).stdout)
             ? true
@@ -51,11 +50,11 @@ for (const kinds of daemonRings(['ours', 'ours'])) {
         assert.match((await theirTool()).stdout, EXPLAINED)
         const ours = await cluster.host(1).run(process.execPath, [OURS, '--json'])
         const { membership } = JSON.parse(ours.stdout)
-        assert.match(membership.at(-1).summary, /^node 2 stopped answering/)
+        assert.match(membership.at(-1).summary, /^node 2 stopped without leaving/)
         assert.deepEqual(membership.at(-1).after.members, [1])
         const why = await cluster.host(1).run(process.execPath, [EXPLAIN, 'membership', '-n', '1'])
         assert.equal(why.code, 0)
-        assert.match(why.stdout, /^\S+ \S+ {2}Node 2 stopped answering.*\n {2}members 1, before 1 2\n/)
+        assert.match(why.stdout, /^\S+ \S+ {2}Node 2 stopped without leaving.*\n {2}members 1, before 1 2\n/)
         assert.match(
           why.stderr,
           /^corosync-explain: the daemon does not answer; these are the last records that it wrote, until /,

@@ -34,13 +34,15 @@ for (const { transport, ours } of RINGS)
       ])
     })
 
-    it('loses a killed C node after its token timeout, not before, and takes it back', async t => {
+    it('loses a C node without power after its token timeout, not before, and takes it back', async t => {
       const began = performance.now()
+      testbed.host(3).cut()
       await peers[2]!.kill()
       await converged(peers.slice(0, 2), [1, 2], SETTLE_MS)
       const took = performance.now() - began
       t.diagnostic(`noticed after ${took.toFixed(0)} ms`)
       assert.ok(took > 3650, `${took} ms is less than the token timeout`)
+      testbed.host(3).heal()
       peers[2]!.start()
       await converged(peers, [1, 2, 3], SETTLE_MS)
     })

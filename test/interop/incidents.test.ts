@@ -80,12 +80,9 @@ describe('corosync-explain membership', { skip: interopSkip() }, () => {
     stagedAt = Date.now()
     cluster.testbed.oneWayCut(1, 2)
     await says(1, /^node 2 still sends, but receives nothing from this node: the network is cut in that direction/)
-    await says(2, /^node 1 stopped sending, but its host answers: .*or the network drops its packets/)
-    // It sides with one of the two; the other is the one that it lost.
-    await says(
-      3,
-      /^node [12] was declared failed by node [12], but can reach this node: the network between them is cut/,
-    )
+    // A link of knet that fails one way is down both ways. Which of the two is lost depends on which notices first.
+    const pair = /lost to a cut in the network; (nodes 1 and 2|packets of node [12] do not reach node [12])/
+    for (const node of [2, 3]) await says(node, pair)
     cluster.heal()
     await cluster.settled()
   })

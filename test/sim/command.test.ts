@@ -82,7 +82,7 @@ describe('corosync-sim run', () => {
     for (const args of [
       ['run', '--seeds', '5'],
       ['run', '--seeds', '9..3'],
-      ['run', '--nodes', '17'],
+      ['run', '--nodes', '385'],
       ['run', '--wire', '2.3'],
       ['run', '--wire', '1.4', '--transport', 'knet'],
       ['run', '--faults', 'gravity'],

@@ -60,14 +60,6 @@ function scenarioOf(seed: number, nodes: number, cuts: readonly Cut[], gapMs: nu
   }
 }
 
-/**
- * All but one hear each other. But of two that give each other up at the same moment the others believe the one that
- * they hear first, which may not be the same for all: then there is a majority, where the number is odd.
- */
-function leastTogether(nodes: number, cuts: readonly Cut[]): number {
-  return cuts.length === 1 ? nodes - 1 : Math.floor(nodes / 2) + 1
-}
-
 interface Outcome {
   readonly result: RunResult
   /** Per node: when it changed its configuration, ms since the cut, and its members at the end of the cut. */
@@ -123,7 +115,7 @@ for (const nodes of [3, 5])
             assert.deepEqual(result.violations, [], story)
             assert.ok(membersAgree(seen), `a host has members that are elsewhere; ${story}`)
             const largest = Math.max(...seen.map(({ members }) => members.length))
-            assert.ok(largest >= leastTogether(nodes, cuts), `the largest ring has ${largest} members; ${story}`)
+            assert.ok(largest >= nodes - 1, `the largest ring has ${largest} members; ${story}`)
           }
         })
       }

@@ -145,6 +145,8 @@ async function daemonEnded(run: ToolRun, node: number, status: string): Promise<
 
 export const SHUTDOWN: ToolSetup = {
   nodes: 3,
+  // The recorded log ends while node 1 still waits for the timeouts.
+  config: { totem: '  remove_dead_daemons: no\n' },
   scenario: {
     files: ['12-shutdown'],
     logLines: /\[(?:CFG|SERV|QUORUM|MAIN) *\]|A new membership/,

@@ -5,12 +5,9 @@
 import type { KnetEndpointApi } from '../../knet/types.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 import { Errno } from '../../sys/errno.js'
-import { ErrorQueue } from '../../sys/error-queue.js'
+import { ERRORS_PER_TURN, ErrorQueue } from '../../sys/error-queue.js'
 
-/** Errors taken from a socket at a time; the rest makes it readable again. */
-const ERRORS_PER_TURN = 64
-/** News of a path: nobody listens at its end, or it leads nowhere; anything else is its MTU. */
-const REFUSED = 0
+/** News of a path: it leads nowhere; anything else is its MTU. */
 const NO_ROUTE = -1
 
 export class KnetErrors {
@@ -18,6 +15,8 @@ export class KnetErrors {
   readonly #linksOf: (fd: number) => readonly number[]
   readonly #queue = new ErrorQueue()
   readonly #news = new Map<number, number>()
+  /** Paths at whose end nobody listens, once for each refusal: they count when they repeat. */
+  readonly #refused: number[] = []
   #localMtu = 0
 
   /** `linksOf`: the links that use a socket. */
@@ -27,7 +26,7 @@ export class KnetErrors {
   }
 
   get hasNews(): boolean {
-    return this.#news.size > 0
+    return this.#news.size > 0 || this.#refused.length > 0
   }
 
   /** Takes what a socket has to say of datagrams sent earlier; false when it has nothing of that kind. */
@@ -42,12 +41,10 @@ export class KnetErrors {
       earlier = true
       const path = this.#paths.leadingTo(queue.destination.bytes, this.#linksOf(fd))
       if (path === undefined) continue
-      if (queue.errno !== Errno.EMSGSIZE) {
-        // A router may refuse in the name of a host that is down.
-        const refused = queue.errno === Errno.ECONNREFUSED && queue.fromTarget
-        this.#news.set(path, refused ? REFUSED : NO_ROUTE)
-        // Not every router says what would pass. The next look at the path finds that out.
-      } else if (queue.mtu > 0) this.#news.set(path, queue.mtu)
+      if (queue.isRefusal) this.#refused.push(path)
+      else if (queue.errno !== Errno.EMSGSIZE) this.#news.set(path, NO_ROUTE)
+      // Not every router says what would pass. The next look at the path finds that out.
+      else if (queue.mtu > 0) this.#news.set(path, queue.mtu)
     }
     return earlier
   }
@@ -70,10 +67,10 @@ export class KnetErrors {
 
   tell(now: number, endpoint: KnetEndpointApi): void {
     for (const [path, mtu] of this.#news) {
-      if (mtu === REFUSED) endpoint.pathRefused(now, path, 'unreachable')
-      else if (mtu === NO_ROUTE) endpoint.pathRefused(now, path, 'no-route')
+      if (mtu === NO_ROUTE) endpoint.pathRefused(now, path, 'no-route')
       else endpoint.pathShrunk(now, path, mtu)
     }
     this.#news.clear()
+    for (const path of this.#refused.splice(0)) endpoint.pathRefused(now, path, 'unreachable')
   }
 }

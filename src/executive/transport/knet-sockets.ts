@@ -53,6 +53,11 @@ export class KnetSockets {
     return this.#nextTry
   }
 
+  /** Datagrams that the receive buffers had no room for. */
+  get dropped(): number {
+    return [...this.#places.values()].reduce((sum, { socket }) => sum + (socket?.dropped ?? 0), 0)
+  }
+
   /** What is needed from now on. Sockets that still are stay. */
   arrange(now: number, ends: readonly LocalEnd[]): void {
     const places = new Map<string, Place>()
@@ -141,18 +146,17 @@ export class KnetSockets {
     const granted = socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
     socket.growSendBuffer(RECEIVE_BUFFER_BYTES)
     log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
+    socket.keepErrors()
     if (socket.family === 4) {
       // The address need not be there yet: links come up when it is.
       socket.setInt(SOL_IP, SocketOption.IP_FREEBIND, 1)
       socket.setInt(SOL_IP, SocketOption.IP_MTU_DISCOVER, PMTUDISC_PROBE)
-      socket.setInt(SOL_IP, SocketOption.IP_RECVERR, 1)
       socket.trySetInt(SOL_IP, SocketOption.IP_TOS, typeOfService === 0 ? LOW_DELAY : typeOfService)
     } else {
       socket.setInt(SOL_IPV6, SocketOption.IPV6_V6ONLY, 1)
       socket.setInt(SOL_IPV6, SocketOption.IPV6_FREEBIND, 1)
       socket.setInt(SOL_IPV6, SocketOption.IPV6_MTU_DISCOVER, PMTUDISC_PROBE)
       socket.setInt(SOL_IPV6, SocketOption.IPV6_DONTFRAG, 1)
-      socket.setInt(SOL_IPV6, SocketOption.IPV6_RECVERR, 1)
       if (typeOfService !== 0) socket.trySetInt(SOL_IPV6, SocketOption.IPV6_TCLASS, typeOfService)
     }
     // Last: the kernel derives a priority from IP_TOS.

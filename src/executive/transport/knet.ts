@@ -3,7 +3,6 @@
 // packets for the node.
 
 import { sameAddress } from '../../config/addresses.js'
-import { isLinkLocal, parseIp, sameIp } from '../../config/ip.js'
 import type { CryptoConfiguration, KnetConfiguration } from '../../config/types.js'
 import { createCompression } from '../../crypto/compression.js'
 import { createPacketSecurity } from '../../crypto/packet-security.js'
@@ -11,7 +10,7 @@ import { UnavailableAlgorithmError } from '../../crypto/primitives.js'
 import { KnetEndpoint } from '../../knet/endpoint.js'
 import type { KnetSettings, PacketCompression, PacketSecurity } from '../../knet/types.js'
 import { TransportError } from '../../net/driver.js'
-import { hostAddresses } from '../../net/host-addresses.js'
+import { scopeOf } from '../../net/host-addresses.js'
 import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../net/knet-paths.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import { TransportStats } from '../../net/stats.js'
@@ -21,6 +20,8 @@ import type { LinkStatusSource } from '../../services/cfg/types.js'
 import type { StatsMap } from '../../services/cmap/stats-map.js'
 import { NativeMemory } from '../../sys/native.js'
 import { SOCKADDR_SIZE } from '../../sys/sockaddr.js'
+import type { LifeSigns } from '../../totem/types.js'
+import { HostEcho } from './host-echo.js'
 import { KnetErrors } from './knet-errors.js'
 import { KnetReceiver } from './knet-receive.js'
 import { type KnetSocket, KnetSockets } from './knet-sockets.js'
@@ -41,6 +42,13 @@ export class KnetTransport implements RingTransport {
   /** The sockets may be there or not: the node goes on alone, and finds the others when links come up. */
   readonly linkState: LinkStateName = 'up'
   readonly endpoint: KnetEndpoint
+  readonly signs: LifeSigns = {
+    heardAt: nodeId => this.endpoint.heardAt(nodeId),
+    ping: nodeId => this.endpoint.ping(this.#host.clock(), nodeId),
+    askHost: nodeId => this.#echo.ask(nodeId),
+    hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+  }
+  readonly #echo: HostEcho
   readonly #config: KnetTransportConfig
   readonly #host: TransportHost
   readonly #paths: KnetPaths
@@ -68,6 +76,7 @@ export class KnetTransport implements RingTransport {
     const { log, clock } = host
     this.#config = config
     this.#host = host
+    this.#echo = new HostEcho(host, nodeId, other => this.addressesOf(other))
     this.#members = members
     this.#settings = settings
     this.#ports = ports
@@ -105,7 +114,10 @@ export class KnetTransport implements RingTransport {
       linkMode,
       settings,
       output: this.#transmitter,
-      upper: { receive: (now, buf, off, len, from) => this.#receive(now, buf, off, len, from) },
+      upper: {
+        receive: (now, buf, off, len, from) => this.#receive(now, buf, off, len, from),
+        refused: (now, other) => this.#node!.refused?.(now, other),
+      },
       log,
       security: this.#firstSecurity(crypto),
       compression: this.#compressionOf(compression),
@@ -146,6 +158,10 @@ export class KnetTransport implements RingTransport {
   discardInput(): number {
     this.#discarding = true
     return 0
+  }
+
+  droppedInput(): number {
+    return this.#sockets.dropped
   }
 
   flush(): void {
@@ -273,6 +289,7 @@ export class KnetTransport implements RingTransport {
   close(): void {
     this.#transmitter.flush()
     this.#sockets.close()
+    this.#echo.close()
   }
 
   // ---- members, links, keys --------------------------------------------------------------------------------------
@@ -353,11 +370,4 @@ export class KnetTransport implements RingTransport {
 
 function securityOf(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
   return crypto === undefined ? undefined : createPacketSecurity(crypto)
-}
-
-/** The interface that a link-local address belongs to; 0 for other addresses. */
-function scopeOf(address: string): number {
-  const parsed = parseIp(address)
-  if (parsed === undefined || !isLinkLocal(parsed.bytes)) return 0
-  return hostAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
 }

@@ -14,6 +14,7 @@ import { SysError } from '../../sys/errno.js'
 import { NativeMemory } from '../../sys/native.js'
 import type { InterfaceAddress } from '../../sys/netlink.js'
 import { SOCKADDR_SIZE } from '../../sys/sockaddr.js'
+import { PlainErrors } from './plain-errors.js'
 import { type DatagramTaker, Receiver } from './plain-receive.js'
 import { closeRingSockets, openRingSockets, type RingSockets } from './plain-sockets.js'
 import { Transmitter } from './plain-transmit.js'
@@ -29,6 +30,8 @@ export interface PlainLinkOptions {
   readonly mayStartDown: boolean
   /** Addresses are learned from join messages. */
   readonly learn: boolean
+  /** The sockets report hosts that refuse datagrams. */
+  readonly keepsErrors: boolean
   /** The interface is there for the first time, or missing where that is allowed. */
   readonly started: (now: number) => void
   /** The interface went down, came up or changed its address after the start. */
@@ -40,12 +43,13 @@ export class PlainLink {
   readonly transmitter: Transmitter
   readonly receiver: Receiver
   readonly state: LinkState
+  readonly errors: PlainErrors | undefined
   readonly #config: PlainTransportConfig
   readonly #host: TransportHost
   #sockets: RingSockets | undefined
   #failure: TransportError | undefined
 
-  constructor({ config, host, stats, refusals, mayStartDown, learn, started, changed }: PlainLinkOptions) {
+  constructor({ config, host, stats, refusals, mayStartDown, learn, keepsErrors, started, changed }: PlainLinkOptions) {
     this.#config = config
     this.#host = host
     const { bindExact, downcheckMs, nodeId, offload } = config
@@ -54,9 +58,12 @@ export class PlainLink {
     const sockaddrs = new NativeMemory(ADDRESS_PLACES * SOCKADDR_SIZE)
     this.book = new AddressBook(config.port, sockaddrs.bytes)
     this.#fillBook()
-    this.transmitter = new Transmitter(this.book, sockaddrs, offload, stats, host.log, host.clock)
+    const errors = keepsErrors ? new PlainErrors(this.book) : undefined
+    this.errors = errors
+    const mayRetry = (fd: number, errno: number): boolean => errors?.wasEarlier(fd, errno) ?? false
+    this.transmitter = new Transmitter(this.book, sockaddrs, offload, stats, host.log, host.clock, mayRetry)
     const blockUnlisted = config.transport === 'udpu' && config.blockUnlistedIps
-    this.receiver = new Receiver({ host, book: this.book, nodeId, blockUnlisted, learn, stats, refusals })
+    this.receiver = new Receiver({ host, book: this.book, nodeId, blockUnlisted, learn, stats, refusals, errors })
     this.state = new LinkState(
       { bind, bindExact, mayStartDown, downcheckMs },
       {
@@ -79,6 +86,11 @@ export class PlainLink {
   /** How many bytes the receive buffer holds; 0 while the link is down. */
   get receiveRoom(): number {
     return this.#sockets?.receiveRoom ?? 0
+  }
+
+  /** Datagrams that the receive buffer had no room for. */
+  get dropped(): number {
+    return (this.#sockets?.group ?? this.#sockets?.token)?.dropped ?? 0
   }
 
   /** Who takes the packets that arrive. */
@@ -127,6 +139,7 @@ export class PlainLink {
     this.#sockets = opened
     this.book.setScope(at.index)
     try {
+      if (this.errors !== undefined) opened.sender.keepErrors()
       this.receiver.use(opened, at.address)
     } catch (error) {
       if (!(error instanceof SysError)) throw error

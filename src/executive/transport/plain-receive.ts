@@ -4,13 +4,15 @@
 
 import type { Refusals } from '../../knet/refusals.js'
 import { RateLimitedLog } from '../../log/rate-limit.js'
-import type { AddressBook } from '../../net/members.js'
+import { ADDRESS_PLACES, type AddressBook } from '../../net/members.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { DrivenNode } from '../../node/types.js'
 import { ReceiveBatch } from '../../sys/datagrams.js'
+import { Errno } from '../../sys/errno.js'
 import { Epoll } from '../../sys/layout.js'
 import type { NativeMemory } from '../../sys/native.js'
 import { sockaddrAddressOffset } from '../../sys/sockaddr.js'
+import type { PlainErrors } from './plain-errors.js'
 import type { RingSockets } from './plain-sockets.js'
 import type { TransportHost } from './transport.js'
 
@@ -47,6 +49,8 @@ export interface ReceiverOptions {
   readonly stats: TransportStats
   /** Takes what explains why a node does not join. */
   readonly refusals: Refusals
+  /** Undefined where the sockets keep no errors. */
+  readonly errors?: PlainErrors | undefined
 }
 
 export class Receiver {
@@ -55,6 +59,8 @@ export class Receiver {
   readonly #stats: TransportStats
   readonly #main = new ReceiveBatch(BATCH_MESSAGES)
   readonly #rejections: RateLimitedLog
+  /** When the last datagram of each member came, by its place in the book. */
+  readonly #heardAt = new Float64Array(ADDRESS_PLACES).fill(Number.NEGATIVE_INFINITY)
   #tokens: ReceiveBatch | undefined
   #discards: ReceiveBatch | undefined
   #taker: DatagramTaker | undefined
@@ -89,16 +95,33 @@ export class Receiver {
 
   /** The sockets to read; undefined while the link is down. `own`: the address of this node. */
   use(sockets: RingSockets | undefined, own: Uint8Array | undefined): void {
-    const { host } = this.#options
+    const { host, errors } = this.#options
     const before = this.#sockets
-    if (before !== undefined) host.removeFd(before.token.fd)
-    if (before?.group !== undefined) host.removeFd(before.group.fd)
+    for (const socket of before === undefined ? [] : [before.token, before.sender, before.group]) {
+      if (socket !== undefined) host.removeFd(socket.fd)
+    }
     this.#sockets = sockets
     this.#own = own
-    if (sockets !== undefined) host.addFd(sockets.token.fd, Epoll.IN, () => this.#readToken())
-    if (sockets?.group === undefined) return
+    if (sockets === undefined) return
+    host.addFd(sockets.token.fd, Epoll.IN, (_now, events) => {
+      if ((events & Epoll.ERR) !== 0) errors?.take(sockets.token.fd)
+      this.#readToken()
+    })
+    if (sockets.group === undefined) return
+    if (errors === undefined) return
+    // Errors share the receive buffer with stray datagrams. Reading also clears an error that found no room there.
+    host.addFd(sockets.sender.fd, Epoll.IN, () => {
+      errors.take(sockets.sender.fd)
+      this.#drop(sockets.sender.fd)
+    })
     this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
     host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
+  }
+
+  /** When the last datagram from the address of a node came; -Infinity if none has. */
+  heardAt(nodeId: number): number {
+    const member = this.#options.book.get(nodeId)
+    return member === undefined ? Number.NEGATIVE_INFINITY : this.#heardAt[member.place]!
   }
 
   blockUnlisted(block: boolean): void {
@@ -184,7 +207,7 @@ export class Receiver {
     for (let round = 0; round < DISCARD_ROUNDS_MAX; round++) {
       const count = batch.receive(fd)
       for (let i = 0; i < count; i++) dropped += datagramsIn(batch.length(i), batch.segmentOf(i))
-      if (count < batch.size) return dropped
+      if (count === -Errno.EAGAIN || (count >= 0 && count < batch.size)) return dropped
     }
     return dropped
   }
@@ -196,8 +219,9 @@ export class Receiver {
     for (let round = 0; round < rounds; round++) {
       this.#stats.receiveCalls++
       const count = batch.receive(fd)
-      // Errors that the kernel reports here are about datagrams sent before; there is nothing to do about them.
-      if (count <= 0) return
+      if (count === 0 || count === -Errno.EAGAIN) return
+      // An error of a datagram sent before stands in the way of those received.
+      if (count < 0) continue
       this.#hand(batch, count)
       if (count < batch.size || discardings !== this.#discardings || this.#sockets === undefined) return
       if (this.#stats.receivedDatagrams > limit) return
@@ -247,7 +271,10 @@ export class Receiver {
       return undefined
     }
     const member = book.bySource(sources, off)
-    if (member !== undefined) return member.address.text
+    if (member !== undefined) {
+      this.#heardAt[member.place] = now
+      return member.address.text
+    }
     if (this.#blockUnlisted) {
       this.#stats.rejectedSource++
       if (now >= this.#strangersUntil) {

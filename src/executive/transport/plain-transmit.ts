@@ -34,6 +34,8 @@ export class Transmitter {
     stats: TransportStats,
     log: LogSink,
     clock: () => number,
+    /** See RunSenderOptions. */
+    mayRetry: (fd: number, errno: number) => boolean = () => false,
   ) {
     const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
     this.arenas = [slab]
@@ -41,7 +43,7 @@ export class Transmitter {
     this.#slab = slab
     const sender = new DatagramSender(slab, sockaddrs, book.lengths)
     const failed = (place: number, errno: number, frames: number) => this.#failed(place, errno, frames)
-    this.#sender = new RunSender({ sender, offload, stats, log, failed })
+    this.#sender = new RunSender({ sender, offload, stats, log, failed, mayRetry })
     this.#stats = stats
     this.#clock = clock
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')

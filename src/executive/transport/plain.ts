@@ -9,6 +9,8 @@ import type { PlainTransportConfig, TransportMember } from '../../net/transport.
 import type { DrivenNode } from '../../node/types.js'
 import type { LinkStatusSource } from '../../services/cfg/types.js'
 import type { NativeMemory } from '../../sys/native.js'
+import type { LifeSigns } from '../../totem/types.js'
+import { HostEcho } from './host-echo.js'
 import { InterfaceWatch } from './interface-watch.js'
 import { PlainLink } from './plain-link.js'
 import { PlainLinkStatus, type RingView } from './plain-status.js'
@@ -16,6 +18,12 @@ import type { ListedRefusal, RingTransport, TransportHost, TransportTuning } fro
 
 export class PlainTransport implements RingTransport {
   readonly stats = new TransportStats()
+  readonly signs: LifeSigns = {
+    heardAt: nodeId => this.#link.receiver.heardAt(nodeId),
+    askHost: nodeId => this.#echo.ask(nodeId),
+    hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+  }
+  readonly #echo: HostEcho
   readonly #config: PlainTransportConfig
   readonly #host: TransportHost
   readonly #interfaces: InterfaceWatch
@@ -27,6 +35,7 @@ export class PlainTransport implements RingTransport {
   constructor(config: PlainTransportConfig, host: TransportHost) {
     this.#config = config
     this.#host = host
+    this.#echo = new HostEcho(host, config.nodeId, nodeId => this.addressesOf(nodeId))
     this.#link = new PlainLink({
       config,
       host,
@@ -34,6 +43,7 @@ export class PlainTransport implements RingTransport {
       refusals: this.#refusals,
       mayStartDown: config.transport === 'udp',
       learn: config.transport === 'udp' && config.members.length === 0,
+      keepsErrors: true,
       started: now => this.#node!.start(now, this.#ringSequence),
       changed: now => this.#node!.interfaceChanged(now),
     })
@@ -72,6 +82,10 @@ export class PlainTransport implements RingTransport {
     return this.#link.receiveRoom
   }
 
+  droppedInput(): number {
+    return this.#link.dropped
+  }
+
   joinReceived(nodeId: number): void {
     this.#link.receiver.joinReceived(nodeId)
   }
@@ -81,10 +95,15 @@ export class PlainTransport implements RingTransport {
   }
 
   expire(now: number): void {
-    this.#link.update(now, this.#interfaces.list())
+    for (const nodeId of this.#link.errors?.takeRefusing() ?? []) this.#node!.refused?.(now, nodeId)
+    if (this.#nextCheck() <= now) this.#link.update(now, this.#interfaces.list())
   }
 
   nextDeadline(): number {
+    return this.#link.errors?.hasNews ? Number.NEGATIVE_INFINITY : this.#nextCheck()
+  }
+
+  #nextCheck(): number {
     return this.#interfaces.changed ? Number.NEGATIVE_INFINITY : this.#link.state.nextCheck()
   }
 
@@ -151,5 +170,6 @@ export class PlainTransport implements RingTransport {
   close(): void {
     this.#link.close()
     this.#interfaces.close()
+    this.#echo.close()
   }
 }

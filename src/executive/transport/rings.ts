@@ -76,6 +76,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
         refusals: this.#refusals,
         mayStartDown: true,
         learn: false,
+        keepsErrors: false,
         started: now => this.#ringStarted(now),
         changed: now => this.#ringChanged(now, number),
       })
@@ -190,6 +191,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   receiveRoom(): number {
     return Math.min(...this.#links.map(link => link.receiveRoom))
+  }
+
+  droppedInput(): number {
+    return this.#links.reduce((sum, link) => sum + link.dropped, 0)
   }
 
   // ---- interfaces and timers -------------------------------------------------------------------------------------

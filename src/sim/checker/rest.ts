@@ -1,8 +1,9 @@
 // L3: a ring in which nobody sends is quiet. The representative keeps the token and hands it round once per hold time;
 // beside that it says once per merge time that it is there, and all members call for those that the ring was formed
-// without. In: the cluster's parameters. Out: how long to wait until the ring has to be quiet, how long to look, and
-// how many datagrams there may be in that time.
+// without, and probe their neighbours. In: the cluster's parameters. Out: how long to wait until the ring has to be
+// quiet, how long to look, and how many datagrams there may be in that time.
 
+import { PROBE_MS } from '../../totem/failure-detector.js'
 import type { TotemParameters } from '../../totem/parameters.js'
 import type { NetworkConditions } from '../network.js'
 
@@ -35,14 +36,20 @@ export interface RestingCluster {
   readonly hosts: number
   /** Of the ring. */
   readonly members: number
+  /** Members that send no probes, like C daemons. */
+  readonly passive?: number
   /** Rate of the fastest clock; 1 is right. */
   readonly fastest: number
 }
 
+/** An upper bound. */
+export function rotationMsOf({ delayMs, jitterMs }: NetworkConditions, members: number): number {
+  return PATIENCE * members * (DELAY_FACTOR_MAX * delayMs + jitterMs + SELF_DELAY_MS)
+}
+
 export function quietOf(totem: TotemParameters, conditions: NetworkConditions, cluster: RestingCluster): Quiet {
-  const { hosts, members, fastest } = cluster
-  const hopMs = DELAY_FACTOR_MAX * conditions.delayMs + conditions.jitterMs + SELF_DELAY_MS
-  const rotationMs = PATIENCE * members * hopMs
+  const { hosts, members, passive = 0, fastest } = cluster
+  const rotationMs = rotationMsOf(conditions, members)
   const watchMs = HOLDS_WATCHED * totem.holdMs
   // Both ends of the time may cut one in two.
   const times = (everyMs: number) => Math.ceil((watchMs * fastest) / everyMs) + 1
@@ -51,10 +58,13 @@ export function quietOf(totem: TotemParameters, conditions: NetworkConditions, c
   const again = (rotationMs + totem.holdMs) * fastest < totem.tokenRetransmitMs ? 0 : times(totem.tokenRetransmitMs)
   const merges = times(totem.mergeMs)
   const calls = members * (hosts - members) * times((totem.tokenTimeoutMs + totem.consensusMs) / CALLS_PER_ROUND)
+  // Each member is probed from both sides. A passive one is also asked whether it is there, less often than that.
+  const watches = totem.removesDeadDaemons || totem.removesSilentHosts
+  const probes = watches ? 2 * (members + (totem.removesSilentHosts ? passive : 0)) * times(PROBE_MS) : 0
   return {
     safeMs: ROTATIONS_TO_SAFE * rotationMs,
     calmMs: (totem.seqnoUnchangedConst + SPARE_VISITS) * rotationMs,
     watchMs,
-    datagramsMax: (rounds + again) * members + (merges + calls) * (hosts - 1),
+    datagramsMax: probes + (rounds + again) * members + (merges + calls) * (hosts - 1),
   }
 }

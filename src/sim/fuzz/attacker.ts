@@ -119,8 +119,9 @@ export class Attacker {
     this.#load(kind)
     let flaw = prng.pick(FLAWS[kind])
     if (flaw === 'stranger' && !settled) flaw = 'truncated'
-    // In the older generations a message without a target is shorter, and legal.
+    // In the older generations a message without a target is shorter, and legal. So is a join without notes.
     if (flaw === 'truncated') this.#forge.merge.targetNodeId = 0
+    this.#forge.join.notes = undefined
     if (flaw === 'nobody') this.#forge.nameNobody(kind)
     if (flaw === 'stranger') this.#asStranger()
     this.#forge.encode(kind)

@@ -206,7 +206,8 @@ export class TimelineCollector {
   #fault(time: number, fault: Fault): void {
     // What happens to a process shows in the node's own events.
     if (fault.kind === 'crash') this.#damage = fault.disk === undefined ? '' : describeDamage(fault.disk)
-    if (fault.kind === 'crash' || fault.kind === 'leave' || fault.kind === 'pause') return
+    if (fault.kind === 'poweroff') this.#damage = ''
+    if (fault.kind === 'crash' || fault.kind === 'poweroff' || fault.kind === 'leave' || fault.kind === 'pause') return
     const label = describeFault(
       this.#nodeIds.map(nodeId => ({ nodeId })),
       fault,
@@ -214,7 +215,8 @@ export class TimelineCollector {
     const sides = 'sides' in fault ? fault.sides.map(ascending) : []
     const path = 'from' in fault ? ([fault.from, fault.to] as const) : null
     const hosts = path ?? ('host' in fault ? [fault.host] : 'hosts' in fault ? fault.hosts : sides.flat())
-    const ends = 'senders' in fault ? new Set([...fault.senders, ...fault.receivers]) : hosts
+    const ends =
+      'senders' in fault ? new Set([...fault.senders, ...('receivers' in fault ? fault.receivers : hosts)]) : hosts
     const lanes = ascending([...ends])
     const forMs = durationOf(fault)
     if (forMs > 0) {
@@ -288,7 +290,10 @@ function ascending(numbers: readonly number[]): number[] {
 }
 
 function declarationLabel(event: TotemEvent): string {
-  if (event.kind === 'silentProcessors') return `${event.nodeIds.join(' ')} failed`
+  if (event.kind === 'silentProcessors' || event.kind === 'failedByEvidence') return `${event.nodeIds.join(' ')} failed`
+  if (event.kind === 'yields') return 'yields'
+  if (event.kind === 'doubtsItself') return 'waits longer'
+  if (event.kind === 'waysBroken') return 'names cuts'
   if (event.kind !== 'heldForFailed') return 'fails to receive'
   return `${event.nodeIds.join(' ')} ${event.because === 'leaves' ? 'leaving' : 'failed'}`
 }

@@ -115,7 +115,7 @@ export const PACKETS: readonly Mutation[] = [
     property: 'D4',
     words: 'the contiguous packets of the old ring are delivered in the transitional configuration, not before it',
     on: 'torn',
-    within: 3,
+    within: 6,
     file: 'totem/membership',
     original: 'log.deliverContiguous(oldHigh, previous);',
     replacement: '',

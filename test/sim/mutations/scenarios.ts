@@ -197,11 +197,11 @@ function waiting(seed: number): Scenario {
 }
 
 /** Three nodes, of which the second does not hear the first for forty rounds; the third hears both. */
-function deaf(seed: number): Scenario {
+function deaf(seed: number, nodes = 3): Scenario {
   const roundMs = TIMERS.tokenTimeoutMs + TIMERS.consensusMs
   const atMs = FIRST_FAULT_MS + seed
   const forMs = 40 * roundMs
-  return scenario(seed, 3, {
+  return scenario(seed, nodes, {
     engine: 'node',
     faults: [{ atMs, fault: { kind: 'cut', from: 0, to: 1, forMs } }],
     faultEndMs: atMs + forMs,
@@ -238,5 +238,6 @@ export const SCENARIOS = {
   idle,
   waiting,
   deaf,
+  deafPair: (seed: number) => deaf(seed, 2),
   fragments,
 }

@@ -27,7 +27,7 @@ export const TOKEN: readonly Mutation[] = [
     on: 'torn',
     within: 2,
     file: 'totem/outbox',
-    original: 'if (sent > 0) this.#log.high = token.seq;',
+    original: 'if (sent > 0 && seqLess(this.#log.high, token.seq)) this.#log.high = token.seq;',
     replacement: '',
   },
   {

@@ -21,7 +21,19 @@ function message(totem: string): string {
 
 describe('timers', () => {
   it('are the defaults of 3.x for a file that says nothing', () => {
-    assert.deepEqual(parameters('netmtu: 1500', 2), { ...DEFAULT_TOTEM_PARAMETERS, windowOffer: 300 })
+    assert.deepEqual(parameters('netmtu: 1500', 2), {
+      ...DEFAULT_TOTEM_PARAMETERS,
+      windowOffer: 300,
+      removesDeadDaemons: true,
+    })
+  })
+
+  it('remove failed nodes early as the file says', () => {
+    const { removesDeadDaemons, removesSilentHosts } = parameters(
+      'remove_dead_daemons: no\nremove_silent_hosts: yes',
+      2,
+    )
+    assert.deepEqual([removesDeadDaemons, removesSilentHosts], [false, true])
   })
 
   it('have larger frames on loopback addresses, which have the room', () => {

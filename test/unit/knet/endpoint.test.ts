@@ -475,3 +475,30 @@ describe('a node that does not encrypt, among others that do', () => {
     assert.deepEqual(warnings(net, 1), ['1 debug KNET rx: Packet version does not match from=10.0.0.9'])
   })
 })
+
+describe('a peer that comes back, where pings are rare', () => {
+  const slow = { links: [{ ...LINK, pingIntervalMs: 5000, pingTimeoutMs: 10_000 }] }
+  const [PONG, TIMED] = [0x82, 25]
+
+  it('is reached within a second', () => {
+    const net = new KnetNet({ nodes: 3, links: 1, settings: slow })
+    net.stop(3)
+    net.run(1000)
+    assert.deepEqual(net.linksUp(1, 2), [true])
+    net.restart(3)
+    net.run(1000)
+    assert.deepEqual([net.linksUp(1, 3), net.linksUp(3, 1)], [[true], [true]])
+  })
+
+  it('keeps the pace of libknet while a node of that answers, so that its links come up together', () => {
+    const net = new KnetNet({ nodes: 3, links: 1, settings: slow })
+    net.pass = ({ from, bytes }) => {
+      if (from === 2 && bytes[1] === PONG) bytes[TIMED] = 1
+      return true
+    }
+    net.run(9000)
+    assert.deepEqual(net.linksUp(1, 3), [false])
+    net.run(1100)
+    assert.deepEqual([net.linksUp(1, 2), net.linksUp(1, 3)], [[true], [true]])
+  })
+})

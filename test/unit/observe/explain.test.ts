@@ -163,6 +163,14 @@ describe('timers', () => {
     standstillMs: 0,
   }
 
+  it('say which failures do not wait for them', () => {
+    const lines = (deadDaemons: boolean, silentHosts: boolean) =>
+      explainTimers({ ...facts, removesEarly: { deadDaemons, silentHosts } }).details.join('\n')
+    assert.match(lines(true, false), /a dead daemon does not wait/)
+    assert.match(lines(false, true), /may believe in its quorum for 8030 ms/)
+    assert.doesNotMatch(lines(false, false), /totem\.remove_/)
+  })
+
   it('say where they come from, and when a dead node is noticed', () => {
     const { summary, details } = explainTimers(facts)
     assert.equal(summary, 'A dead node is detected after 3650 ms, and the others continue after 8030 ms.')

@@ -286,3 +286,46 @@ describe('the evidence', () => {
     assert.equal(scene.journal.records[0]?.number, 3 * RECORDS_MAX + 1)
   })
 })
+
+describe('a node that is lost before any timeout', () => {
+  const lose = (evidence: 'refused' | 'silent') => {
+    const scene = new Scene()
+    scene.links = []
+    scene.after(200, { kind: 'failedByEvidence', nodeIds: [3], evidence, by: 2 })
+    return scene.formed([], [3])
+  }
+
+  it('has the evidence that decided in its record', () => {
+    assert.match(membershipSentence(lose('refused')), /^node 3 stopped without leaving the ring/)
+    assert.ok(
+      membershipEvidence(lose('refused')).includes(
+        '+0 ms packets are refused by the host of node 3 (according to node 2)',
+      ),
+    )
+    assert.equal(departureOf(lose('silent'), 3), 'silent')
+    assert.match(membershipEvidence(lose('silent')).join('\n'), /no answer for a second from the host of node 3/)
+  })
+})
+
+describe('a node that is lost to a cut', () => {
+  const sentence = (...ways: (readonly [number, number])[]) => {
+    const scene = new Scene()
+    scene.links = []
+    scene.after(2000, { kind: 'heldForFailed', nodeIds: [3], by: 3, because: 'holdsMe' })
+    scene.after(10, { kind: 'waysBroken', ways: ways.map(([from, to]) => ({ from, to })) })
+    return membershipSentence(scene.formed([], [3]))
+  }
+
+  it('has the broken pair named, or the direction', () => {
+    const lost = 'node 3 was lost to a cut in the network; '
+    assert.equal(sentence([3, 2], [2, 3]), `${lost}nodes 2 and 3 do not reach each other`)
+    assert.equal(sentence([2, 3]), `${lost}packets of node 2 do not reach node 3`)
+  })
+
+  it('has further pairs counted', () => {
+    assert.match(
+      sentence([2, 3], [4, 3], [5, 3], [6, 3], [7, 3]),
+      /node 5 do not reach node 3; 2 more pairs of nodes are cut$/,
+    )
+  })
+})

@@ -44,8 +44,8 @@ describe('faults by name', () => {
       if (scenario.clockRates !== undefined) drifting++
       if (scenario.misconfigured !== undefined) misconfigured++
     }
-    const expected: FaultKind[] = ['bandwidth', 'clog', 'crash', 'cut', 'freeze', 'interface', 'latency', 'leave']
-    expected.push('mtu', 'overflow', 'partition', 'pause', 'swizzle')
+    const expected: FaultKind[] = ['bandwidth', 'clog', 'crash', 'cut', 'forge', 'freeze', 'interface', 'latency']
+    expected.push('leave', 'mtu', 'overflow', 'partition', 'pause', 'poweroff', 'reject', 'swizzle')
     assert.deepEqual([...kinds].sort(), expected)
     assert.ok(damaged > 20 && drifting > 50, `${damaged} disks, ${drifting} runs with clocks of their own`)
     assert.ok(misconfigured > 5 && misconfigured < 40, `${misconfigured} runs without liveness are few`)
@@ -97,7 +97,7 @@ describe('a misconfigured node', () => {
   it('has its own timeouts or window, or a list without another node; nobody else has', () => {
     const kinds = new Set<string>()
     for (let seed = 1; seed <= 100; seed++) {
-      const scenario = generateScenario(seed, { nodes: 4, faults: ['misconfigured'] })
+      const scenario = { ...generateScenario(seed, { nodes: 4, faults: ['misconfigured'] }), passive: [] }
       const odd = scenario.misconfigured!.map(({ host }) => host)
       for (const { host, totem, unlisted } of scenario.misconfigured!) {
         const config = configurationOf(scenario, host)

@@ -89,7 +89,7 @@ describe('a scenario in a file', () => {
   const cases: [name: string, spoil: (scenario: Wrong) => void, message: RegExp][] = [
     ['a missing field', s => delete s.settleMs, /^settleMs: is missing$/],
     ['no node ids', s => delete s.nodeIds, /^nodeIds: is missing$/],
-    ['too many nodes', s => s.nodeIds.push(...Array(20).keys()), /^nodeIds: expected 1 to 16 entries, found 24$/],
+    ['too many nodes', s => s.nodeIds.push(...Array(381).keys()), /^nodeIds: expected 1 to 384 entries, found 385$/],
     [
       'a node id twice',
       s => {

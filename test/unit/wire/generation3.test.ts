@@ -11,6 +11,7 @@ import {
   createTokenHoldCancel,
   MessageType,
   PROCESSOR_COUNT_MAX,
+  Probe,
   RETRANSMIT_ENTRIES_MAX,
 } from '../../../src/wire/generation.js'
 import { createGeneration3 } from '../../../src/wire/generation3.js'
@@ -89,7 +90,13 @@ describe('3.x samples', () => {
     const merge = createMergeDetect()
     assert.equal(little.open(samples.MERGE_DETECT, 0, samples.MERGE_DETECT.length), MessageType.mergeDetect)
     assert.equal(little.readMergeDetect(samples.MERGE_DETECT, 0, samples.MERGE_DETECT.length, merge), true)
-    assert.deepEqual(merge, { nodeId: 1, targetNodeId: 0x7566c574, systemFrom: 1, ring: { rep: 1, seq: 9 } })
+    assert.deepEqual(merge, {
+      nodeId: 1,
+      targetNodeId: 0x7566c574,
+      systemFrom: 1,
+      ring: { rep: 1, seq: 9 },
+      probe: undefined,
+    })
     assert.deepEqual(
       written(samples.MERGE_DETECT.length, (buf, off) => little.writeMergeDetect(merge, buf, off)),
       samples.MERGE_DETECT,
@@ -108,6 +115,7 @@ describe('3.x samples', () => {
       procList: [1, 2, 3],
       failedList: [],
       ringSeq: 9,
+      notes: undefined,
     })
     assert.deepEqual(
       written(samples.JOIN.length, (buf, off) => little.writeJoin(join, buf, off)),
@@ -145,6 +153,7 @@ describe('3.x samples', () => {
       procList: [1, 2],
       failedList: [3],
       ringSeq: 13,
+      notes: undefined,
     })
     assert.deepEqual(
       written(samples.LEAVE.length, (buf, off) => little.writeJoin({ ...join, nodeId: 3 }, buf, off)),
@@ -435,8 +444,9 @@ describe('3.x records survive encoding and decoding', () => {
   })
 
   it('merge detections', () => {
+    const probe = fc.constantFrom(undefined, ...Object.values(Probe))
     fc.assert(
-      fc.property(record({ ...sender, systemFrom: node, ring }), off, wire, (m, at, w) => {
+      fc.property(record({ ...sender, systemFrom: node, ring, probe }), off, wire, (m, at, w) => {
         const write = (buf: Uint8Array, o: number) => w.writeMergeDetect(m, buf, o)
         check(2, m, at, 29, write, createMergeDetect, (r, b, o, l, into) => r.readMergeDetect(b, o, l, into), w)
       }),
@@ -452,6 +462,7 @@ describe('3.x records survive encoding and decoding', () => {
       procList: list,
       failedList: list,
       ringSeq: seq64,
+      notes: fc.constant(undefined),
     }).map(j => (j.leave ? { ...j, nodeId: 0 } : j))
     fc.assert(
       fc.property(join, off, wire, (j, at, w) => {

@@ -1,0 +1,84 @@
+// False alarms of the failure detector in a day of virtual time, on a bad network with overloaded hosts. No node dies,
+// so every verdict is false. Anyone can run it. --write records the table in docs/failure-detection.md.
+
+import { parseArgs } from 'node:util'
+import type { Fault, ScheduledFault } from '../src/sim/faults.js'
+import { Prng } from '../src/sim/prng.js'
+import { defaultTimers } from '../src/sim/scenario.js'
+import { formatFailure } from '../src/sim/trace.js'
+import { eventsOf, type Setting, watchCluster } from '../test/support/watched-cluster.js'
+import { markdownTable } from './page.js'
+import { record } from './record.js'
+
+const NODES = 5
+const LOSS = 0.05
+/** A day is many runs: the simulator ends one that has too many events. */
+const RUN_MS = 20 * 60_000
+const FAULT_EVERY_MS = 30_000
+const { tokenTimeoutMs } = defaultTimers(NODES)
+
+const { values: options } = parseArgs({
+  options: { hours: { type: 'string', default: '24' }, write: { type: 'boolean', default: false } },
+})
+const runs = Math.ceil((Number(options.hours) * 3_600_000) / RUN_MS)
+if (!(runs > 0)) throw new RangeError(`--hours ${options.hours}: a number above 0 is needed`)
+
+type Trouble = (prng: Prng, host: number, forMs: number) => Fault
+
+const other = (prng: Prng, host: number): number => (host + 1 + prng.int(NODES - 1)) % NODES
+const overload: Trouble = (prng, host, forMs) => ({
+  kind: 'overflow',
+  host,
+  readMs: prng.between(1, 50),
+  bufferBytes: prng.pick([256, 2048, 16_384]),
+  forMs,
+})
+const pause: Trouble = (prng, host, forMs) => ({ kind: 'pause', host, forMs, inputFirst: prng.chance(0.5) })
+const forge: Trouble = (prng, host, forMs) => ({ kind: 'forge', from: host, to: other(prng, host), everyMs: 5, forMs })
+const reject: Trouble = (prng, host, forMs) => ({ kind: 'reject', host, senders: [other(prng, host)], link: 0, forMs })
+
+const BUSY = [overload, pause]
+const WITH_KEY = { removesSilentHosts: true }
+const CASES: readonly (readonly [ring: string, setting: Partial<Setting>, faults: string, troubles: Trouble[]])[] = [
+  ['udpu, timeouts alone', { totem: { removesDeadDaemons: false } }, 'overload, pauses', BUSY],
+  ['udpu', {}, 'overload, pauses', BUSY],
+  ['knet', { links: 1 }, 'overload, pauses', BUSY],
+  ['udpu with the key, two C nodes', { totem: WITH_KEY, passive: [1, 2] }, 'overload, pauses', BUSY],
+  ['knet with the key, two C nodes', { totem: WITH_KEY, passive: [1, 2], links: 1 }, 'overload, pauses', BUSY],
+  ['udpu', {}, 'forged refusals', [forge]],
+  ['knet, two C nodes', { passive: [1, 2], links: 1 }, 'forged refusals', [forge]],
+  ['udpu', {}, 'a firewall rejects', [reject]],
+  ['two links of knet, two C nodes', { passive: [1, 2], links: 2 }, 'a firewall rejects on one', [reject]],
+]
+
+function faultsOf(seed: number, troubles: readonly Trouble[]): ScheduledFault[] {
+  const prng = new Prng(seed, 'troubles')
+  return Array.from({ length: RUN_MS / FAULT_EVERY_MS }, (_, n) => ({
+    atMs: n * FAULT_EVERY_MS + prng.between(0, 1000),
+    fault: prng.pick(troubles)(prng, prng.int(NODES), prng.between(0, tokenTimeoutMs)),
+  }))
+}
+
+const rows = CASES.map(([ring, setting, faults, troubles]) => {
+  let alarms = 0
+  let changes = 0
+  for (let seed = 1; seed <= runs; seed++) {
+    const seen = watchCluster(
+      { nodes: NODES, loss: LOSS, gapMs: 60_000, seed, ...setting },
+      faultsOf(seed, troubles),
+      RUN_MS,
+    )
+    if (seen.result.violations.length > 0) throw new Error(`${ring}, ${faults}: ${formatFailure(seen.result)}`)
+    alarms += eventsOf(seen, 'failedByEvidence').filter(({ by, nodeId }) => by === nodeId).length
+    changes += seen.changes
+  }
+  console.error(`${ring}, ${faults}: ${alarms} false alarms, ${changes} changes`)
+  return [ring, faults, String(alarms), String(changes)]
+})
+
+const how =
+  `\`npm run bench:alarms\`: ${NODES} simulated nodes, default timers, ${LOSS * 100} % loss, ${options.hours} hours for each row. ` +
+  `A fault every ${FAULT_EVERY_MS / 1000} s, which lasts for up to a token timeout.`
+const table = markdownTable(['ring', 'faults', 'false alarms', 'membership changes'], rows)
+console.log(`${how}\n\n${table}`)
+if (options.write) record('failure-detection.md', 'alarms', `${how}\n\n${table}`)

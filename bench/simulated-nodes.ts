@@ -1,0 +1,106 @@
+// Large clusters in the simulator, where every node has a processor of its own: formation, idle traffic, a node lost,
+// a rolling restart. Anyone can run it. --write records the table in docs/large-clusters.md.
+
+import { parseArgs } from 'node:util'
+import { QUIET_NETWORK } from '../src/sim/network.js'
+import { factoryFor } from '../src/sim/run.js'
+import { defaultTimers, generateScenario, LARGEST_CLUSTER, type Scenario } from '../src/sim/scenario.js'
+import { Simulation } from '../src/sim/simulation.js'
+import { formatFailure } from '../src/sim/trace.js'
+import { wireOfHost } from '../src/sim/wire.js'
+import { IDLE } from '../test/support/watched-cluster.js'
+import { markdownTable } from './page.js'
+import { record } from './record.js'
+
+/** The nodes start within this time. */
+const START_MS = 100
+const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 60_000]
+/** Of a rolling restart: from one node to the next, and how long each is away. */
+const [ROLL_MS, AWAY_MS] = [10_000, 2000]
+
+const { values: options } = parseArgs({
+  options: { nodes: { type: 'string', default: '3,16,32,64,128' }, write: { type: 'boolean', default: false } },
+})
+const sizes = options.nodes.split(',').map(Number)
+if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARGEST_CLUSTER)) {
+  throw new RangeError(`--nodes ${options.nodes}: sizes from 2 to ${LARGEST_CLUSTER} are needed`)
+}
+
+function scenarioOf(nodes: number): Scenario {
+  const hosts = Array.from({ length: nodes }, (_, host) => host)
+  return {
+    ...generateScenario(1, { nodes, faults: [], engine: 'node' }),
+    nodeIds: hosts.map(host => host + 1),
+    totem: { ...defaultTimers(nodes), removesDeadDaemons: true },
+    passive: [],
+    startMs: hosts.map(host => (START_MS * ((host * 37) % nodes)) / nodes),
+    conditions: QUIET_NETWORK,
+    faults: [
+      { atMs: KILL_MS, fault: { kind: 'crash', host: nodes >> 1, forMs: BACK_MS - KILL_MS } },
+      ...hosts.map(host => ({
+        atMs: ROLL_FROM_MS + host * ROLL_MS,
+        fault: { kind: 'leave' as const, host, forMs: AWAY_MS },
+      })),
+    ],
+    faultEndMs: ROLL_FROM_MS + nodes * ROLL_MS,
+    workload: { groups: 1, programsPerNode: 0, gapMs: IDLE, burst: 0, burstLength: 1, churn: 0, bigMessages: 0 },
+    settleMs: 1000 * nodes + 60_000,
+  }
+}
+
+function measure(nodes: number): string[] {
+  const scenario = scenarioOf(nodes)
+  const installs: { time: number; size: number }[] = []
+  const simulation = new Simulation(scenario, {
+    factory: factoryFor(scenario),
+    wire: wireOfHost,
+    eventLimit: Number.POSITIVE_INFINITY,
+    observe: event => {
+      if (event.kind !== 'configured' || event.change.kind !== 'regular') return
+      installs.push({ time: event.time, size: event.change.members.length })
+    },
+  })
+  const sent = new Map<number, number>([[0, 0]])
+  for (const time of [IDLE_FROM_MS, KILL_MS, KILL_MS + 1000, ROLL_FROM_MS, scenario.faultEndMs]) {
+    simulation.queue.pushAction(time, () => sent.set(time, simulation.network.sent))
+  }
+  const result = simulation.run()
+  if (result.violations.length > 0) throw new Error(`${nodes} nodes: ${formatFailure(result)}`)
+
+  const tookMs = (from: number, to: number): number =>
+    (installs.findLast(({ time }) => time >= from && time < to)?.time ?? Number.NaN) - from
+  const perNode = (from: number, to: number): number => (sent.get(to)! - sent.get(from)!) / nodes
+  const backMs = scenario.nodeIds.map((_, host) =>
+    tookMs(ROLL_FROM_MS + host * ROLL_MS + AWAY_MS, ROLL_FROM_MS + (host + 1) * ROLL_MS),
+  )
+  const rolled = installs.filter(({ time }) => time >= ROLL_FROM_MS)
+  const row = [
+    nodes,
+    tookMs(0, IDLE_FROM_MS),
+    perNode(0, IDLE_FROM_MS),
+    (perNode(IDLE_FROM_MS, KILL_MS) * 1000) / (KILL_MS - IDLE_FROM_MS),
+    tookMs(KILL_MS, BACK_MS),
+    perNode(KILL_MS, KILL_MS + 1000),
+    Math.max(...backMs),
+    rolled.filter(({ size }) => size > 1 && size < nodes - 1).length,
+  ].map(value => value.toFixed(0))
+  console.error(row.join(' '))
+  return row
+}
+
+const table = markdownTable(
+  [
+    'nodes',
+    'formation, ms',
+    'packets of a node in the first 20 s',
+    'idle, packets of a node per s',
+    'a daemon killed, ms',
+    'packets of a node in that second',
+    'rolling restart: a node is back, ms at most',
+    'rings that lacked a further node',
+  ],
+  sizes.map(measure),
+)
+const how = `\`npm run bench:simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
+console.log(`${how}\n\n${table}`)
+if (options.write) record('large-clusters.md', 'simulated-nodes', `${how}\n\n${table}`)

@@ -1,0 +1,82 @@
+// ICMP echo, as `ping` does it. In: an address and some bytes. Out: the bytes of the replies. An ordinary user may do
+// that where net.ipv4.ping_group_range allows it; otherwise it takes CAP_NET_RAW.
+
+import { DatagramSender, ReceiveBatch } from './datagrams.js'
+import { Socket } from './layout.js'
+import { checkResult, NativeMemory, native } from './native.js'
+import { encodeSockaddr, SOCKADDR_SIZE } from './sockaddr.js'
+import { closeFd, closeWithThread } from './thread-fd.js'
+
+/** Of both families: type, code, checksum, identifier, sequence number. */
+const ICMP_HEADER = 8
+const CHECKSUM = 2
+const ICMP = {
+  4: { domain: Socket.AF_INET, protocol: 1, request: 8, reply: 0 },
+  6: { domain: Socket.AF_INET6, protocol: 58, request: 128, reply: 129 },
+} as const
+/** Holds a reply behind the longest header of IPv4. */
+const SLOT_BYTES = 128
+const BATCH_MESSAGES = 32
+
+export class EchoSocket {
+  readonly fd: number
+  readonly #family: 4 | 6
+  /** A raw socket of IPv4 shows the IP header, too. */
+  readonly #showsIpHeader: boolean
+  readonly #request = new NativeMemory(SLOT_BYTES)
+  readonly #address = new NativeMemory(SOCKADDR_SIZE)
+  readonly #addressLength = new Uint8Array(1)
+  readonly #sender = new DatagramSender(this.#request, this.#address, this.#addressLength)
+  readonly #batch = new ReceiveBatch(BATCH_MESSAGES, SLOT_BYTES)
+
+  /** Throws SysError if this process may not send echo requests. */
+  constructor(family: 4 | 6) {
+    const { domain, protocol } = ICMP[family]
+    const open = (type: number): number => native().socket(domain, type | Socket.NONBLOCK | Socket.CLOEXEC, protocol)
+    const unprivileged = open(Socket.DGRAM)
+    this.fd = closeWithThread(unprivileged >= 0 ? unprivileged : checkResult(open(Socket.RAW), 'socket'))
+    this.#family = family
+    this.#showsIpHeader = unprivileged < 0 && family === 4
+  }
+
+  /**
+   * `scope`: the interface index for a link-local address. `data`: an even number of bytes, 32 at most. A request that
+   * cannot be sent is one that is not answered.
+   */
+  send(address: Uint8Array, scope: number, data: Uint8Array): void {
+    const { bytes, view } = this.#request
+    const length = ICMP_HEADER + data.length
+    bytes.fill(0, 0, ICMP_HEADER)
+    bytes[0] = ICMP[this.#family].request
+    bytes.set(data, ICMP_HEADER)
+    // The kernel computes that of IPv6.
+    if (this.#family === 4) view.setUint16(CHECKSUM, checksum(view, length))
+    this.#addressLength[0] = encodeSockaddr(this.#address.bytes, 0, address, 0, scope)
+    this.#sender.send(this.fd, 0, 0, length, 0)
+  }
+
+  /** The data of some replies that wait, valid until the next call. A raw socket gets those of other programs, too. */
+  replies(): Uint8Array[] {
+    const batch = this.#batch
+    const found: Uint8Array[] = []
+    for (let i = 0, count = batch.receive(this.fd); i < count; i++) {
+      if (batch.truncated(i)) continue
+      const packet = batch.slab.bytes.subarray(batch.offset(i), batch.offset(i) + batch.length(i))
+      const icmp = packet.subarray(this.#showsIpHeader ? ((packet[0] ?? 0) & 0xf) * 4 : 0)
+      if (icmp[0] === ICMP[this.#family].reply) found.push(icmp.subarray(ICMP_HEADER))
+    }
+    return found
+  }
+
+  close(): void {
+    closeFd(this.fd)
+  }
+}
+
+/** RFC 1071. */
+function checksum(view: DataView, length: number): number {
+  let sum = 0
+  for (let at = 0; at < length; at += 2) sum += view.getUint16(at)
+  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16)
+  return ~sum & 0xffff
+}

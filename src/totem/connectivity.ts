@@ -1,0 +1,192 @@
+// Who hears whom while a ring is being formed (docs/one-way-cuts.md). Where agreement takes long, each node notes in
+// its joins whom it does not hear, and passes on what others have noted. In: joins. Out: the notes of this node's
+// joins, the ways that are broken, and whether this node should leave the ring to the others.
+//
+// Example: node 5 hears neither 1 nor 2. If it declared both failed, 3 and 4 would believe it, and {3, 4, 5} would
+// remain. But the notes of 3 show that 1 and 2 are alive, and {1, 2, 3, 4} is larger. So node 5 yields.
+
+import {
+  BROKEN_WAYS_MAX,
+  type BrokenWay,
+  type Evidence,
+  type Join,
+  type JoinNotes,
+  type Processor,
+} from '../wire/generation.js'
+import type { RingEnvironment } from './environment.js'
+import { largestSet } from './largest-set.js'
+
+/** A node notes whom it does not hear once every node has had the time to send this many joins. */
+export const JOINS_BEFORE_NOTES = 4
+
+interface LastJoin {
+  readonly at: number
+  /** By its sender, as far as the notes say. */
+  readonly heard: readonly Processor[]
+  readonly notes: JoinNotes | undefined
+  /** It lists this node as failed. */
+  readonly refuses: boolean
+}
+
+export class Connectivity {
+  readonly #environment: RingEnvironment
+  /** When this node gave up its last ring. */
+  #since = 0
+  readonly #joins = new Map<Processor, LastJoin>()
+  /** Why processors were declared failed before any timeout, by this node or another. */
+  readonly #evidence = new Map<Processor, Evidence>()
+  /** The set to which this node has left the ring. */
+  #yieldsTo: readonly Processor[] = []
+  #yieldedAt = 0
+  /** The ways that were broken when processors were declared failed. */
+  #blamed: readonly BrokenWay[] = []
+
+  constructor(environment: RingEnvironment) {
+    this.#environment = environment
+  }
+
+  /** The node gives up its ring, or starts. */
+  changeBegan(): void {
+    this.#since = this.#environment.timers.now
+  }
+
+  /** How many join intervals the change has lasted. */
+  get joinsPassed(): number {
+    const { now, parameters } = this.#environment.timers
+    return (now - this.#since) / parameters.joinMs
+  }
+
+  /** Returns the broken ways that explain the new ring. */
+  ringInstalled(members: readonly Processor[]): BrokenWay[] {
+    const ways = this.#blamed.filter(({ from, to }) => !members.includes(from) || !members.includes(to))
+    this.#joins.clear()
+    this.#evidence.clear()
+    this.#yieldsTo = []
+    this.#blamed = []
+    return ways
+  }
+
+  joinCame({ systemFrom, procList, failedList, notes }: Join): void {
+    const { self, timers } = this.#environment
+    const unheard = notes?.unheard && new Set(notes.unheard)
+    const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
+    this.#joins.set(systemFrom, { at: timers.now, heard, notes, refuses: failedList.includes(self) })
+  }
+
+  proved(processor: Processor, evidence: Evidence): void {
+    this.#evidence.set(processor, evidence)
+  }
+
+  /** Processors have been declared failed: the ways that are broken now are the reason. */
+  blame(proc: Iterable<Processor>): void {
+    if (this.joinsPassed < JOINS_BEFORE_NOTES) return
+    this.#blamed = distinct([...this.#blamed, ...this.#brokenWays(this.#alive(proc))])
+  }
+
+  /** For the next join; undefined while there is nothing to say. `members`: those of the last ring. */
+  notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes | undefined {
+    const evidence = this.#evidence
+    if (this.joinsPassed < JOINS_BEFORE_NOTES) {
+      return evidence.size === 0 ? undefined : { evidence, lastRing: [], yieldsTo: [], relayed: [] }
+    }
+    const relayed: BrokenWay[] = []
+    for (const [to, { unheard = [] }] of this.#currentNotes()) {
+      for (const from of unheard) if (this.#hears(from)) relayed.push({ from, to })
+    }
+    return {
+      evidence,
+      unheard: [...proc].filter(processor => !this.#hears(processor)),
+      lastRing: members,
+      yieldsTo: this.#yieldsTo,
+      relayed: relayed.slice(0, BROKEN_WAYS_MAX),
+    }
+  }
+
+  /** Of the nodes that are alive; empty if no broken way is known. `members`: those of the last ring. */
+  largestSet(proc: Iterable<Processor>, members: readonly Processor[]): readonly Processor[] {
+    if (this.joinsPassed < JOINS_BEFORE_NOTES) return []
+    const { wire } = this.#environment
+    const alive = this.#alive(proc)
+    const broken = this.#brokenWays(alive)
+    if (broken.length === 0) return []
+    const incumbents = this.#largestLastRing(members)
+    const rank = (processor: Processor) => (incumbents.includes(processor) ? 0 : 1)
+    alive.sort((a, b) => rank(a) - rank(b) || wire.compare(a, b))
+    return largestSet(alive, broken)
+  }
+
+  /**
+   * This node is about to declare those candidates failed that it does not hear. If some of them belong to the largest
+   * set, this node has to go instead: returns those.
+   */
+  yields(candidates: readonly Processor[], largest: readonly Processor[]): Processor[] {
+    const unheard = largest.filter(processor => candidates.includes(processor) && !this.#hears(processor))
+    if (unheard.length === 0) return unheard
+    this.#yieldsTo = largest
+    this.#yieldedAt = this.#environment.timers.now
+    return unheard
+  }
+
+  /**
+   * This node has yielded, and some of the others have not listed it as failed yet. It must not form its own ring
+   * before that: their joins would call it back.
+   */
+  get isYielding(): boolean {
+    const isWaiting = this.#environment.timers.now - this.#yieldedAt < this.#commitMs
+    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.refuses === false)
+  }
+
+  /** A node in COMMIT sends no joins, and ignores those of older rings, until its token times out. */
+  get #commitMs(): number {
+    const { tokenTimeoutMs, joinMs } = this.#environment.timers.parameters
+    return tokenTimeoutMs + 2 * joinMs
+  }
+
+  #hears(processor: Processor): boolean {
+    const { self, timers } = this.#environment
+    const at = this.#joins.get(processor)?.at ?? Number.NEGATIVE_INFINITY
+    return processor === self || at >= Math.max(this.#since, timers.now - this.#commitMs)
+  }
+
+  /** Of the other nodes that this one hears. */
+  *#currentNotes(): Generator<readonly [Processor, JoinNotes, readonly Processor[]]> {
+    for (const [processor, { notes, heard }] of this.#joins) {
+      if (notes === undefined || processor === this.#environment.self) continue
+      if (this.#hears(processor)) yield [processor, notes, heard]
+    }
+  }
+
+  /** Those that this node hears, or that a node hears which it hears. C daemons do not say whom they hear. */
+  #alive(processors: Iterable<Processor>): Processor[] {
+    const heardByOthers = new Set<Processor>()
+    for (const [, , heard] of this.#currentNotes()) for (const processor of heard) heardByOthers.add(processor)
+    return [...processors].filter(processor => this.#hears(processor) || heardByOthers.has(processor))
+  }
+
+  #brokenWays(alive: readonly Processor[]): BrokenWay[] {
+    const { self } = this.#environment
+    const ways: BrokenWay[] = alive.filter(from => !this.#hears(from)).map(from => ({ from, to: self }))
+    for (const [to, { unheard = [], relayed }] of this.#currentNotes()) {
+      // This node and those that it hears speak for themselves.
+      ways.push(...unheard.map(from => ({ from, to })), ...relayed.filter(way => !this.#hears(way.to)))
+    }
+    const isAlive = new Set(alive)
+    return distinct(ways.filter(({ from, to }) => from !== to && isAlive.has(from) && isAlive.has(to)))
+  }
+
+  /** Its members are preferred, so that a node that comes back does not push another one out. */
+  #largestLastRing(members: readonly Processor[]): readonly Processor[] {
+    const { wire } = this.#environment
+    const lowest = (ring: readonly Processor[]) => ring.reduce((a, b) => (wire.compare(a, b) < 0 ? a : b))
+    let best = members
+    for (const [, { lastRing }] of this.#currentNotes()) {
+      if (lastRing.length === 0 || lastRing.length < best.length) continue
+      if (lastRing.length > best.length || wire.compare(lowest(lastRing), lowest(best)) < 0) best = lastRing
+    }
+    return best
+  }
+}
+
+function distinct(ways: readonly BrokenWay[]): BrokenWay[] {
+  return [...new Map(ways.map(way => [`${way.from} ${way.to}`, way])).values()]
+}

@@ -1,0 +1,78 @@
+// Notes behind the lists of a join of 3.x. Only this engine writes and reads them; the C engine accepts a join that is
+// longer than its lists (spec: totem 2.9). In: a join with its lists. Out: bytes, or notes.
+//
+//   0       4         5        6                    6 + n
+//   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 )
+//   | u32   | u8      | u8     | each of proc_list  |
+
+import { readU32, writeU32 } from './cursor.js'
+import { BROKEN_WAYS_MAX, type BrokenWay, type Evidence, type JoinNotes, type Processor } from './generation.js'
+
+const MAGIC = 0x4e4f5431
+/** 1 if the sender says whom it does not hear. */
+const HEARING = 4
+const WAYS = 5
+const FLAGS = 6
+const WAY_TO = 4
+const WAY_LENGTH = 8
+
+const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16 } as const
+
+export function notesLengthMax(procs: number): number {
+  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH
+}
+
+/** Returns the length. */
+export function writeNotes(
+  notes: JoinNotes,
+  procList: readonly Processor[],
+  buf: Uint8Array,
+  off: number,
+  little: boolean,
+): number {
+  const { unheard, lastRing, yieldsTo, evidence, relayed } = notes
+  const flags = new Map<Processor, number>()
+  const mark = (processors: readonly Processor[], flag: number): void => {
+    for (const processor of processors) flags.set(processor, (flags.get(processor) ?? 0) | flag)
+  }
+  mark(unheard ?? [], Flag.unheard)
+  mark(lastRing, Flag.lastRing)
+  mark(yieldsTo, Flag.yieldsTo)
+  for (const [processor, kind] of evidence) mark([processor], Flag[kind])
+  writeU32(buf, off, MAGIC, little)
+  buf[off + HEARING] = unheard === undefined ? 0 : 1
+  buf[off + WAYS] = relayed.length
+  let at = off + FLAGS
+  for (const processor of procList) buf[at++] = flags.get(processor) ?? 0
+  for (const { from, to } of relayed) {
+    writeU32(buf, at, from, little)
+    writeU32(buf, at + WAY_TO, to, little)
+    at += WAY_LENGTH
+  }
+  return at - off
+}
+
+/** `len`: the bytes behind the lists. Undefined if they are no notes; the join counts all the same. */
+export function readNotes(
+  procList: readonly Processor[],
+  buf: Uint8Array,
+  off: number,
+  len: number,
+  little: boolean,
+): JoinNotes | undefined {
+  if (len < FLAGS || readU32(buf, off, little) !== MAGIC) return undefined
+  const ways = buf[off + WAYS]!
+  const waysAt = off + FLAGS + procList.length
+  if (ways > BROKEN_WAYS_MAX || waysAt + ways * WAY_LENGTH > off + len) return undefined
+  const marked = (flag: number): Processor[] => procList.filter((_, i) => (buf[off + FLAGS + i]! & flag) !== 0)
+  const evidence = new Map<Processor, Evidence>()
+  for (const kind of ['silent', 'refused'] as const) {
+    for (const processor of marked(Flag[kind])) evidence.set(processor, kind)
+  }
+  const relayed: BrokenWay[] = []
+  for (let at = waysAt; relayed.length < ways; at += WAY_LENGTH) {
+    relayed.push({ from: readU32(buf, at, little), to: readU32(buf, at + WAY_TO, little) })
+  }
+  const notes = { evidence, lastRing: marked(Flag.lastRing), yieldsTo: marked(Flag.yieldsTo), relayed }
+  return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
+}

@@ -1,0 +1,93 @@
+// Evidence instead of timeouts on real hosts, with C daemons in the ring. The token timeout is longer than any wait of
+// these tests, so a ring without the lost node shows that evidence has decided. `npm run bench:notice` has the times.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { cryptoLines, writeKey } from '../support/knet-ring.js'
+import { type DaemonKind, ServiceCluster } from '../support/service-cluster.js'
+import { interopSkip, pause, type RingConfig, until } from '../support/testbed.js'
+
+const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
+const TIMERS = '  token: 120000\n  token_retransmit: 100\n  remove_silent_hosts: yes\n'
+/** Twice the time after which a silent host is gone. */
+const STAYS_MS = 3000
+const KINDS: readonly DaemonKind[] = ['c', 'ours', 'c', 'ours']
+
+const RINGS: readonly (readonly [name: string, config: Omit<RingConfig, 'totem'>])[] = [
+  ['udpu', { transport: 'udpu' }],
+  ['udpu on IPv6', { transport: 'udpu', ip: 6 }],
+  ['udp', { transport: 'udp' }],
+  ['two links of encrypted knet', { transport: 'knet' }],
+]
+
+/** Links that come up soon, and that no busy machine takes down. */
+function knetLines(keyFile: string): string {
+  const link = (number: number) =>
+    `  interface {\n    linknumber: ${number}\n    knet_ping_interval: 200\n    knet_ping_timeout: 20000\n  }\n`
+  return cryptoLines('aes256/sha256', writeKey(keyFile, 1)) + link(0) + link(1)
+}
+
+for (const [name, config] of RINGS) {
+  describe(`a ring of our daemons and C daemons over ${name}`, { skip: interopSkip() }, () => {
+    const isKnet = config.transport === 'knet'
+    const links = isKnet ? [0, 1] : [0]
+    let cluster: ServiceCluster
+
+    before(async () => {
+      cluster = await ServiceCluster.create(KINDS, {}, { links: isKnet ? 2 : 1 })
+      const totem = (node: number) => TIMERS + (isKnet ? knetLines(join(cluster.host(node).directory, 'authkey')) : '')
+      cluster.testbed.configure({ ...config, totem })
+      // Daemons that start at the same moment may wait for consensus.
+      for (const node of cluster.nodes) {
+        cluster.start(node)
+        await cluster.settled(cluster.nodes.slice(0, node))
+      }
+    })
+    after(() => cluster?.down())
+
+    const rings = () => cluster.log(2).match(/A new membership/g)?.length
+    const explains = (wanted: RegExp) => {
+      let said = ''
+      const ask = async () => {
+        said = (await cluster.host(2).run(process.execPath, [EXPLAIN, 'membership', '-n', '1'])).stdout
+        return wanted.test(said) || undefined
+      }
+      return until(`node 2 to say ${wanted}`, 30_000, ask, () => said, 200)
+    }
+
+    it('keeps a daemon that is frozen, because its host answers', async () => {
+      const before = rings()
+      cluster.daemon(4).signal('SIGSTOP')
+      await pause(STAYS_MS)
+      cluster.daemon(4).signal('SIGCONT')
+      await cluster.settled()
+      assert.equal(rings(), before, cluster.log(2))
+    })
+
+    if (isKnet) {
+      it('keeps a daemon whose firewall rejects one link', async () => {
+        const before = rings()
+        const chain = 'chain input { type filter hook input priority 0; iifname eth0 udp dport 5405 reject; }'
+        cluster.host(3).network('nft', ['-f', '-'], `table inet wall { ${chain}; }\n`)
+        await until('the link to go down', 30_000, () => /host: 3 link: 0 is down/.test(cluster.log(2)) || undefined)
+        await pause(STAYS_MS)
+        cluster.host(3).network('nft', ['delete', 'table', 'inet', 'wall'])
+        assert.equal(rings(), before, cluster.log(2))
+      })
+    }
+
+    it('goes on without a C daemon that is killed, and says why', async () => {
+      await cluster.stop(3, 'SIGKILL')
+      await cluster.settled([1, 2, 4])
+      await explains(/Node 3 stopped without leaving the ring[\s\S]*packets are refused by the host of node 3/)
+    })
+
+    it('goes on without a host that has lost its cable, and says why', async () => {
+      for (const link of links) cluster.host(4).cut(link)
+      await cluster.settled([1, 2])
+      await explains(/Node 4 is unreachable[\s\S]*no answer for a second from the host of node 4/)
+    })
+  })
+}

@@ -1,0 +1,229 @@
+// Evidence instead of timeouts, with the default timers: how soon a failed node is gone, and what does not count as
+// evidence. `npm run bench:alarms` runs false evidence for a whole day.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { QUIET_NETWORK } from '../../src/sim/network.js'
+import { factoryFor } from '../../src/sim/run.js'
+import { defaultTimers, generateScenario, type Scenario } from '../../src/sim/scenario.js'
+import { Simulation } from '../../src/sim/simulation.js'
+import { formatFailure } from '../../src/sim/trace.js'
+import { wireOfHost } from '../../src/sim/wire.js'
+import { eventsOf, IDLE, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+
+const LONG = 1e6
+const WITH_KEY = { removesSilentHosts: true }
+const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [
+  ['udpu', {}],
+  ['knet', { links: 1 }],
+  ['two links of knet', { links: 2 }],
+]
+
+function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
+  const seen = watchCluster(setting, faults, watchMs)
+  assert.deepEqual(seen.result.violations, [], formatFailure(seen.result))
+  return seen
+}
+
+const hosts = (nodes: number) => Array.from({ length: nodes }, (_, host) => host)
+const allBut = (nodes: number, ...gone: number[]) => hosts(nodes).filter(host => !gone.includes(host))
+
+function assertGone(seen: Seen, nodes: number, gone: number[], withinMs: number): void {
+  const others = allBut(nodes, ...gone).map(host => host + 1)
+  for (const nodeId of others) assert.deepEqual(seen.rings.get(nodeId), others, `node ${nodeId}`)
+  assert.ok(seen.lastChangeMs <= withinMs, `after ${seen.lastChangeMs} ms`)
+}
+
+function assertUndisturbed(seen: Seen): void {
+  assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [])
+  assert.equal(seen.changes, 0)
+}
+
+for (const [name, network] of NETWORKS) {
+  describe(`a daemon that dies, over ${name}`, () => {
+    const crash = (host: number): Fault => ({ kind: 'crash', host, forMs: LONG })
+
+    for (const nodes of network.links === 2 ? [3] : [2, 3, 8, 32]) {
+      it(`is gone from a ring of ${nodes} within 0.3 s`, () => {
+        for (const host of nodes > 8 ? [0] : hosts(nodes)) {
+          assertGone(watch({ nodes, seed: host + 1, ...network }, [crash(host)], 1000), nodes, [host], 300)
+        }
+      })
+    }
+
+    it('is gone as soon from a busy ring, whose messages use up the refusals of its host', () => {
+      assertGone(watch({ nodes: 3, gapMs: 10, ...network }, [crash(1)], 1000), 3, [1], 300)
+    })
+
+    it('is noticed by the only node that sends probes, wherever it is in the ring', () => {
+      for (const host of [0, 3, 5]) {
+        assertGone(watch({ nodes: 6, passive: allBut(6, 1), ...network }, [crash(host)], 1000), 6, [host], 300)
+      }
+    })
+
+    it('is gone with both its neighbours, although no living node has probed it', () => {
+      assertGone(watch({ nodes: 7, ...network }, [2, 3, 4].map(crash), 3000), 7, [2, 3, 4], 600)
+    })
+
+    it('has its evidence told to every node', () => {
+      const verdicts = eventsOf(watch({ nodes: 6, ...network }, [crash(2)], 1000), 'failedByEvidence')
+      assert.deepEqual(verdicts.map(({ nodeId }) => nodeId).sort(), [1, 2, 4, 5, 6])
+      for (const { nodeIds, evidence } of verdicts) assert.deepEqual([nodeIds, evidence], [[3], 'refused'])
+    })
+
+    it('stays until the timeouts where that is switched off', () => {
+      assertUndisturbed(watch({ nodes: 3, totem: { removesDeadDaemons: false }, ...network }, [crash(1)], 2500))
+    })
+  })
+
+  describe(`refusals about a living daemon, over ${name}`, () => {
+    const forge = (from: number, to: number): Fault => ({ kind: 'forge', from, to, everyMs: 2, forMs: 600 })
+
+    it('are no evidence when a firewall rejects for a while', () => {
+      for (const host of hosts(4)) {
+        const reject: Fault = { kind: 'reject', host, senders: allBut(4, host), link: 0, forMs: 600 }
+        assertUndisturbed(watch({ nodes: 4, seed: host + 1, ...network }, [reject], 6000))
+      }
+    })
+
+    it('are no evidence when they are forged, about a neighbour or another node', () => {
+      for (const from of [1, 2]) assertUndisturbed(watch({ nodes: 5, ...network }, [forge(from, 0)], 6000))
+    })
+
+    it('are no evidence when they are forged about a C daemon', () => {
+      for (const from of [1, 2]) {
+        assertUndisturbed(watch({ nodes: 4, passive: [1, 2], ...network }, [forge(from, 3)], 6000))
+      }
+    })
+
+    it('are no evidence about a daemon that is paused, when the last ones were false', () => {
+      const pause: ScheduledFault = { atMs: 300, fault: { kind: 'pause', host: 1, forMs: 400, inputFirst: true } }
+      const seldom: Fault = { kind: 'forge', from: 1, to: 0, everyMs: 70, forMs: 700 }
+      assertUndisturbed(watch({ nodes: 3, ...network }, [seldom, pause], 6000))
+    })
+
+    it('are no evidence when the daemon has started again at once', () => {
+      const seen = watch({ nodes: 3, ...network }, [{ kind: 'crash', host: 1, forMs: 90 }], 15_000)
+      assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [])
+      assert.deepEqual(seen.rings.get(1), [1, 2, 3])
+    })
+
+    it('are no evidence to a node that was paused while the answers came', () => {
+      const faults: ScheduledFault[] = [
+        { atMs: 0, fault: { kind: 'forge', from: 2, to: 0, everyMs: 1, forMs: 2 } },
+        // The answer of node 3 is late, and waits in the socket of node 1.
+        { atMs: 0, fault: { kind: 'pause', host: 2, forMs: 50, inputFirst: true } },
+        { atMs: 3, fault: { kind: 'pause', host: 0, forMs: 400, inputFirst: false } },
+      ]
+      assertUndisturbed(watch({ nodes: 5, ...network }, faults, 6000))
+    })
+  })
+
+  describe(`a host that falls silent, over ${name}`, () => {
+    const cutOff = (nodes: number, host: number): Fault => ({
+      kind: 'partition',
+      sides: [[host], allBut(nodes, host)],
+      forMs: LONG,
+    })
+
+    it('stays until the timeouts by default', () => {
+      assertUndisturbed(watch({ nodes: 3, ...network }, [cutOff(3, 1)], 2500))
+    })
+
+    for (const nodes of network.links === 2 ? [3] : [2, 3, 32]) {
+      it(`is gone from a ring of ${nodes} within 1.5 s with the key`, () => {
+        const off: Fault = { kind: 'poweroff', host: 0, forMs: LONG }
+        const seen = watch({ nodes, totem: WITH_KEY, ...network }, [nodes === 3 ? cutOff(3, 0) : off], 2000)
+        assertGone(seen, nodes, [0], 1500)
+        assert.ok(eventsOf(seen, 'failedByEvidence').every(({ evidence }) => evidence === 'silent'))
+      })
+    }
+
+    it('is gone as soon if it runs a C daemon', () => {
+      assertGone(
+        watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2, 3], ...network }, [cutOff(5, 2)], 2000),
+        5,
+        [2],
+        1500,
+      )
+    })
+
+    it('is no host whose daemon is paused or overloaded', () => {
+      const pause: Fault = { kind: 'pause', host: 1, forMs: 2000, inputFirst: false }
+      const overflow: Fault = { kind: 'overflow', host: 1, readMs: 30, bufferBytes: 2048, forMs: 2000 }
+      for (const fault of [pause, overflow]) {
+        assertUndisturbed(watch({ nodes: 5, totem: WITH_KEY, ...network }, [fault], 2500))
+      }
+    })
+
+    it('is none of the neighbours of a node that has become deaf', () => {
+      const deaf = allBut(5, 2).map((from): Fault => ({ kind: 'cut', from, to: 2, forMs: 2000 }))
+      assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, deaf, 2500), 'failedByEvidence'), [])
+    })
+  })
+}
+
+describe('one link of two that is rejected for good', () => {
+  it('changes nothing, also at a C daemon', () => {
+    for (const link of [0, 1]) {
+      const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2], link, forMs: LONG }
+      assertUndisturbed(watch({ nodes: 3, links: 2, passive: [1], totem: WITH_KEY }, [reject], 30_000))
+    }
+  })
+})
+
+describe('a node that has missed joins', () => {
+  const { tokenTimeoutMs, consensusMs } = defaultTimers(4)
+  // Node 4 is gone, so the others wait for consensus. Node 2 begins that, and its round ends first.
+  const waiting: Fault[] = [
+    { kind: 'poweroff', host: 3, forMs: LONG },
+    ...[0, 2].map((to): Fault => ({ kind: 'freeze', from: 1, to, forMs: 1000 })),
+    { kind: 'interface', host: 1 },
+  ]
+  const watchMs = 2 * (tokenTimeoutMs + consensusMs)
+
+  it('does not declare others failed when it wakes after the end of its round', () => {
+    const pause: Fault = { kind: 'pause', host: 1, forMs: consensusMs + 1, inputFirst: false }
+    const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: pause }], watchMs)
+    assert.equal(eventsOf(seen, 'doubtsItself')[0]?.cause, 'paused')
+    for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
+  })
+
+  it('waits longer while its socket overflows', () => {
+    const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: consensusMs + 100 }
+    const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
+    assert.equal(eventsOf(seen, 'doubtsItself')[0]?.cause, 'overflow')
+    for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
+  })
+
+  it('ends its round after twice the time if that lasts', () => {
+    const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
+    const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
+    const verdict = eventsOf(seen, 'silentProcessors').find(({ nodeId }) => nodeId === 2)
+    assert.ok(verdict !== undefined && verdict.ms < 2 * consensusMs + 100, JSON.stringify(verdict))
+  })
+})
+
+describe('many nodes that start at the same time', () => {
+  it('have one ring long before a token could time out, with some tens of packets from each to each', () => {
+    const nodes = 32
+    const scenario: Scenario = {
+      ...generateScenario(1, { nodes, faults: [], engine: 'node' }),
+      totem: defaultTimers(nodes),
+      // One after the other, so that nodes turn up while commit tokens are on their way.
+      startMs: hosts(nodes).map(host => (100 * ((host * 37) % nodes)) / nodes),
+      conditions: QUIET_NETWORK,
+      faultEndMs: 1000,
+      workload: { groups: 1, programsPerNode: 0, gapMs: IDLE, burst: 0, burstLength: 1, churn: 0, bigMessages: 0 },
+    }
+    const simulation = new Simulation(scenario, { factory: factoryFor(scenario), wire: wireOfHost })
+    let sent = 0
+    simulation.queue.pushAction(scenario.faultEndMs, () => {
+      sent = simulation.network.sent
+    })
+    const { violations, settleChanges } = simulation.run()
+    assert.deepEqual([violations, settleChanges], [[], 0])
+    assert.ok(sent < 40 * nodes * nodes, `${sent} packets`)
+  })
+})

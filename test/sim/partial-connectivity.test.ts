@@ -1,0 +1,109 @@
+// Cuts between some nodes while the others hear everybody: the cluster settles on a largest set of nodes that all reach
+// each other, keeps it, and names the broken ways. `CUT_SEEDS` runs more of the random patterns.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { Prng } from '../../src/sim/prng.js'
+import { SHORT_TIMERS } from '../../src/sim/scenario.js'
+import { formatFailure } from '../../src/sim/trace.js'
+import { eventsOf, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+
+const SEEDS = Number(process.env.CUT_SEEDS ?? 30)
+const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs
+const WATCH_MS = 20 * ROUND_MS
+const TIMERS = { ...SHORT_TIMERS, removesDeadDaemons: true }
+
+/** By node id. */
+type Way = readonly [from: number, to: number]
+
+const both = (a: number, b: number): Way[] => [
+  [a, b],
+  [b, a],
+]
+const cut = ([from, to]: Way): Fault => ({ kind: 'cut', from: from - 1, to: to - 1, forMs: 1e6 })
+
+function watch(setting: Setting, ways: readonly Way[], more: readonly (Fault | ScheduledFault)[] = []): Seen {
+  const seen = watchCluster({ totem: TIMERS, gapMs: 2000, ...setting }, [...ways.map(cut), ...more], WATCH_MS)
+  const story = `${JSON.stringify({ ...setting, ways })} ${formatFailure(seen.result)}`
+  assert.deepEqual(seen.result.violations, [], story)
+  assert.ok(seen.lastChangeMs < WATCH_MS / 2, `a change after ${seen.lastChangeMs} ms: ${story}`)
+  return seen
+}
+
+function largestRing({ rings }: Seen): readonly number[] {
+  return [...rings.values()].reduce((a, b) => (b.length > a.length ? b : a))
+}
+
+function namedBy(seen: Seen, nodeId: number): string[] {
+  const named = eventsOf(seen, 'waysBroken').findLast(event => event.nodeId === nodeId)
+  return (named?.ways ?? []).map(({ from, to }) => `${from}>${to}`).sort()
+}
+
+/** By trying all subsets. */
+function largestSize(nodes: number, ways: readonly Way[]): number {
+  let best = 0
+  for (let set = 0; set < 1 << nodes; set++) {
+    const has = (nodeId: number) => (set & (1 << (nodeId - 1))) !== 0
+    if (!ways.some(way => way.every(has))) best = Math.max(best, set.toString(2).replaceAll('0', '').length)
+  }
+  return best
+}
+
+for (const [name, network] of [
+  ['udpu', {}],
+  ['knet', { links: 1 }],
+] as const) {
+  describe(`nodes that do not reach each other, over ${name}`, () => {
+    it('leave a ring of all but one, whose nodes name the pair', () => {
+      for (let seed = 1; seed <= 5; seed++) {
+        const seen = watch({ nodes: 4, seed, ...network }, both(2, 3))
+        assert.deepEqual(largestRing(seen), [1, 2, 4])
+        assert.equal(seen.changes, 1)
+        for (const nodeId of [1, 2, 4]) assert.deepEqual(namedBy(seen, nodeId), ['2>3', '3>2'])
+      }
+    })
+
+    it('cost the one node that hears few others, not those that it does not hear', () => {
+      const seen = watch(
+        { nodes: 5, ...network },
+        [2, 3, 5].map(from => [from, 1]),
+      )
+      assert.deepEqual(largestRing(seen), [2, 3, 4, 5])
+      assert.equal(seen.changes, 1)
+    })
+
+    it('cost the same node where silent hosts are removed early', () => {
+      const totem = { ...TIMERS, tokenTimeoutMs: 3000, consensusMs: 3600, removesSilentHosts: true }
+      const seen = watch({ nodes: 5, totem, ...network }, [...both(1, 2), ...both(1, 3)])
+      assert.deepEqual(largestRing(seen), [2, 3, 4, 5])
+    })
+
+    it('do not let a node that comes back push a member out', () => {
+      const away: Fault = { kind: 'crash', host: 0, forMs: 2 * ROUND_MS }
+      const seen = watch({ nodes: 4, ...network }, both(1, 2), [away])
+      assert.deepEqual(largestRing(seen), [2, 3, 4])
+    })
+
+    it('are together again when one of the pair is gone', () => {
+      const dies: ScheduledFault = { atMs: 4 * ROUND_MS, fault: { kind: 'crash', host: 1, forMs: 1e6 } }
+      assert.deepEqual(watch({ nodes: 4, ...network }, both(2, 3), [dies]).rings.get(3), [1, 3, 4])
+    })
+  })
+}
+
+describe('several random cuts among four to eight nodes', () => {
+  it('leave a ring that is as large as any set of nodes that all reach each other', () => {
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const prng = new Prng(seed, 'cuts')
+      const nodes = 4 + prng.int(5)
+      const ways = Array.from({ length: 2 + prng.int(3) }, (): Way[] => {
+        const from = 1 + prng.int(nodes)
+        const to = 1 + ((from + prng.int(nodes - 1)) % nodes)
+        return prng.chance(0.5) ? both(from, to) : [[from, to]]
+      }).flat()
+      const ring = largestRing(watch({ nodes, seed }, ways))
+      assert.ok(ring.length >= largestSize(nodes, ways), `seed ${seed}: {${ring}} of ${nodes}, ${JSON.stringify(ways)}`)
+    }
+  })
+})
