@@ -37,6 +37,7 @@ import {
   type MembershipRecord,
   type Refusal,
 } from '../observe/membership-record.js'
+import { type ProposalFacts, proposalLines, proposeTimers, type Watchdog } from '../observe/propose-timers.js'
 import { explainStrangers, refusalsOf } from '../observe/refused-packets.js'
 import { sentence } from '../observe/words.js'
 import { type FlightData, readFlightData } from '../wire/flight-data.js'
@@ -53,17 +54,24 @@ const CHANGES = 3
 const NODE_ID_MAX = 0xffffffff
 /** How long a service may take. */
 const PATIENCE_MS = 5000
+/** A larger value of --watchdog is probably in milliseconds. */
+const WATCHDOG_MAX_S = 3600
+/** The default of resources.watchdog_timeout. */
+const WATCHDOG_DEFAULT_S = 6
 
 const USAGE = `usage: corosync-explain [--json] [WHAT]
 
   membership [-n N]        the last N membership changes, newest first (default ${CHANGES}), each with its reason and the
                            evidence; also what keeps configured nodes out now
   quorum                   why this part of the cluster may act or not, and what would change that
-  timers                   the timers in use, where each value comes from, and advice
+  timers [--watchdog SECONDS]
+                           the timers in use, where each value comes from, advice, and proposed settings; SECONDS is
+                           the time after which a watchdog reboots a host without quorum (default:
+                           resources.watchdog_timeout, if resources.watchdog_device is set)
   why-not-joining [NODE]   why configured nodes, or only NODE, are not members
 
 Without WHAT: the last membership change, quorum, and whether encryption is off by mistake.
-Exit status: 0, or 1 if the daemon cannot be queried or WHAT is unknown.`
+Exit status: 0, or 1 if the daemon cannot be queried or the arguments are invalid.`
 
 interface Session {
   readonly terminal: Terminal
@@ -93,8 +101,9 @@ interface Answer {
 
 export async function explain(args: readonly string[], terminal: Terminal): Promise<number> {
   const long = { json: 'json', help: 'h', number: 'n' }
-  const { options, operands } = getopt(PROGRAM, args, { short: 'n:h', long })
+  const { options, operands } = getopt(PROGRAM, args, { short: 'n:h', long, longWithArgument: ['watchdog'] })
   let count = CHANGES
+  let watchdogSeconds: number | undefined
   let json = false
   for (const { name, value } of options) {
     if (name === '?') {
@@ -115,6 +124,17 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
       }
       count = wanted
     }
+    if (name === 'watchdog') {
+      watchdogSeconds = wholeNumber(value, 1, WATCHDOG_MAX_S)
+      if (watchdogSeconds === undefined) {
+        terminal.err(`${PROGRAM}: --watchdog takes whole seconds from 1 to ${WATCHDOG_MAX_S}, not '${value}'`)
+        return 1
+      }
+    }
+  }
+  if (watchdogSeconds !== undefined && operands[0] !== 'timers') {
+    terminal.err(`${PROGRAM}: --watchdog applies only to the topic 'timers'`)
+    return 1
   }
   const daemon = new DaemonClient()
   const stats = new ConfigurationMap('stats', daemon.access)
@@ -128,7 +148,7 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
     records: once(() => recordsOf(stats)),
   }
   try {
-    const answer = await answerTo(session, operands, count)
+    const answer = await answerTo(session, operands, { count, watchdogSeconds })
     terminal.out(json ? JSON.stringify({ schema: 'corosync-explain/1', ...answer.json }, null, 2) : answer.text)
     return 0
   } catch (error) {
@@ -143,7 +163,14 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
   }
 }
 
-async function answerTo(session: Session, operands: readonly string[], count: number): Promise<Answer> {
+interface Choices {
+  /** The number of membership changes. */
+  readonly count: number
+  readonly watchdogSeconds: number | undefined
+}
+
+async function answerTo(session: Session, operands: readonly string[], choices: Choices): Promise<Answer> {
+  const { count, watchdogSeconds } = choices
   const [what, about] = operands
   const surplus = operands[what === 'why-not-joining' ? 2 : 1]
   if (surplus !== undefined) throw new Failure(`${PROGRAM}: '${surplus}' is one argument too many`)
@@ -161,7 +188,7 @@ async function answerTo(session: Session, operands: readonly string[], count: nu
     case 'quorum':
       return explainVotes(session)
     case 'timers':
-      return explainTimersInForce(session)
+      return explainTimersInForce(session, watchdogSeconds)
     case 'why-not-joining': {
       const nodeId = about === undefined ? undefined : wholeNumber(about, 1, NODE_ID_MAX)
       if (about !== undefined && nodeId === undefined) throw new Failure(`${PROGRAM}: '${about}' is not a node id`)
@@ -373,9 +400,32 @@ async function numbers(map: ConfigurationMap, prefix: string): Promise<Record<st
   return found
 }
 
-async function explainTimersInForce(session: Session): Promise<Answer> {
-  const facts = await timerFacts(session)
-  return explained('timers', explainTimers(facts), timerData(facts))
+async function explainTimersInForce(session: Session, watchdogSeconds: number | undefined): Promise<Answer> {
+  const watchdog = await watchdogOf(session, watchdogSeconds)
+  const measured = await timerFacts(session)
+  const facts: ProposalFacts = { ...measured, ringNodes: Math.max(measured.nodes, await ringNodes(session)), watchdog }
+  const { summary, details } = explainTimers(facts)
+  const proposal = proposeTimers(facts)
+  const explanation = { summary, details: [...details, ...proposalLines(proposal)] }
+  return explained('timers', explanation, { ...timerData(facts), watchdog, proposal })
+}
+
+async function watchdogOf({ daemon }: Session, seconds: number | undefined): Promise<Watchdog | undefined> {
+  if (seconds !== undefined) return { timeoutMs: seconds * 1000, source: '--watchdog' }
+  const device = await daemon.map.get('resources.watchdog_device')
+  if (device?.type !== 'str' || device.value === '' || device.value === 'off') return undefined
+  const source = 'resources.watchdog_timeout'
+  const timeout = await daemon.map.get(source)
+  return { timeoutMs: (timeout?.type === 'u32' ? timeout.value : WATCHDOG_DEFAULT_S) * 1000, source }
+}
+
+/** The nodes of the nodelist or, without one, all nodes that have been members since the daemon started. */
+async function ringNodes({ daemon, nodes }: Session): Promise<number> {
+  const listed = (await nodes()).length
+  if (listed > 0) return listed
+  let members = 0
+  for await (const [key] of daemon.map.entries('runtime.members.')) if (key.endsWith('.status')) members++
+  return Math.max(members, 1)
 }
 
 async function timerFacts(session: Session): Promise<TimerFacts> {
@@ -383,9 +433,12 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
   const wire = await wireOf(daemon)
   const rotation = await stats.get(EXPLAIN_ROTATION)
   let latency = 0
-  for await (const [key, value] of stats.entries('stats.knet.node')) {
-    const known = key.endsWith('.latency_min') && value.type === 'u32' && value.value < NO_LATENCY
-    if (known) latency = Math.max(latency, value.value)
+  // A link has about forty keys, so a large cluster has too many to list.
+  for (const { nodeId, addresses } of await session.nodes()) {
+    for (const link of addresses.keys()) {
+      const value = await stats.get(`stats.knet.node${nodeId}.link${link}.latency_min`)
+      if (value?.type === 'u32' && value.value < NO_LATENCY) latency = Math.max(latency, value.value)
+    }
   }
   const file = await readJson<Record<string, number>>(stats, EXPLAIN_FILE_TOTEM)
   const word = async (name: string): Promise<unknown> => (await daemon.map.get(`totem.${name}`))?.value

@@ -45,11 +45,11 @@ const OLD_FORMULAS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   '2.4': { ...FORMULAS, token: tokenFormula(1000) },
 }
 /** The token timeout should allow for at least this number of rotations. */
-const ROTATIONS_PER_TIMEOUT = 20
+export const ROTATIONS_PER_TIMEOUT = 20
 /** Pauses of the host up to this share of the token timeout are harmless. */
-const STANDSTILL_SHARE = 0.5
+export const STANDSTILL_SHARE = 0.5
 /** The highest recommended token timeout, ms: with a longer one, a dead node would go unnoticed for too long. */
-const TOKEN_ADVISED_MAX = 30_000
+export const TOKEN_ADVISED_MAX = 30_000
 
 export function explainTimers(facts: TimerFacts): Explanation {
   const { effective, rotationMs, latencyMs } = facts

@@ -1,0 +1,59 @@
+// corosync-explain timers: where the watchdog's time comes from, and the proposal in the text and in JSON.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { explain } from '../../../src/cli/explain.js'
+import { isSupportedPlatform } from '../../../src/sys/layout.js'
+import { runTool } from '../../support/run-tool.js'
+import { READY, SingleDaemon } from '../../support/single-daemon.js'
+
+const EXPLAIN = fileURLToPath(new URL('../../../../bin/corosync-explain', import.meta.url))
+
+describe('the option --watchdog', () => {
+  for (const value of ['', '0', '-5', '1.5', '60s', '3601']) {
+    it(`refuses '${value}'`, async () => {
+      assert.deepEqual(await runTool(explain, ['timers', '--watchdog', value]), {
+        exit: '1',
+        stdout: '',
+        stderr: `corosync-explain: --watchdog takes whole seconds from 1 to 3600, not '${value}'\n`,
+      })
+    })
+  }
+
+  it('is refused with another topic', async () => {
+    const { exit, stderr } = await runTool(explain, ['quorum', '--watchdog=3600'])
+    assert.deepEqual([exit, stderr], ['1', "corosync-explain: --watchdog applies only to the topic 'timers'\n"])
+  })
+})
+
+describe('the timers of a daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  async function start(t: TestContext, device: string) {
+    const daemon = await SingleDaemon.start(`corosync-timers-${process.pid}-`, {
+      totem: 'token: 100000',
+      more: `resources {\nwatchdog_device: ${device}\nwatchdog_timeout: 120\n}\n`,
+    })
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    const text = async (...args: string[]) => (await daemon.run(EXPLAIN, 'timers', ...args)).stdout
+    return { text, json: async (...args: string[]) => JSON.parse(await text('--json', ...args)).timers }
+  }
+
+  it('are compared with the configured watchdog, unless the option names another time', async t => {
+    const { text, json } = await start(t, '/nonexistent/watchdog')
+    const { watchdog, proposal } = await json()
+    assert.deepEqual(watchdog, { timeoutMs: 120_000, source: 'resources.watchdog_timeout' })
+    assert.equal(proposal.isChangeNeeded, true)
+    assert.match(await text(), /^ {2}warning: .* no ring for 220000 ms/m)
+    const given = await json('--watchdog', '600')
+    assert.deepEqual(given.watchdog, { timeoutMs: 600_000, source: '--watchdog' })
+    assert.deepEqual(given.proposal.warnings, [])
+  })
+
+  it('get a proposal without an upper bound if no device is configured', async t => {
+    const { watchdog, proposal, details } = await (await start(t, 'off')).json()
+    assert.equal(watchdog, undefined)
+    assert.ok(details.includes(`  token: ${proposal.settings.totem.token}`))
+    assert.match(details.at(-1), /--watchdog SECONDS/)
+  })
+})
