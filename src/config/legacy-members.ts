@@ -1,6 +1,7 @@
 // The member lists of old files (spec: config 9): `member` sections in the interface of a ring. In: the settings, and
 // what resolves names. Out: addresses and nodes.
 
+import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
 import { type ResolvedAddress, resolveAddress, sameAddress } from './addresses.js'
 import { type LinkDraft, linkKey } from './links.js'
 import type { HostInfo } from './localnode.js'
@@ -70,6 +71,14 @@ export function readAddresses(
       `${own}, the address of this node, is not in the member list. It is added here, but the files of the other nodes need it too.`,
     )
     members.push({ address: own, family: draft.family, key: linkKey(draft.number, 'bindnetaddr') })
+  }
+  const beyond = members[PROCESSOR_COUNT_MAX]
+  if (beyond !== undefined) {
+    settings.fail(
+      beyond.key,
+      `${PARSE_ERROR}The member list has ${members.length} nodes, this one included; a ring can have ${PROCESSOR_COUNT_MAX}`,
+      'remove members, or make two clusters',
+    )
   }
   return members
 }

@@ -45,6 +45,17 @@ describe('the old two-node file', () => {
     assert.deepEqual(configuration.refusals, [])
   })
 
+  it('can be extended to 384 members, and no further', () => {
+    const listing = (count: number) => {
+      const addresses = Array.from({ length: count }, (_, i) => `10.70.${i >> 7}.${(i & 127) + 1}`)
+      return SEED.replace(members('10.70.0.1', '10.70.0.2'), members(...addresses))
+    }
+    assert.equal(configured(listing(384), host).members.length, 384)
+    const { message, line } = firstProblem(listing(385), host)
+    assert.match(message, /The member list has 385 nodes, this one included; a ring can have 384$/)
+    assert.equal(listing(385).split('\n')[line - 1], 'memberaddr: 10.70.3.1')
+  })
+
   it('says once that it is old', () => {
     const messages = configured(SEED, host).warnings.map(warning => warning.message)
     assert.equal(messages.length, 2)
