@@ -28,7 +28,7 @@ import {
   writeQdeviceReg,
   writeReconfigure,
 } from '../../wire/votequorum.js'
-import { VOTEQUORUM_NODES_MAX, VOTES_MAX } from '../../wire/votequorum-ipc.js'
+import { VOTES_MAX } from '../../wire/votequorum-ipc.js'
 import type { LiveMap } from '../cmap/live-map.js'
 import { CsError, type CsErrorCode } from '../errors.js'
 import { refused } from '../quorum/provider.js'
@@ -369,7 +369,7 @@ export class VotequorumService implements Service {
     let node = state.find(info.nodeId)
     const isNew = node === undefined
     if (node === undefined) {
-      if (state.nodes.length >= VOTEQUORUM_NODES_MAX) return
+      if (!state.makeRoom()) return
       node = state.add(info.nodeId)
     }
     const before = { ...node }

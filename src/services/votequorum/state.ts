@@ -4,6 +4,7 @@
 
 import type { LogLevel } from '../../log/types.js'
 import { NodeFlag, QDEVICE_NODE_ID } from '../../wire/votequorum.js'
+import { VOTEQUORUM_NODES_MAX } from '../../wire/votequorum-ipc.js'
 import type { TieBreaker } from './settings.js'
 
 /** States of a node, as programs see them. */
@@ -72,6 +73,14 @@ export class VoteState {
   find(nodeId: number): NodeRecord | undefined {
     for (const node of this.nodes) if (node.nodeId === nodeId) return node
     return undefined
+  }
+
+  /** Whether another node can be added. A full list drops the record of a dead node for it. */
+  makeRoom(): boolean {
+    if (this.nodes.length < VOTEQUORUM_NODES_MAX) return true
+    const dead = this.nodes.findIndex(node => node.state === NodeState.DEAD)
+    if (dead >= 0) this.nodes.splice(dead, 1)
+    return dead >= 0
   }
 
   /**

@@ -7,7 +7,7 @@ import type { LogLevel } from '../../log/types.js'
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../wire/service.js'
-import { VOTEQUORUM_NODES_MAX, VOTES_MAX } from '../../wire/votequorum-ipc.js'
+import { VOTES_MAX } from '../../wire/votequorum-ipc.js'
 import {
   readVotesInfo,
   readVotesKill,
@@ -158,7 +158,7 @@ export class Votequorum7Service implements Service {
     const { state } = this
     let node = state.find(origin)
     if (node === undefined) {
-      if (state.nodes.length >= VOTEQUORUM_NODES_MAX) return
+      if (!state.makeRoom()) return
       node = state.add(origin)
     }
     this.#log('debug', `nodeinfo message[${origin}]: votes: ${info.votes}, expected: ${info.expected}`)

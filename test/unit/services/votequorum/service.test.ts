@@ -267,6 +267,22 @@ describe('nodes of either byte order', () => {
   })
 })
 
+describe('a node that joins after 384 others have been members', () => {
+  it('has its vote counted', () => {
+    const ids = Array.from({ length: VOTEQUORUM_NODES_MAX + 1 }, (_, i) => i + 1)
+    const cluster = new VoteCluster({ nodes: [1], quorum: { expected_votes: 3 } })
+    cluster.startAll()
+    for (const id of ids.slice(1)) {
+      cluster.start(id)
+      cluster.rings([1, id])
+      assert.equal(cluster.service(1).state.totalVotes(false), 2, `with node ${id}`)
+      cluster.kill(id)
+      cluster.rings([1])
+    }
+    assert.equal(cluster.service(1).state.nodes.length, VOTEQUORUM_NODES_MAX)
+  })
+})
+
 describe('what peers may not do', () => {
   const lonely = () => {
     const cluster = new VoteCluster({ nodes: [1] })
