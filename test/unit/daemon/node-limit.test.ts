@@ -1,0 +1,100 @@
+// The limit of 384 nodes, as the daemon, its tools and the library show it. One node runs; the others are only listed,
+// with loopback addresses.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { ConfigurationError, startNode } from '../../../src/index.js'
+import { isSupportedPlatform } from '../../../src/sys/layout.js'
+import { Child } from '../../support/child.js'
+import { freeUdpPort } from '../../support/free-port.js'
+import { READY } from '../../support/single-daemon.js'
+
+const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
+/** Only a failing test waits this long. */
+const WAIT_MS = 60_000
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
+const addressOf = (id: number, link = 0): string => `127.${link}.${id >> 7}.${id & 127}`
+
+async function site(t: TestContext, transport: string, links: number) {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-limit-'))
+  const file = join(folder, 'corosync.conf')
+  const port = await freeUdpPort()
+  const children: Child[] = []
+  t.after(async () => {
+    await Promise.all(children.map(child => child.stop()))
+    rmSync(folder, { recursive: true })
+  })
+  const perLink = (text: (link: number) => string) => Array.from({ length: links }, (_, link) => text(link)).join('')
+  const node = (id: number) =>
+    `node {\nnodeid: ${id}\nname: n${id}\n${perLink(link => `ring${link}_addr: ${addressOf(id, link)}\n`)}}\n`
+  const list = (ids: readonly number[]) =>
+    writeFileSync(
+      file,
+      `totem {\nversion: 2\ntransport: ${transport}\n` +
+        `${perLink(link => `interface {\nlinknumber: ${link}\nmcastport: ${port}\n}\n`)}}\n` +
+        `nodelist {\n${ids.map(node).join('')}}\nquorum {\nprovider: corosync_votequorum\n}\n` +
+        `uidgid {\nuid: ${process.getuid?.()}\n}\nsystem {\nstate_dir: ${folder}\nsched_rr: no\n}\n` +
+        'logging {\nto_syslog: no\n}\n',
+    )
+  const run = (program: string, ...args: string[]): Child => {
+    const path = fileURLToPath(new URL(`../../../../bin/${program}`, import.meta.url))
+    const env = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-limit-${process.pid}-` }
+    const child = new Child(process.execPath, [path, ...args], { env })
+    children.push(child)
+    return child
+  }
+  const tool = async (program: string, ...args: string[]) => {
+    const child = run(program, ...args)
+    return { code: (await child.ended).code, output: child.stdout + child.stderr }
+  }
+  return { file, list, tool, start: () => run('corosync', '-f', '-c', file, '-l', join(folder, 'pid')) }
+}
+
+describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  it('stops corosync -t and the start of the daemon', async t => {
+    const { file, list, tool, start } = await site(t, 'knet', 1)
+    list(upTo(384))
+    assert.equal((await tool('corosync', '-t', '-c', file)).code, 0)
+    list(upTo(385))
+    const { code, output } = await tool('corosync', '-t', '-c', file)
+    assert.equal(code, 8)
+    assert.match(output, TOO_MANY)
+    const daemon = start()
+    assert.equal((await daemon.ended).code, 8)
+    assert.match(daemon.stderr, TOO_MANY)
+  })
+
+  it('stops startNode', async () => {
+    const port = await freeUdpPort()
+    const nodes = (count: number) => upTo(count).map(nodeId => ({ nodeId, address: addressOf(nodeId) }))
+    await (await startNode({ config: { nodeId: 1, nodes: nodes(384), port } })).close()
+    await assert.rejects(
+      startNode({ config: { nodeId: 1, nodes: nodes(385), port } }),
+      error => error instanceof ConfigurationError && TOO_MANY.test(error.message),
+    )
+  })
+
+  for (const [transport, links] of [
+    ['udpu', 1],
+    ['knet', 8],
+  ] as const) {
+    it(`stops a reload that adds a node (${transport}, links: ${links})`, async t => {
+      const { list, tool, start } = await site(t, transport, links)
+      list(upTo(384))
+      const daemon = start()
+      await daemon.until(READY, WAIT_MS)
+
+      list(upTo(385))
+      assert.match((await tool('corosync-cfgtool', '-R')).output, /CS_ERR_INVALID_PARAM/)
+      await daemon.until(TOO_MANY, WAIT_MS)
+      assert.match((await tool('corosync-quorumtool', '-s')).output, /Expected votes: +384\n/)
+
+      assert.match((await tool('corosync-explain', 'timers')).output, /the minimum for 384 nodes/)
+    })
+  }
+})
