@@ -1,0 +1,50 @@
+// The command line of the benchmarks with watched rings: checks of its options, and the line above a table that
+// repeats it. A wrong option ends the program with status 2, before any daemon is started.
+
+import { spawnSync } from 'node:child_process'
+import { machine } from './record.js'
+
+export function refuse(reason: string): never {
+  console.error(reason)
+  process.exit(2)
+}
+
+/** Runs `parseArgs`, and turns its exception into a message. */
+export function parsed<T>(parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    return refuse(`${firstLine(error)}\n--help lists the options`)
+  }
+}
+
+export function wholeNumber(option: string, text: string, least: number, most = Number.POSITIVE_INFINITY): number {
+  const value = Number(text)
+  if (/^\d+$/.test(text) && value >= least && value <= most) return value
+  const range = Number.isFinite(most) ? `from ${least} to ${most}` : `of at least ${least}`
+  return refuse(`--${option}: '${text}' is not a whole number ${range}`)
+}
+
+/** The different items of a list with commas. */
+export function itemsOf(text: string): string[] {
+  return [...new Set(text.split(','))]
+}
+
+export function choices<T extends string>(option: string, text: string, known: readonly T[]): T[] {
+  return itemsOf(text).map(
+    item => known.find(name => name === item) ?? refuse(`--${option}: '${item}' is not one of ${known.join(', ')}`),
+  )
+}
+
+/** The part of an error that fits into a cell of a table. */
+export function firstLine(error: unknown): string {
+  return (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replaceAll('|', '/')
+}
+
+/** The command, `how` the figures came about, the version of C corosync, and the machine. */
+export function methodLine(script: string, how: string): string {
+  const options = process.argv.slice(2).filter(argument => argument !== '--write')
+  const command = ['npm run', script, ...(options.length > 0 ? ['--', ...options] : [])].join(' ')
+  const [, version] = /version '(.*)'/.exec(spawnSync('corosync', ['-v'], { encoding: 'utf8' }).stdout) ?? []
+  return `\`${command}\`: ${how}; C is corosync ${version}; ${machine()}.`
+}
