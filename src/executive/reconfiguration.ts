@@ -16,6 +16,7 @@ import type { CfgHost, LinkStatusSource, MapEntry, PacketKeys, ValidConfiguratio
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { StatsMap } from '../services/cmap/stats-map.js'
 import type { TotemParameters } from '../totem/parameters.js'
+import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
 import type { LoopWorker } from './loop.js'
 import type { RingView } from './transport/plain-status.js'
 import type { RingTransport } from './transport/transport.js'
@@ -76,6 +77,14 @@ export interface ReconfigurationOptions {
   readonly ordered: (order: Order) => void
 }
 
+interface Parting {
+  /** The listed nodes that the transport has now, beside the removed ones. */
+  readonly present: readonly TransportMember[]
+  /** All listed nodes. */
+  readonly members: readonly TransportMember[]
+  readonly until: number
+}
+
 export class Reconfiguration implements CfgHost, LoopWorker {
   readonly links: LinkStatusSource
   readonly #options: ReconfigurationOptions
@@ -83,7 +92,7 @@ export class Reconfiguration implements CfgHost, LoopWorker {
   /** Every configured node, with its addresses. */
   #members: ReadonlyMap<number, readonly string[]>
   /** Those that are not in it are to be cut off; undefined while nobody is. */
-  #parting: { readonly members: readonly TransportMember[]; readonly until: number } | undefined
+  #parting: Parting | undefined
   /** Of packets; those loaded last. */
   #keys: PacketKeys | undefined
   /** 1 or 2 in turn, as the C daemon counts them in its log. */
@@ -178,8 +187,11 @@ export class Reconfiguration implements CfgHost, LoopWorker {
     // New nodes are reached at the ports of this file.
     const tuning = tune(map, facts)
     if (tuning.ok) transport.tune(tuning)
-    transport.setMembers([...members, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])
-    if (leaving.length > 0) this.#parting = { members, until: clock() + PARTING_MS }
+    // A transport has room for one full ring. If old and new nodes exceed it, the new ones wait until the old are gone.
+    const fits = members.length + leaving.length <= PROCESSOR_COUNT_MAX
+    const present = fits ? members : members.filter(({ nodeId }) => before.has(nodeId))
+    transport.setMembers([...present, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])
+    if (leaving.length > 0) this.#parting = { present, members, until: clock() + PARTING_MS }
     else this.#parting = undefined
   }
 
@@ -222,7 +234,10 @@ export class Reconfiguration implements CfgHost, LoopWorker {
     const parting = this.#parting
     if (parting === undefined || (now < parting.until && !this.#attached.layer.sent)) return false
     this.#parting = undefined
-    this.#options.transport.setMembers(parting.members)
+    const { transport } = this.#options
+    // Two steps, because knet reuses the paths of removed nodes only in the next call.
+    if (parting.present.length < parting.members.length) transport.setMembers(parting.present)
+    transport.setMembers(parting.members)
     return true
   }
 

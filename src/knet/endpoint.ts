@@ -608,6 +608,15 @@ export class KnetEndpoint implements KnetEndpointApi {
   // ---- what can be seen ------------------------------------------------------------------------------------------
 
   hosts(): readonly KnetHostView[] {
+    const ids = [this.#options.nodeId, ...this.#hosts.keys()].sort((a, b) => a - b)
+    return ids.flatMap(nodeId => this.host(nodeId) ?? [])
+  }
+
+  host(nodeId: number): KnetHostView | undefined {
+    if (nodeId !== this.#options.nodeId) {
+      const host = this.#hosts.get(nodeId)
+      return host && { nodeId, reachable: host.reachable, links: host.links.map(link => this.#view(link)) }
+    }
     const own: KnetLinkView = {
       link: 0,
       enabled: true,
@@ -616,11 +625,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       mtu: LOOPBACK_MTU,
       stats: this.#ownStats,
     }
-    const views: KnetHostView[] = [{ nodeId: this.#options.nodeId, reachable: true, links: [own] }]
-    for (const { nodeId, reachable, links } of this.#hosts.values()) {
-      views.push({ nodeId, reachable, links: links.map(link => this.#view(link)) })
-    }
-    return views.sort((a, b) => a.nodeId - b.nodeId)
+    return { nodeId, reachable: true, links: [own] }
   }
 
   #view(link: KnetLink): KnetLinkView {

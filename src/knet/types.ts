@@ -283,6 +283,8 @@ export interface KnetEndpointApi {
   sendFailed(path: number, kind: SentKind): void
   /** Every peer in the order of its id, this node included. */
   hosts(): readonly KnetHostView[]
+  /** One of them; the cost does not grow with the number of peers. */
+  host(nodeId: number): KnetHostView | undefined
   /** Data bytes in one fragment at the moment. */
   readonly dataMtu: number
   readonly stats: KnetHandleStats

@@ -52,11 +52,11 @@ const FIELDS: readonly Field[] = [
 
 export class KnetStats {
   readonly #map: StatsMap
-  readonly #endpoint: Pick<KnetEndpointApi, 'hosts'>
+  readonly #endpoint: Pick<KnetEndpointApi, 'hosts' | 'host'>
   /** Prefixes of the links whose keys are there. */
   #shown: ReadonlySet<string> = new Set()
 
-  constructor(map: StatsMap, endpoint: Pick<KnetEndpointApi, 'hosts' | 'stats' | 'clearStats'>) {
+  constructor(map: StatsMap, endpoint: Pick<KnetEndpointApi, 'hosts' | 'host' | 'stats' | 'clearStats'>) {
     this.#map = map
     this.#endpoint = endpoint
     for (const name of Object.keys(endpoint.stats) as (keyof KnetHandleStats)[]) {
@@ -95,8 +95,7 @@ export class KnetStats {
   }
 
   #find(nodeId: number, number: number): KnetLinkView | undefined {
-    const host = this.#endpoint.hosts().find(candidate => candidate.nodeId === nodeId)
-    return host?.links.find(({ link }) => link === number)
+    return this.#endpoint.host(nodeId)?.links.find(({ link }) => link === number)
   }
 }
 

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { ConfigurationError, startNode } from '../../../src/index.js'
 import { isSupportedPlatform } from '../../../src/sys/layout.js'
@@ -83,7 +84,7 @@ describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'need
     ['udpu', 1],
     ['knet', 8],
   ] as const) {
-    it(`stops a reload that adds a node (${transport}, links: ${links})`, async t => {
+    it(`stops a reload that adds a node, but none that replaces nodes (${transport}, links: ${links})`, async t => {
       const { list, tool, start } = await site(t, transport, links)
       list(upTo(384))
       const daemon = start()
@@ -95,6 +96,19 @@ describe('the limit of 384 nodes', { skip: isSupportedPlatform() ? false : 'need
       assert.match((await tool('corosync-quorumtool', '-s')).output, /Expected votes: +384\n/)
 
       assert.match((await tool('corosync-explain', 'timers')).output, /the minimum for 384 nodes/)
+
+      list([...upTo(381), 501, 502, 503])
+      assert.equal((await tool('corosync-cfgtool', '-R')).code, 0)
+      if (transport === 'udpu') await daemon.until(new RegExp(`adding new UDPU member \\{${addressOf(503)}`), WAIT_MS)
+      const deadline = performance.now() + WAIT_MS
+      const lastLink = 'stats.knet.node503.link7.enabled'
+      while (transport === 'knet') {
+        const { output } = await tool('corosync-cmapctl', '-m', 'stats', lastLink)
+        if (output.includes(`${lastLink} (u8) = 1`)) break
+        assert.ok(performance.now() < deadline, 'the last new node has no links')
+        await pause(100)
+      }
+      assert.doesNotMatch(daemon.stderr, /too many members/)
     })
   }
 })

@@ -37,6 +37,12 @@ describe('statistics of knet', () => {
     assert.equal(value('node2.link0.latency_min'), 0xffffffff)
   })
 
+  it('are read without listing all hosts, which is slow in a large cluster', t => {
+    const hosts = t.mock.method(endpoint, 'hosts')
+    assert.equal(value('node2.link1.enabled'), 1)
+    assert.equal(hosts.mock.callCount(), 0)
+  })
+
   it('are read when somebody asks, totals too', () => {
     net.run(5000)
     assert.equal(value('node2.link1.connected'), 1)
