@@ -59,8 +59,9 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
 
   it('is told its work with the attributes, and has the state that it has confirmed (AMF-6)', async () => {
     const stage = start(2)
+    // A component hears of its answer when the next one may have begun, or ended.
+    await stage.until(/u1 response/)
     await stage.until(/u2 response/)
-    // A component hears of its answer when the next one may have begun.
     const told = (unit: string) => stage.lines.filter(line => line.startsWith(unit) && /set|response/.test(line))
     assert.deepEqual(
       [...told('u1'), ...told('u2')],
