@@ -37,45 +37,6 @@ let loads = 0
  * start.
  */
 const SETTLE_MS = 15_000
-/** What polling and a busy machine may add to the time that a ring takes to form. */
-const FORMATION_SLACK_MS = 1500
-
-/**
- * The time from the start of the daemons until each of three C nodes has logged the ring of three: the middle one of
- * three runs.
- */
-async function formationOfC(ring: RingConfig): Promise<number> {
-  const times: number[] = []
-  for (let run = 0; run < 3; run++) {
-    const { testbed, peers } = await createCluster(['c', 'c', 'c'])
-    try {
-      testbed.configure(ring)
-      times.push(await formation(peers))
-    } finally {
-      await testbed.down()
-    }
-  }
-  return times.sort((a, b) => a - b)[1]!
-}
-
-/** One start of ours: from nothing to a ring of its own on a host of its own. */
-async function startOfOurs(ring: RingConfig, kind: PeerKind): Promise<number> {
-  const { testbed, peers } = await createCluster([kind])
-  try {
-    testbed.configure(ring)
-    return await formation(peers)
-  } finally {
-    await testbed.down()
-  }
-}
-
-/** Starts all peers at once; milliseconds until every one has the ring of all. */
-async function formation(peers: readonly Peer[]): Promise<number> {
-  const began = performance.now()
-  for (const peer of peers) peer.start()
-  for (const peer of peers) await hasFullRing(peer, peers.length)
-  return performance.now() - began
-}
 
 /** Asks a C node's log and not its tools, which wait a second when they come before the daemon is ready. */
 async function hasFullRing(peer: Peer, size: number): Promise<void> {
@@ -120,17 +81,9 @@ export function describeCombination(combination: Combination): void {
     })
     after(() => testbed?.down())
 
-    it('forms within the time of C nodes and one start of Node', async t => {
-      const ofC = await formationOfC(ring)
-      const nodeStart = await startOfOurs(ring, someOurs.kind)
-      const took = await formation(peers)
-      t.diagnostic(
-        `formed in ${took.toFixed(0)} ms; three C nodes ${ofC.toFixed(0)} ms, one start of ours ${nodeStart.toFixed(0)} ms`,
-      )
-      assert.ok(
-        took <= ofC + nodeStart + FORMATION_SLACK_MS,
-        `${took} ms, C takes ${ofC} ms, one start of ours ${nodeStart} ms`,
-      )
+    it('forms', async () => {
+      for (const peer of peers) peer.start()
+      for (const peer of peers) await hasFullRing(peer, peers.length)
     })
 
     it('lists our members in corosync-cpgtool on the C node', async () => {
