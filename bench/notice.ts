@@ -23,7 +23,7 @@ Measures the time from a fault on one node until all survivors have a ring witho
   --faults LIST     kill, freeze, cut, power-off (all)
   --transport LIST  knet, udpu (knet)
   --rounds N        measurements for each cell, which shows their median (1)
-  --jobs N          rings at a time (10)
+  --jobs N          rings at a time, with 64 daemons at most (10)
   --write           record the table in docs/failure-detection.md
   --help            print this text
 
@@ -62,6 +62,9 @@ interface Row {
   readonly nodes: number
   readonly kind: RingKind
 }
+
+/** More at a time would delay each other on a small machine. */
+const DAEMONS_MAX = 64
 
 interface Trial {
   readonly row: Row
@@ -178,7 +181,7 @@ for (const nodes of sizes) {
   const round = (): Trial[] => faults.flatMap(fault => sameSize.map(row => ({ row, fault })))
   const waiting = Array.from({ length: rounds }, round).flat()
   trials.push(...waiting)
-  while (waiting.length > 0) await runBatch(waiting.splice(0, jobs))
+  while (waiting.length > 0) await runBatch(waiting.splice(0, Math.min(jobs, Math.ceil(DAEMONS_MAX / nodes))))
 }
 
 const table = markdownTable(
@@ -191,7 +194,7 @@ const table = markdownTable(
 const how =
   `from the fault on node ${VICTIM} until the last survivor has the new ring, ` +
   `${rounds === 1 ? 'one round' : `medians of ${rounds} rounds`}, default timers over ${transports.join(' and ')}, ` +
-  `up to ${jobs} rings at a time`
+  `up to ${jobs} rings or ${DAEMONS_MAX} daemons at a time`
 const text = `${methodLine('bench:notice', how)}\n\n${table}`
 console.log(text)
 if (options.write) record('failure-detection.md', 'notice', text)
