@@ -77,7 +77,7 @@ const rows = CASES.map(([ring, setting, faults, troubles]) => {
 })
 
 const how =
-  `\`npm run bench:alarms\`: ${NODES} simulated nodes, default timers, ${LOSS * 100} % loss, ${options.hours} hours for each row. ` +
+  `\`npm run bench:alarms\`: ${NODES} simulated nodes, default timers, ${LOSS * 100} % loss, ${options.hours} h for each row. ` +
   `A fault every ${FAULT_EVERY_MS / 1000} s, which lasts for up to a token timeout.`
 const table = markdownTable(['ring', 'faults', 'false alarms', 'membership changes'], rows)
 console.log(`${how}\n\n${table}`)

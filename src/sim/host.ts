@@ -371,6 +371,7 @@ export class SimHost {
     return {
       heardAt: nodeId => timeOf(this.#heardAt, nodeId),
       hostAnsweredAt: nodeId => timeOf(this.#echoedAt, nodeId),
+      hasUnread: () => this.#input.length > 0,
       askHost: nodeId => {
         const to = this.#indexOf.get(nodeId)
         if (to === undefined || !this.#listed[to]) return

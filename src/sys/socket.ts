@@ -68,13 +68,22 @@ export class UdpSocket {
 
   /** Datagrams that the receive buffer had no room for; 0 where the kernel does not tell. */
   get dropped(): number {
+    return this.#memoryInfo(LAYOUT.memInfo.drops)
+  }
+
+  /** Whether datagrams wait in the receive buffer; false where the kernel does not tell. */
+  get hasUnread(): boolean {
+    return this.#memoryInfo(LAYOUT.memInfo.received) > 0
+  }
+
+  #memoryInfo(offset: number): number {
     const { pointer, words } = this.#scratch
-    const { size, drops } = LAYOUT.memInfo
+    const { size } = LAYOUT.memInfo
     words[size >> 2] = size
     const { SOL_SOCKET, SO_MEMINFO } = SocketOption
     return native().getsockopt(this.fd, SOL_SOCKET, SO_MEMINFO, pointer, pointer + BigInt(size)) < 0
       ? 0
-      : words[drops >> 2]!
+      : words[offset >> 2]!
   }
 
   /** Asks for buffer space beyond the system's limit, within it where that is not allowed; the bytes granted. */

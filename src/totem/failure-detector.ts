@@ -220,9 +220,9 @@ export class FailureDetector {
     }
     if (longestMs > 0) doubt.checkSocket(now)
     // If all are silent, the fault is likely here. A node that is deaf must not take healthy nodes out of the ring.
-    if (silent.length > 0 && hearsOthers && doubt.attentiveMs(now) >= SILENT_MS - ASK_HOST_MS) {
-      this.#membership.hostsSilent(silent)
-    }
+    if (silent.length === 0 || !hearsOthers) return longestMs
+    // A node that is behind with reading may have the answers in its socket.
+    if (doubt.attentiveMs(now) >= SILENT_MS - ASK_HOST_MS && !signs.hasUnread()) this.#membership.hostsSilent(silent)
     return longestMs
   }
 

@@ -43,6 +43,8 @@ export interface LifeSigns {
   /** Asks the node's host, whose kernel answers also while the daemon is paused. */
   askHost(nodeId: number): void
   hostAnsweredAt(nodeId: number): number
+  /** Datagrams wait to be read, so the times above may be out of date. */
+  hasUnread(): boolean
 }
 
 /** The layer below. Byte ranges are valid during the call: a layer that keeps them copies them. */

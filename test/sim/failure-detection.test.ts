@@ -157,6 +157,14 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
+    it('is no neighbour whose answers wait in the socket of a node that reads slowly', () => {
+      for (const readMs of [35, 40, 45, 49]) {
+        const backlog: Fault = { kind: 'overflow', host: 0, readMs, bufferBytes: 1 << 20, forMs: 4500 }
+        const seen = watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2], ...network }, [backlog], 5000)
+        assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [], `${readMs} ms for a datagram`)
+      }
+    })
+
     it('is none of the neighbours of a node that has become deaf', () => {
       const deaf = allBut(5, 2).map((from): Fault => ({ kind: 'cut', from, to: 2, forMs: 2000 }))
       assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, deaf, 2500), 'failedByEvidence'), [])

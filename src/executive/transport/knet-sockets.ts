@@ -58,6 +58,10 @@ export class KnetSockets {
     return [...this.#places.values()].reduce((sum, { socket }) => sum + (socket?.dropped ?? 0), 0)
   }
 
+  get hasUnread(): boolean {
+    return [...this.#places.values()].some(({ socket }) => socket?.hasUnread)
+  }
+
   /** What is needed from now on. Sockets that still are stay. */
   arrange(now: number, ends: readonly LocalEnd[]): void {
     const places = new Map<string, Place>()

@@ -47,6 +47,7 @@ export class KnetTransport implements RingTransport {
     ping: nodeId => this.endpoint.ping(this.#host.clock(), nodeId),
     askHost: nodeId => this.#echo.ask(nodeId),
     hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+    hasUnread: () => this.#sockets.hasUnread,
   }
   readonly #echo: HostEcho
   readonly #config: KnetTransportConfig

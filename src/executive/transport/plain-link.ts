@@ -93,6 +93,10 @@ export class PlainLink {
     return (this.#sockets?.group ?? this.#sockets?.token)?.dropped ?? 0
   }
 
+  get hasUnread(): boolean {
+    return this.#sockets?.group?.hasUnread === true || this.#sockets?.token.hasUnread === true
+  }
+
   /** Who takes the packets that arrive. */
   attach(taker: DatagramTaker): void {
     this.receiver.attach(taker)

@@ -22,6 +22,7 @@ export class PlainTransport implements RingTransport {
     heardAt: nodeId => this.#link.receiver.heardAt(nodeId),
     askHost: nodeId => this.#echo.ask(nodeId),
     hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+    hasUnread: () => this.#link.hasUnread,
   }
   readonly #echo: HostEcho
   readonly #config: PlainTransportConfig

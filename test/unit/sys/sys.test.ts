@@ -16,9 +16,26 @@ import { InterfaceDump, InterfaceMonitor } from '../../../src/sys/netlink.js'
 import { UdpSocket } from '../../../src/sys/socket.js'
 import { lockFile, lockMemory, setThreadName } from '../../../src/sys/thread.js'
 import { closeFd } from '../../../src/sys/thread-fd.js'
+import { until } from '../../support/testbed.js'
 
 const threadModule = new URL('../../../src/sys/thread.js', import.meta.url).href
 const loopback = Uint8Array.of(127, 0, 0, 1)
+
+describe('a socket', () => {
+  it('has unread datagrams until the last one is read', async t => {
+    const socket = new UdpSocket(4)
+    t.after(() => socket.close())
+    socket.bind(loopback, 0)
+    assert.equal(socket.hasUnread, false)
+    const batch = new ReceiveBatch(1)
+    for (let n = 0; n < 2; n++) socket.sendEmpty(loopback, socket.port)
+    for (let n = 0; n < 2; n++) {
+      await until('a datagram', 30_000, () => socket.hasUnread || undefined)
+      assert.equal(batch.receive(socket.fd), 1)
+    }
+    assert.equal(socket.hasUnread, false)
+  })
+})
 
 describe('a failed system call', () => {
   it('throws its name, number and call', () => {
