@@ -108,14 +108,14 @@ export class Receiver {
       this.#readToken()
     })
     if (sockets.group === undefined) return
+    this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
+    host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
     if (errors === undefined) return
     // Errors share the receive buffer with stray datagrams. Reading also clears an error that found no room there.
     host.addFd(sockets.sender.fd, Epoll.IN, () => {
       errors.take(sockets.sender.fd)
       this.#drop(sockets.sender.fd)
     })
-    this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
-    host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
   }
 
   /** When the last datagram from the address of a node came; -Infinity if none has. */
