@@ -63,15 +63,17 @@ export class AnswerChecker {
     this.#holders.delete(client)
   }
 
-  ended(client: number): void {
+  /** `group`: the replicas that it saw last. One that is cut off and behind will never get its later commands. */
+  ended(client: number, group?: readonly number[]): void {
     const state = this.#holders.get(client)?.()
     this.#holders.delete(client)
     if (state === undefined) return
     const { states } = this.#lineageOf(state)
-    for (const holder of this.#holders.values()) {
+    for (const [otherClient, holder] of this.#holders) {
       const other = holder()
+      const catchesUp = states.has(other) && (group?.includes(otherClient) ?? true)
       // One that has no command yet may be the beginning of another state.
-      if (this.#origins.has(other) && (states.has(other) || this.#lineageOf(other).states.has(state))) return
+      if (this.#origins.has(other) && (catchesUp || this.#lineageOf(other).states.has(state))) return
     }
     this.mayLose()
   }

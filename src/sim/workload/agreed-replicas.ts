@@ -28,6 +28,8 @@ class AgreedReplica implements CpgListener, SimReplica {
   submitted = 0
   /** The state has come with this very message: commands that waited for it are applied late. */
   #restored = false
+  /** The process ids of the members after the last change. */
+  #group: readonly number[] = []
 
   constructor(context: WorkloadContext, plan: ReplicaPlan, quorum: number, host: SimHost, pid: number) {
     this.#context = context
@@ -100,7 +102,7 @@ class AgreedReplica implements CpgListener, SimReplica {
   end(): void {
     this.open = false
     this.core.close(new Error('ended'))
-    this.#context.replicas.answers.ended(this.pid)
+    this.#context.replicas.answers.ended(this.pid, this.#group)
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
@@ -123,6 +125,7 @@ class AgreedReplica implements CpgListener, SimReplica {
     if ([...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')) {
       this.#context.replicas.answers.mayLose()
     }
+    this.#group = change.members.map(({ pid }) => pid)
     this.core.membershipChanged(change.members.map(toMember), left, joined)
     // The connection is closed later, not under the service's feet.
     if (left.some(({ nodeId, pid }) => nodeId === this.host.nodeId && pid === this.pid)) this.end()

@@ -102,6 +102,16 @@ describe('the answers of replicas', () => {
     }
   })
 
+  it('may be lost where the only other holder is behind and cut off', () => {
+    for (const isCutOff of [true, false]) {
+      const trace = new Trace().submit('a', put('x', '1'), 'put', '').submit('b', put('x', '2'), 'put', 'a')
+      trace.answers.holds(1, () => 'ab')
+      trace.answers.holds(2, () => 'a')
+      trace.answers.ended(1, isCutOff ? [] : [2])
+      assert.match(trace.found('a'), isCutOff ? /^$/ : /^R3 node 1 b was answered and is lost/)
+    }
+  })
+
   it('may be missing; the command has happened where it shows', () => {
     const trace = new Trace()
     trace.call('a', put('x', '1'), 2)
