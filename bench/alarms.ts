@@ -48,6 +48,7 @@ const CASES: readonly (readonly [ring: string, setting: Partial<Setting>, faults
   ['udpu', {}, 'forged refusals', [forge]],
   ['knet, two C nodes', { passive: [1, 2], links: 1 }, 'forged refusals', [forge]],
   ['udpu', {}, 'a firewall rejects', [reject]],
+  ['knet', { links: 1 }, 'a firewall rejects', [reject]],
   ['two links of knet, two C nodes', { passive: [1, 2], links: 2 }, 'a firewall rejects on one', [reject]],
 ]
 

@@ -77,6 +77,11 @@ export class Connectivity {
     this.#evidence.set(processor, evidence)
   }
 
+  /** In this change, a processor was declared failed before any timeout. */
+  get hasEvidence(): boolean {
+    return this.#evidence.size > 0
+  }
+
   /** Processors have been declared failed: the ways that are broken now are the reason. */
   blame(proc: Iterable<Processor>): void {
     if (this.joinsPassed < JOINS_BEFORE_NOTES) return

@@ -79,17 +79,20 @@ export class ControlMessages {
     this.#stats.memb_merge_detect_tx++
   }
 
-  /** A C daemon ignores it, because it names its own ring. A host without a daemon refuses it. */
-  sendProbe(ring: RingId, to: Processor, probe: ProbeKind): void {
-    this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe))
+  /**
+   * A C daemon ignores it, because it names its own ring. A host without a daemon refuses it. `systemFrom`: another
+   * node than this one only where a question takes a detour (see `Probe`).
+   */
+  sendProbe(ring: RingId, to: Processor, probe: ProbeKind, systemFrom = this.#self): void {
+    this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe, systemFrom))
   }
 
-  #writeMergeDetect(ring: RingId, targetNodeId: number, probe?: ProbeKind): number {
+  #writeMergeDetect(ring: RingId, targetNodeId: number, probe?: ProbeKind, systemFrom = this.#self): number {
     const message = this.#mergeDetect
     message.probe = probe
     message.nodeId = this.#nodeId
     message.targetNodeId = targetNodeId
-    message.systemFrom = this.#self
+    message.systemFrom = systemFrom
     copyRingId(ring, message.ring)
     return this.#wire.writeMergeDetect(message, this.#bytes, 0)
   }

@@ -2,8 +2,8 @@
 // without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, signs of life,
 // timers. Out: probes, verdicts. What a verdict does to the ring is in membership.ts.
 //
-// Evidence only opens a case. The node then asks the suspect directly, and sends the token round. Any sign of life
-// closes the case, and the timeouts of the ring remain.
+// Evidence only opens a case. The node then asks the suspect, directly and through a third node, and sends the token
+// round. Any sign of life closes the case, and the timeouts of the ring remain.
 
 import { type MergeDetect, Probe, type Processor, sameRingId } from '../wire/generation.js'
 import type { RingEnvironment } from './environment.js'
@@ -21,7 +21,7 @@ const REFUSALS_NEEDED = 2
 /** The time that a suspect has to answer, from the first refusal: five questions, or two rotations of a slow ring. */
 const ANSWER_MS = 100
 const ANSWER_ROTATIONS = 2
-/** A node behind a rejecting firewall cannot be asked, but its own probes arrive. One of them may be lost. */
+/** Without a third node, one behind a rejecting firewall cannot be asked. Its probes arrive, but one may be lost. */
 const UNHEARD_MS = 2 * PROBE_MS + 10
 /** After a burst of six, Linux refuses once a second. The next refusal must still find the last one. */
 const REFUSAL_KEPT_MS = 1500
@@ -55,6 +55,8 @@ export class FailureDetector {
   readonly #rotationMs: () => number
   /** Of the present ring, and of the change that follows it. */
   readonly #peers = new Map<Processor, Peer>()
+  /** Members that have sent probes, also in earlier rings: they relay questions. */
+  #relays: Processor[] = []
   #lastVisit = Number.NEGATIVE_INFINITY
   /** A token that was here at this time has come back, so every member was alive after it. */
   #allAliveAt = Number.NEGATIVE_INFINITY
@@ -80,6 +82,7 @@ export class FailureDetector {
 
   ringInstalled(): void {
     this.#peers.clear()
+    this.#relays = this.#relays.filter(processor => this.#membership.expects(processor))
     this.#environment.timers.cancel('probe')
     this.resume()
   }
@@ -89,11 +92,18 @@ export class FailureDetector {
     this.#lastVisit = now
   }
 
-  receiveProbe({ probe, systemFrom, ring }: MergeDetect): void {
+  receiveProbe({ probe, nodeId, systemFrom, ring }: MergeDetect): void {
     const membership = this.#membership
     if (!this.#isEnabled || !membership.expects(systemFrom)) return
-    if (probe === Probe.question) membership.messages.sendProbe(membership.ring, systemFrom, Probe.answer)
-    if (probe === Probe.routine && sameRingId(ring, membership.ring)) this.#peer(systemFrom).watches = true
+    if (probe === Probe.question) {
+      membership.messages.sendProbe(membership.ring, systemFrom, Probe.answer)
+    } else if (probe === Probe.relay) {
+      const asker = this.#environment.wire.processorOfNode(nodeId)
+      if (membership.expects(asker)) membership.messages.sendProbe(ring, systemFrom, Probe.question, asker)
+    } else if (probe === Probe.routine && sameRingId(ring, membership.ring)) {
+      this.#peer(systemFrom).watches = true
+      if (!this.#relays.includes(systemFrom)) this.#relays.push(systemFrom)
+    }
   }
 
   /** The host of a processor has said that no daemon listens there. */
@@ -154,11 +164,19 @@ export class FailureDetector {
         dead.push(processor)
       } else {
         this.#ask(signs, processor)
+        this.#askThroughRelay(processor)
         isOpen = true
       }
     }
     if (dead.length > 0) membership.daemonsDied(dead)
     return isOpen
+  }
+
+  /** A firewall that rejects this node may let another one through. The answer comes here directly. */
+  #askThroughRelay(suspect: Processor): void {
+    const membership = this.#membership
+    const relay = this.#relays.find(processor => membership.expects(processor) && !this.#peers.get(processor)?.refusals)
+    if (relay !== undefined) membership.messages.sendProbe(membership.ring, relay, Probe.relay, suspect)
   }
 
   /** Forgets refusals that are old, or that a sign of life has followed. */

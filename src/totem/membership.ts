@@ -284,6 +284,8 @@ export class Membership {
       // join of 1 on the way to 3, but not on the way to 4, would put 3 and 4 on different sides. Such halves may have
       // no majority, and wait for each other.
       this.enterGather('mergeDuringJoin', !join.failedList.includes(this.#self))
+      // A join that changes the sets does not count as agreement; its repetition does. Evidence does not wait for that.
+      if (this.#connectivity.hasEvidence) this.#processJoin(join)
       return
     }
     if (effect === 'same' && this.#sets.agreed()) {
@@ -339,12 +341,19 @@ export class Membership {
   /** The hosts of these processors refuse datagrams. */
   daemonsDied(processors: readonly Processor[]): void {
     this.#verdicts.failRefusing(processors)
-    this.enterGather('daemonDied')
+    this.#announceVerdict('daemonDied')
   }
 
   /** The hosts of these processors answer nothing; said again and again while that lasts. */
   hostsSilent(processors: readonly Processor[]): void {
-    if (this.#state !== 'gather' || this.#verdicts.failSilentHosts(processors)) this.enterGather('hostSilent')
+    if (this.#state !== 'gather') this.enterGather('hostSilent')
+    else if (this.#verdicts.failSilentHosts(processors)) this.#announceVerdict('hostSilent')
+  }
+
+  /** A C daemon learns the verdict from the first join, and counts the second as this node's agreement. */
+  #announceVerdict(reason: GatherReason): void {
+    this.enterGather(reason)
+    this.announceJoin()
   }
 
   tokenTimeout(): void {

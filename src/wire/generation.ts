@@ -91,9 +91,10 @@ export interface McastHeader {
 
 /**
  * A probe is a merge detect message to one member. It has one of these in the header's field `encapsulated`, where the
- * C engine writes 0 and does not look. Only 3.x has probes.
+ * C engine writes 0 and does not look. Only 3.x has probes. The `answer` to a `question` goes to its `systemFrom`.
+ * A `relay` asks its receiver to pass a question of the sender on, to the node in `systemFrom`.
  */
-export const Probe = { routine: 0x10, question: 0x11, answer: 0x12 } as const
+export const Probe = { routine: 0x10, question: 0x11, answer: 0x12, relay: 0x13 } as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
 
 export interface MergeDetect {

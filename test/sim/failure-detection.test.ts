@@ -66,6 +66,14 @@ for (const [name, network] of NETWORKS) {
       assertGone(watch({ nodes: 7, ...network }, [2, 3, 4].map(crash), 3000), 7, [2, 3, 4], 600)
     })
 
+    it('is gone without a wait for the next repetition of the joins', () => {
+      for (const host of hosts(8)) {
+        const seen = watch({ nodes: 8, seed: host + 1, ...network }, [crash(host)], 1000)
+        const agreementMs = seen.lastChangeMs - eventsOf(seen, 'failedByEvidence')[0]!.ms
+        assert.ok(agreementMs < defaultTimers(8).joinMs / 2, `${agreementMs} ms after the verdict on host ${host}`)
+      }
+    })
+
     it('has its evidence told to every node', () => {
       const verdicts = eventsOf(watch({ nodes: 6, ...network }, [crash(2)], 1000), 'failedByEvidence')
       assert.deepEqual(verdicts.map(({ nodeId }) => nodeId).sort(), [1, 2, 4, 5, 6])
@@ -84,6 +92,22 @@ for (const [name, network] of NETWORKS) {
       for (const host of hosts(4)) {
         const reject: Fault = { kind: 'reject', host, senders: allBut(4, host), link: 0, forMs: 600 }
         assertUndisturbed(watch({ nodes: 4, seed: host + 1, ...network }, [reject], 6000))
+      }
+    })
+
+    it('are no evidence when a firewall rejects one node, and the probes from behind it are lost', () => {
+      const cutBack = (atMs: number, forMs: number): ScheduledFault => ({
+        atMs,
+        fault: { kind: 'cut', from: 1, to: 0, forMs },
+      })
+      // The path back is cut for half of each probe interval. In some of these runs, that half holds every probe.
+      for (const phase of hosts(10)) {
+        const faults: ScheduledFault[] = [
+          cutBack(-200, 200),
+          { atMs: 0, fault: { kind: 'reject', host: 1, senders: [0], link: 0, forMs: 600 } },
+          ...hosts(6).map(n => cutBack(100 * n + 10 * phase, 50)),
+        ]
+        assertUndisturbed(watch({ nodes: 5, ...network }, faults, 6000))
       }
     })
 
@@ -163,6 +187,22 @@ for (const [name, network] of NETWORKS) {
         const seen = watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2], ...network }, [backlog], 5000)
         assert.deepEqual(eventsOf(seen, 'failedByEvidence'), [], `${readMs} ms for a datagram`)
       }
+    })
+
+    it('is no host whose daemon is paused while a ring is being formed', () => {
+      const faults: ScheduledFault[] = [
+        { atMs: 0, fault: { kind: 'interface', host: 0 } },
+        { atMs: 0, fault: { kind: 'pause', host: 2, forMs: 2000, inputFirst: false } },
+      ]
+      assert.deepEqual(eventsOf(watch({ nodes: 5, totem: WITH_KEY, ...network }, faults, 2500), 'failedByEvidence'), [])
+    })
+
+    it('is gone as soon if it falls silent while a ring is being formed', () => {
+      const faults: Fault[] = [
+        { kind: 'poweroff', host: 2, forMs: LONG },
+        { kind: 'interface', host: 0 },
+      ]
+      assertGone(watch({ nodes: 5, totem: WITH_KEY, passive: [1, 2, 3], ...network }, faults, 2000), 5, [2], 1500)
     })
 
     it('is none of the neighbours of a node that has become deaf', () => {

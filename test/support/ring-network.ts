@@ -4,7 +4,7 @@
 import type { TotemEvent } from '../../src/totem/events.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../../src/totem/parameters.js'
 import { SingleRing } from '../../src/totem/single-ring.js'
-import type { ConfigurationChange, TotemUpper } from '../../src/totem/types.js'
+import type { ConfigurationChange, LifeSigns, TotemUpper } from '../../src/totem/types.js'
 import type { WireGeneration } from '../../src/wire/generation.js'
 import { createGeneration3 } from '../../src/wire/generation3.js'
 
@@ -49,7 +49,7 @@ export class Member {
   awaitsSafe = false
 
   constructor(network: RingNetwork, nodeId: number, persisted: number, options: Required<RingNetworkOptions>) {
-    const { firstSeq, parameters, strict, wire } = options
+    const { firstSeq, parameters, strict, wire, signs } = options
     this.nodeId = nodeId
     this.persisted = persisted
     const upper: TotemUpper = {
@@ -87,6 +87,7 @@ export class Member {
       firstSeq,
       strict,
       lower: {
+        signs: signs(nodeId),
         unicast: (to, buf, off, len) => network.send(nodeId, to, buf, off, len),
         multicast: (buf, off, len, loopback) => {
           for (const other of network.members.values()) {
@@ -124,6 +125,8 @@ export interface RingNetworkOptions {
   readonly strict?: boolean
   /** What a node speaks; 3.x when absent. */
   readonly wire?: (nodeId: number) => WireGeneration
+  /** What a node's transport knows of other nodes; nothing when absent. */
+  readonly signs?: (nodeId: number) => LifeSigns | undefined
 }
 
 export class RingNetwork {
@@ -138,7 +141,14 @@ export class RingNetwork {
   #calls: (() => void)[] = []
 
   constructor(options: RingNetworkOptions = {}) {
-    this.#options = { firstSeq: 0, parameters: FAST, strict: true, wire: () => createGeneration3(), ...options }
+    this.#options = {
+      firstSeq: 0,
+      parameters: FAST,
+      strict: true,
+      wire: () => createGeneration3(),
+      signs: () => undefined,
+      ...options,
+    }
   }
 
   start(nodeId: number, ringSequence = 0): Member {

@@ -52,11 +52,7 @@ export class NoticeBound {
           watchers.every(to => this.#network.refusalsLeft(now, fault.host, to) >= REFUSALS_LEFT)
     if (watchers.length === 0 || !isNoticed) return undefined
     const verdictMs = fault.kind === 'crash' ? DEAD_DAEMON_MS : SILENT_HOST_MS
-    // The nodes may agree only with the next repetition of their joins.
-    return (
-      (verdictMs + totem.joinMs) / Math.min(1, ...(clockRates ?? [])) +
-      ROTATIONS * rotationMsOf(conditions, ring.length)
-    )
+    return verdictMs / Math.min(1, ...(clockRates ?? [])) + ROTATIONS * rotationMsOf(conditions, ring.length)
   }
 }
 

@@ -147,3 +147,33 @@ describe('other values that change on a running ring', () => {
     assert.ok(frame.capacity <= FAST.netMtu)
   })
 })
+
+describe('the key for silent hosts, switched off and on again', () => {
+  it('does not count the time between as silence of a host that was not asked', () => {
+    const withKey = { ...SLOW, tokenTimeoutMs: 20_000, removesDeadDaemons: true, removesSilentHosts: true }
+    const heardAt = new Map<number, number>()
+    const askedAt = new Map<number, number>()
+    const network: RingNetwork = new RingNetwork({
+      parameters: withKey,
+      signs: () => ({
+        heardAt: nodeId => heardAt.get(nodeId) ?? Number.NEGATIVE_INFINITY,
+        askHost: nodeId => askedAt.set(nodeId, network.now),
+        hostAnsweredAt: nodeId => askedAt.get(nodeId) ?? Number.NEGATIVE_INFINITY,
+        hasUnread: () => false,
+      }),
+    })
+    network.pass = from => heardAt.set(from, network.now) !== undefined
+    const first = network.start(1)
+    network.start(2)
+    network.run(1000)
+    // The daemon of node 2 is frozen from here on, and its host answers.
+    network.kill(2)
+    const before = first.ring.stats.gather_entered
+    for (const parameters of [withKey, { ...withKey, removesSilentHosts: false }, withKey]) {
+      change(network, [first], parameters)
+      network.run(3000)
+    }
+    assert.deepEqual(first.ring.members, [1, 2])
+    assert.equal(first.ring.stats.gather_entered, before)
+  })
+})
