@@ -5,9 +5,9 @@
 //       |                                                +------token lost------+-------------------------------+
 //       +-------------------------------------all members have all messages-------------------------------------+
 //
-// In: joins, commit tokens, signs of other rings, timeouts. Out: joins, commit tokens, the first token of a ring,
-// configuration changes. What the token does on its rounds is in single-ring.ts, what becomes of messages in
-// ordering.ts, and which processors count as failed in verdicts.ts.
+// In: joins, commit tokens, timeouts. Out: joins, commit tokens, the first token of a ring, configuration changes.
+// What the token does on its rounds is in single-ring.ts, and what becomes of messages in ordering.ts. Which processors
+// count as failed is in verdicts.ts, and how other rings are found in other-rings.ts.
 
 import {
   type CommitToken,
@@ -17,7 +17,6 @@ import {
   createRingId,
   type Join,
   type McastHeader,
-  type MergeDetect,
   type OrfToken,
   type Processor,
   type RingId,
@@ -31,26 +30,18 @@ import { CONTINUOUS_GATHER_MAX, type GatherReason } from './events.js'
 import { GatherSets } from './gather-sets.js'
 import { JoinPace } from './join-pace.js'
 import type { Ordering } from './ordering.js'
+import { OtherRings } from './other-rings.js'
 import { Outsiders } from './outsiders.js'
 import { PauseDetector } from './pause-detector.js'
 import { Recovery } from './recovery.js'
+import { RingSequence } from './ring-sequence.js'
 import { seqNext } from './sequence.js'
 import { type ConfigurationChange, ringIdentity, type TotemState } from './types.js'
 import { Verdicts } from './verdicts.js'
-import { agreedWindow, offerWindow } from './window-offer.js'
+import { agreedWindow, offerWindow, ownOffer } from './window-offer.js'
 
-/** What a byte of a frame takes of a receive buffer: the kernel counts the memory around it, too. */
-const BUFFERED_PER_BYTE = 1.5
 /** Subtracted from a ring's first sequence number: the aru of its first token, behind which no node lags. */
 const MINUS_ONE = 0xffffffff
-/**
- * How far one join or commit token can raise the highest ring sequence number known here. True ones grow in steps of
- * four and are never further away. A forged one raises it by this much at most; the other nodes follow with this node's
- * next join.
- */
-const RING_SEQ_STEP_MAX = 2 ** 36
-/** Joins raise it to this at most. From here on only new rings do, which leaves room in the integers. */
-const RING_SEQ_MAX = 2 ** 52
 /**
  * After this many rings in a row that were lost in RECOVERY, the count begins again. A node takes the first token of a
  * ring for an old one if its number is 65536 or more (spec: totem 5), and each of 384 nodes may have raised it.
@@ -67,6 +58,7 @@ export class Membership {
   /** The ring installed last, or the one being formed. */
   readonly ring: RingId = createRingId()
   readonly messages: ControlMessages
+  readonly otherRings: OtherRings
   readonly pauses = new PauseDetector()
   readonly #environment: RingEnvironment
   readonly #ordering: Ordering
@@ -75,9 +67,7 @@ export class Membership {
 
   /** The ring installed last. Its messages are kept until the next installation. */
   readonly #oldRing = createRingId()
-  #highestRingSeq = 0
-  /** Of the last ring that was proposed to this node in vain. */
-  #declinedSeq = 0
+  readonly #ringSeq = new RingSequence()
   /** The marks of the old ring's messages were saved. This happens once between two installations. */
   #snapshotTaken = false
   /** Members of the ring installed last, in ring order. */
@@ -132,6 +122,7 @@ export class Membership {
       members: () => this.#members,
     })
     this.messages = new ControlMessages(environment)
+    this.otherRings = new OtherRings(environment, this, this.#sets, this.#outsiders)
   }
 
   get state(): TotemState {
@@ -162,6 +153,12 @@ export class Membership {
     return this.#sets.candidates()
   }
 
+  /** In GATHER: more than half of the time for consensus has passed. */
+  get isRoundHalfOver(): boolean {
+    const { timers } = this.#environment
+    return timers.remaining('consensus', timers.now) < this.#consensusMs / 2
+  }
+
   /** Whether another processor is in the ring, or in the one that is being formed. */
   expects(processor: Processor): boolean {
     return processor !== this.#self && this.#sets.proc.has(processor) && !this.#sets.failed.has(processor)
@@ -178,7 +175,7 @@ export class Membership {
   start(ringSequence: number): void {
     this.ring.rep = this.#environment.wire.repOf(this.#self)
     this.ring.seq = ringSequence + 1
-    this.#highestRingSeq = this.ring.seq
+    this.#ringSeq.adopted(this.ring.seq)
     this.restartPauses()
     this.#connectivity.changeBegan()
     this.enterGather('interfaceChange')
@@ -237,14 +234,15 @@ export class Membership {
 
   sendJoin(): void {
     this.#pace.sent()
-    this.messages.sendJoin(this.#sets, this.#joinSeq, this.#connectivity.notes(this.#sets.proc, this.#members))
+    const notes = this.#connectivity.notes(this.#sets.proc, this.#members)
+    this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), notes)
   }
 
   receiveJoin(join: Join): void {
     this.#environment.stats.memb_join_rx++
     if (this.#discardAfterPause()) return
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
-    this.#noteRingSeq(join.ringSeq)
+    this.#ringSeq.heard(join.ringSeq)
     if (this.#sets.proc.has(join.systemFrom)) this.#connectivity.joinCame(join)
     switch (this.#state) {
       case 'operational':
@@ -306,11 +304,6 @@ export class Membership {
   #noteLeave(join: Join): void {
     const leaver = join.failedList[join.failedList.length - 1]
     if (join.leave && leaver !== undefined && this.#members.includes(leaver)) this.#announcedLeave.add(leaver)
-  }
-
-  #noteRingSeq(ringSeq: number): void {
-    const believed = Math.min(ringSeq, this.#highestRingSeq + RING_SEQ_STEP_MAX, RING_SEQ_MAX)
-    if (believed > this.#highestRingSeq) this.#highestRingSeq = believed
   }
 
   #isLowestCandidate(): boolean {
@@ -406,75 +399,12 @@ export class Membership {
     return discarded > 0
   }
 
-  // ---- other rings -----------------------------------------------------------------------------------------------
-
-  /** A multicast of another ring came. */
-  receiveForeignMcast(mcast: McastHeader): void {
-    const sender = mcast.systemFrom
-    if (this.#state === 'gather') {
-      this.#admitInGather(sender, 'foreignMessageInGather')
-    } else if (
-      this.#state === 'operational' &&
-      this.#outsiders.admitsMcast(mcast, this.ring, this.#members, this.#environment.timers.now) &&
-      !this.#isRelayed(mcast)
-    ) {
-      if (this.#sets.admit(sender)) this.enterGather('foreignMessageInOperational')
-    } else {
-      this.#environment.stats.rx_msg_dropped++
-    }
-  }
-
-  /** Another node has sent the message of an absent one again. That does not show that the way from there is open. */
-  #isRelayed({ systemFrom, nodeId }: McastHeader): boolean {
-    const { lower, timers } = this.#environment
-    if (lower.signs === undefined || !this.#outsiders.isAbsent(systemFrom)) return false
-    return lower.signs.heardAt(nodeId) < timers.now - timers.parameters.joinMs
-  }
-
-  receiveMergeDetect({ ring, systemFrom, targetNodeId }: MergeDetect): void {
-    const { stats, wire, timers } = this.#environment
-    stats.memb_merge_detect_rx++
-    if (sameRingId(ring, this.ring)) return
-    if (this.#state === 'gather') {
-      this.#admitInGather(systemFrom, 'mergeInGather')
-    } else if (this.#state === 'operational') {
-      const target = targetNodeId === 0 ? 0 : wire.processorOfNode(targetNodeId)
-      if (!this.#outsiders.admitsMergeDetect(systemFrom, target, this.#members, timers.now)) return
-      if (this.#sets.admit(systemFrom)) this.enterGather('mergeInOperational')
-    }
-  }
-
-  /** In GATHER: something other than a join came from a node of another ring. */
-  #admitInGather(sender: Processor, reason: GatherReason): void {
-    if (!this.#sets.proc.has(sender)) {
-      if (this.#sets.admit(sender)) this.enterGather(reason)
-      return
-    }
-    // By the second half of the round it should have answered with a join.
-    const { timers } = this.#environment
-    if (timers.remaining('consensus', timers.now) < this.#consensusMs / 2) this.#sets.didNotAnswer(sender)
-  }
-
-  /**
-   * An absent node may wait to hear from this node in particular, so every member announces the ring, not only the
-   * representative. A node that refused a member of this ring is named in the message: it is asked to answer.
-   */
-  callAbsent(): void {
-    let called = false
-    for (const processor of this.#outsiders.awaited()) {
-      this.messages.sendMergeDetect(this.ring, this.#environment.wire.nodeIdOf(processor))
-      called = true
-    }
-    if (!called) this.messages.sendMergeDetect(this.ring, 0)
-    this.#environment.timers.startCall()
-  }
-
   // ---- COMMIT ----------------------------------------------------------------------------------------------------
 
   #proposeRing(): void {
     const { wire } = this.#environment
     const members = this.#sets.candidates().sort((a, b) => wire.compare(a, b))
-    proposeRing(this.#proposal, members, wire.repOf(this.#self), this.#highestRingSeq + 4)
+    proposeRing(this.#proposal, members, wire.repOf(this.#self), this.#ringSeq.next)
     this.#enterCommit(this.#proposal)
   }
 
@@ -484,7 +414,7 @@ export class Membership {
       case 'operational':
         return
       case 'gather':
-        if (token.ring.seq <= this.#joinSeq || token.ring.seq > this.#highestRingSeq + RING_SEQ_STEP_MAX) return
+        if (!this.#ringSeq.admits(token.ring.seq, this.ring.seq)) return
         if (isAgreedProposal(token, this.#sets.candidates(), this.#self, this.#environment.wire)) {
           this.#enterCommit(token)
         } else if (token.members[token.memberIndex] === this.#self && this.expects(token.members[0] as Processor)) {
@@ -510,14 +440,8 @@ export class Membership {
    * its joins until their token times out. A join with the number of their ring calls them back at once.
    */
   #decline(token: CommitToken): void {
-    this.#noteRingSeq(token.ring.seq)
-    this.#declinedSeq = Math.min(token.ring.seq, this.#highestRingSeq)
+    this.#ringSeq.declined(token.ring.seq)
     this.announceJoin()
-  }
-
-  /** The ring sequence number in this node's joins. */
-  get #joinSeq(): number {
-    return Math.max(this.ring.seq, this.#declinedSeq)
   }
 
   #enterCommit(token: CommitToken): void {
@@ -538,10 +462,10 @@ export class Membership {
       log.snapshotHigh,
       log.highDelivered,
     )
-    offerWindow(token, this.#windowOffer())
+    offerWindow(token, ownOffer(timers.parameters, lower))
     token.memberIndex++
     copyRingId(token.ring, this.ring)
-    if (this.ring.seq > this.#highestRingSeq) this.#highestRingSeq = this.ring.seq
+    this.#ringSeq.adopted(this.ring.seq)
     this.#holdNames(true)
     lower.persistRingSequence(this.ring.seq)
     timers.cancel('join')
@@ -555,15 +479,6 @@ export class Membership {
     copy.target = token.members[token.memberIndex % token.members.length] as Processor
     this.#forwardCommitToken(token)
     timers.startToken()
-  }
-
-  /** No more than the receive buffers hold: what they drop has to be sent again. */
-  #windowOffer(): number {
-    const { timers, lower } = this.#environment
-    const { windowOffer, windowSize, netMtu } = timers.parameters
-    if (windowOffer === 0) return 0
-    const held = Math.floor((lower.receiveRoom?.() ?? Number.POSITIVE_INFINITY) / (BUFFERED_PER_BYTE * netMtu))
-    return Math.max(windowSize, Math.min(windowOffer, held))
   }
 
   #forwardCommitToken(token: CommitToken): void {

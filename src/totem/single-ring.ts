@@ -253,7 +253,7 @@ export class SingleRing {
           if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
           break
         case 'call':
-          if (state === 'operational') membership.callAbsent()
+          if (state === 'operational') membership.otherRings.callAbsent()
           break
         case 'pause':
           this.#beat()
@@ -293,7 +293,8 @@ export class SingleRing {
         break
       case MessageType.mergeDetect:
         if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
-        else if (this.#mergeDetect.probe === undefined) this.#membership.receiveMergeDetect(this.#mergeDetect)
+        else if (this.#mergeDetect.probe === undefined)
+          this.#membership.otherRings.receiveMergeDetect(this.#mergeDetect)
         else this.#detector.receiveProbe(this.#mergeDetect)
         break
       case MessageType.join:
@@ -579,7 +580,7 @@ export class SingleRing {
     const { log } = this.#ordering
     this.stats.mcast_rx++
     if (!sameRingId(mcast.ring, membership.ring)) {
-      membership.receiveForeignMcast(mcast)
+      membership.otherRings.receiveMcast(mcast)
     } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
       log.add(mcast, this.#wire.header.foreign, buf, off, len)
       if (membership.state === 'operational') log.deliverContiguous(log.high, null)

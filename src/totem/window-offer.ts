@@ -3,15 +3,26 @@
 // engine writes 0 and never looks (spec: totem 2.7). So a ring with a C node in it keeps the configured window.
 
 import type { CommitToken } from '../wire/generation.js'
+import type { TotemParameters } from './parameters.js'
+import type { TotemLower } from './types.js'
 
 /** Bits for the number of members, which is 384 at most. The offer stands above them. */
 const MEMBER_BITS = 9
 const MEMBERS_MASK = (1 << MEMBER_BITS) - 1
 /** The bits above the window are free for later. */
 const WINDOW_MASK = 0xfff
+/** What a byte of a frame takes of a receive buffer: the kernel counts the memory around it, too. */
+const BUFFERED_PER_BYTE = 1.5
 
 /** The largest window that can be offered. */
 export const WINDOW_OFFER_MAX = WINDOW_MASK
+
+/** No more than the receive buffers hold: what they drop has to be sent again. */
+export function ownOffer({ windowOffer, windowSize, netMtu }: TotemParameters, lower: TotemLower): number {
+  if (windowOffer === 0) return 0
+  const held = Math.floor((lower.receiveRoom?.() ?? Number.POSITIVE_INFINITY) / (BUFFERED_PER_BYTE * netMtu))
+  return Math.max(windowSize, Math.min(windowOffer, held))
+}
 
 /** `offer`: messages on the ring during one rotation; 0: none, so nobody uses a larger window. */
 export function offerWindow(token: CommitToken, offer: number): void {

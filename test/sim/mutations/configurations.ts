@@ -81,8 +81,8 @@ export const CONFIGURATIONS: readonly Mutation[] = [
     words: 'rings that hear each other do not merge',
     on: 'parted',
     within: 6,
-    file: 'totem/membership',
-    original: `this.enterGather('mergeInOperational');`,
+    file: 'totem/other-rings',
+    original: `this.#admit(systemFrom, 'mergeInOperational');`,
     replacement: ';',
   },
   {
@@ -91,7 +91,7 @@ export const CONFIGURATIONS: readonly Mutation[] = [
     on: 'leftBehind',
     within: 3,
     file: 'totem/membership',
-    original: 'this.#highestRingSeq + 4',
+    original: 'this.#ringSeq.next',
     replacement: 'this.ring.seq + 4',
   },
   {
