@@ -8,6 +8,7 @@ const MEMBERSHIP = /A new membership \((\S+)\) was formed\.(?:.* left:([ \d]+))?
 const TIMESTAMP = /^(\w{3} +\d+) (\d\d:\d\d:\d\d\.\d{3}) /
 /** Both daemons write the first over knet, and the second over udpu. */
 const ENGINE_STARTED = /Initializing transport \(Kronosnet\)|The network interface .* is now up/
+const FAILURE = 'A processor failed, forming new configuration'
 const SYNCHRONIZED = 'Completed service synchronization'
 const DAY_MS = 86_400_000
 
@@ -26,6 +27,8 @@ export class MembershipLog {
   readonly rings: InstalledRing[] = []
   /** When the engine last started. The start of the process is over by then. */
   engineStartedMs: number | undefined
+  /** When the daemon gave up a ring because a node had failed, oldest first. */
+  readonly failuresMs: number[] = []
   /** Whether the services have synchronized in the last ring. */
   isSynchronized = false
   readonly #path: string
@@ -57,6 +60,7 @@ export class MembershipLog {
       this.rings.push({ id, atMs: timeOf(line), left: left?.trim().split(' ').map(Number) ?? [] })
       this.isSynchronized = false
     } else if (line.includes(SYNCHRONIZED)) this.isSynchronized = true
+    else if (line.includes(FAILURE)) this.failuresMs.push(timeOf(line))
     else if (ENGINE_STARTED.test(line)) this.engineStartedMs = timeOf(line)
   }
 }

@@ -12,6 +12,7 @@ import { expectQuiet } from './quiet.js'
 import { processorSeconds, residentMegabytes } from './readings.js'
 import { record } from './record.js'
 import {
+  AFTERMATH_MS,
   type Engine,
   NODES_MAX,
   NODES_MIN,
@@ -19,6 +20,7 @@ import {
   spareMegabytes,
   TRANSPORTS,
   type Transport,
+  VICTIM,
   WatchedRing,
 } from './watched-ring.js'
 
@@ -39,12 +41,8 @@ Measures formation, idle cost, the loss of a daemon and a rolling restart, by th
 
 The exit status is 1 if another node was lost or a step failed.`
 
-/** Not the representative. */
-const VICTIM = 2
 /** Compilation and garbage collection after the formation do not count as idle cost. */
 const SETTLING_MS = 20_000
-/** The loss of another node counts for this time after the survivors have their ring. */
-const AFTERMATH_MS = 2000
 const TITLES: Readonly<Record<Engine, string>> = { c: 'C', ours: 'ours' }
 
 const COLUMNS = [
@@ -53,6 +51,7 @@ const COLUMNS = [
   'idle, share of a core',
   'idle, packets/s',
   'memory, MB',
+  'a kill is noticed, s',
   'ring after a kill, s',
   'restart, s per node',
   'nodes restarted',
@@ -133,6 +132,7 @@ async function measureKill(run: Run, ring: WatchedRing): Promise<void> {
   const killedMs = Date.now()
   await ring.stop(VICTIM, 'SIGKILL')
   run.cells['ring after a kill, s'] = seconds((await ring.without(VICTIM)) - killedMs)
+  run.cells['a kill is noticed, s'] = seconds(ring.noticedMs(killedMs) - killedMs)
   await pause(AFTERMATH_MS)
   noteLosses(run, ring.lost(VICTIM), 'after the kill')
 }

@@ -10,7 +10,17 @@ import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
 import { record } from './record.js'
-import { type Engine, NODES_MAX, NODES_MIN, QUIET_MS, TRANSPORTS, type Transport, WatchedRing } from './watched-ring.js'
+import {
+  AFTERMATH_MS,
+  type Engine,
+  NODES_MAX,
+  NODES_MIN,
+  QUIET_MS,
+  TRANSPORTS,
+  type Transport,
+  VICTIM,
+  WatchedRing,
+} from './watched-ring.js'
 
 const USAGE = `Usage: npm run bench:notice -- [options]
 
@@ -29,12 +39,8 @@ Measures the time from a fault on one node until all survivors have a ring witho
 
 The exit status is 1 if another node was lost or a measurement failed.`
 
-/** A C node in a mixed ring, and not the representative. */
-const VICTIM = 2
 /** The faults of a batch are this far apart, so that its rings do not compete for the processors when they form. */
 const STAGGER_MS = 600
-/** The loss of another node counts for at least this time after the survivors have their ring. */
-const AFTERMATH_MS = 2000
 const KEY = 'remove_silent_hosts: yes'
 
 interface RingKind {

@@ -25,6 +25,10 @@ export const NODES_MAX = 254
  * each peer. The start of a ring uses up that burst, and it is back after 7 s.
  */
 export const QUIET_MS = 8000
+/** The node that fails: not the representative, and a C node where the engines alternate. */
+export const VICTIM = 2
+/** The loss of another node counts for at least this time after the survivors have their ring. */
+export const AFTERMATH_MS = 2000
 /** Times come from the logs, so this interval does not affect their precision. */
 const LOOK_MS = 100
 /** A ring is given up below this share of free memory, before the kernel kills processes. */
@@ -128,6 +132,11 @@ export class WatchedRing {
     }
     const survivors = this.#except(victim)
     return this.#until('ring of all survivors', () => firstCommonMs(survivors.map(sinceMark).map(afterLoss)))
+  }
+
+  /** When a node first noticed a failure after that time. Valid once the survivors have their ring. */
+  noticedMs(afterMs: number): number {
+    return Math.min(...this.#nodes.flatMap(({ log }) => log.failuresMs).filter(atMs => atMs >= afterMs))
   }
 
   /** Resolves when all nodes have synchronized in one ring, and that ring is at least this old. */

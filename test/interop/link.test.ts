@@ -140,6 +140,16 @@ describe('IPv6', { skip, timeout: 60_000 }, () => {
     await assertTalk(b, a)
   })
 
+  it('gets echo replies from a link-local address, although another interface has the preferred route', async () => {
+    await a.ip('link add other0 type veth peer name other1')
+    for (const name of ['other0', 'other1']) await a.ip(`link set ${name} up`)
+    await a.ip('-6 route add fe80::/64 dev other0 metric 1')
+    await a.ip('-6 addr add fe80::a1/64 dev eth0 nodad')
+    await b.ip('-6 addr add fe80::b2/64 dev eth0 nodad')
+    await a.open(unicastTransport(1, ['fe80::a1', 'fe80::b2'], PORT))
+    assert.equal((await a.do({ until: { echoOf: 2, ms: 20_000 } })).echoed, true)
+  })
+
   it('waits for an address that is being checked for duplicates', async () => {
     await a.ip('-6 addr add fd99::5/64 dev eth0')
     const opened = await a.open(unicastTransport(1, ['fd99::5', 'fd99::2'], PORT))

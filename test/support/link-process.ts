@@ -18,8 +18,11 @@ export interface LinkCommand {
   /** Around the packets of redundant rings: SHA-1 and AES-256 under a key of such bytes. */
   key?: number
   send?: { size: number; count: number }
-  /** Gives the loop time until so many datagrams have been received, or its link is in this state. */
-  until?: { received?: number; state?: string; faulty?: number; ms: number }
+  /**
+   * Gives the loop time until so many datagrams have been received, or its link is in this state. `echoOf`: the host
+   * of this node is asked until it answers.
+   */
+  until?: { received?: number; state?: string; faulty?: number; echoOf?: number; ms: number }
 }
 
 export interface LinkReport {
@@ -34,6 +37,8 @@ export interface LinkReport {
   /** Numbers of FAULTY rings. */
   faulty: number[]
   ipv6Fragments: number
+  /** The host in `until.echoOf` has answered. */
+  echoed: boolean
 }
 
 const node = new FakeNode()
@@ -55,6 +60,10 @@ function ringsParts({ members }: RingsTransportConfig, key: number | undefined):
     addressOf: (nodeId, ring) =>
       parseIp(members.find(member => member.nodeId === nodeId)?.addresses[ring] ?? '')?.bytes,
   }
+}
+
+function hasEchoed(nodeId: number | undefined): boolean {
+  return nodeId !== undefined && Number.isFinite(loop!.transport.signs!.hostAnsweredAt(nodeId))
 }
 
 function obey(command: LinkCommand): LinkReport {
@@ -84,13 +93,17 @@ function obey(command: LinkCommand): LinkReport {
     loop!.turn(0)
   }
   if (command.until !== undefined) {
-    const { state, faulty, received: wanted = 0, ms } = command.until
+    const { state, faulty, echoOf, received: wanted = 0, ms } = command.until
     const limit = performance.now() + ms
     const enough = () =>
       received >= wanted &&
+      (echoOf === undefined || hasEchoed(echoOf)) &&
       (state === undefined || loop!.transport.linkState === state) &&
       (faulty === undefined || loop!.transport.rings()![faulty]!.faulty)
-    while (!enough() && performance.now() < limit) loop!.turn(20)
+    while (!enough() && performance.now() < limit) {
+      if (echoOf !== undefined) loop!.transport.signs!.askHost(echoOf)
+      loop!.turn(20)
+    }
   }
   const report: LinkReport = {
     output,
@@ -103,6 +116,7 @@ function obey(command: LinkCommand): LinkReport {
     stats: { ...(loop?.transport.stats as unknown as Record<string, number>) },
     faulty: (loop?.transport.rings() ?? []).filter(ring => ring.faulty).map(ring => ring.number),
     ipv6Fragments: Number(/Ip6FragCreates\s+(\d+)/.exec(readFileSync('/proc/self/net/snmp6', 'utf8'))?.[1] ?? 0),
+    echoed: hasEchoed(command.until?.echoOf),
   }
   received = 0
   return report
