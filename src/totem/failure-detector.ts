@@ -2,13 +2,14 @@
 // without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, signs of life,
 // timers. Out: probes, verdicts. What a verdict does to the ring is in membership.ts.
 //
-// Evidence only opens a case. The node then asks the suspect, directly and through a third node, and sends the token
+// Evidence only opens a case. The node then asks the suspect, directly and through other nodes, and sends the token
 // round. Any sign of life closes the case, and the timeouts of the ring remain.
 
 import { type MergeDetect, Probe, type Processor, sameRingId } from '../wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 import { neighboursOf } from './neighbours.js'
+import { Relays } from './relays.js'
 import type { LifeSigns } from './types.js'
 
 /** An idle ring is silent for seconds. Probes give a host without a daemon something to refuse. */
@@ -18,10 +19,10 @@ const EXAMINE_MS = 20
 
 /** One refusal may be about a daemon that was just binding its socket. */
 const REFUSALS_NEEDED = 2
-/** The time that a suspect has to answer, from the first refusal: five questions, or two rotations of a slow ring. */
+/** The time that a suspect has to answer, from the first question: five of them, or two rotations of a slow ring. */
 const ANSWER_MS = 100
 const ANSWER_ROTATIONS = 2
-/** Without a third node, one behind a rejecting firewall cannot be asked. Its probes arrive, but one may be lost. */
+/** Without a relay, a node behind a rejecting firewall cannot be asked. Its probes arrive, but one may be lost. */
 const UNHEARD_MS = 2 * PROBE_MS + 10
 /** After a burst of six, Linux refuses once a second. The next refusal must still find the last one. */
 const REFUSAL_KEPT_MS = 1500
@@ -43,6 +44,10 @@ interface Peer {
   refusals: number
   refusedSince: number
   refusedAt: number
+  /** The first question after them; Infinity while the node is not asked. */
+  askedSince: number
+  /** Its last answer, which may have come through a relay. */
+  answeredAt: number
   /** The first refusal within a token timeout, whether a sign of life has followed or not. */
   firstRefusedAt: number
   /** Refusals in its name have proved false: a firewall or a forger sends them. */
@@ -55,8 +60,7 @@ export class FailureDetector {
   readonly #rotationMs: () => number
   /** Of the present ring, and of the change that follows it. */
   readonly #peers = new Map<Processor, Peer>()
-  /** Members that have sent probes, also in earlier rings: they relay questions. */
-  #relays: Processor[] = []
+  readonly #relays = new Relays()
   #lastVisit = Number.NEGATIVE_INFINITY
   /** A token that was here at this time has come back, so every member was alive after it. */
   #allAliveAt = Number.NEGATIVE_INFINITY
@@ -82,7 +86,7 @@ export class FailureDetector {
 
   ringInstalled(): void {
     this.#peers.clear()
-    this.#relays = this.#relays.filter(processor => this.#membership.expects(processor))
+    this.#relays.ringInstalled(this.#membership.members)
     this.#environment.timers.cancel('probe')
     this.resume()
   }
@@ -94,15 +98,29 @@ export class FailureDetector {
 
   receiveProbe({ probe, nodeId, systemFrom, ring }: MergeDetect): void {
     const membership = this.#membership
-    if (!this.#isEnabled || !membership.expects(systemFrom)) return
-    if (probe === Probe.question) {
-      membership.messages.sendProbe(membership.ring, systemFrom, Probe.answer)
-    } else if (probe === Probe.relay) {
-      const asker = this.#environment.wire.processorOfNode(nodeId)
-      if (membership.expects(asker)) membership.messages.sendProbe(ring, systemFrom, Probe.question, asker)
-    } else if (probe === Probe.routine && sameRingId(ring, membership.ring)) {
-      this.#peer(systemFrom).watches = true
-      if (!this.#relays.includes(systemFrom)) this.#relays.push(systemFrom)
+    const { messages } = membership
+    const { wire, timers } = this.#environment
+    const sender = wire.processorOfNode(nodeId)
+    if (!this.#isEnabled || !membership.expects(sender) || !membership.expects(systemFrom)) return
+    switch (probe) {
+      case Probe.routine:
+        if (!sameRingId(ring, membership.ring)) break
+        this.#peer(sender).watches = true
+        this.#relays.probed(sender)
+        break
+      case Probe.question:
+        if (sender === systemFrom) messages.sendProbe(membership.ring, sender, Probe.answer)
+        else messages.sendProbe(membership.ring, sender, Probe.relayAnswer, systemFrom)
+        break
+      case Probe.answer:
+        this.#peer(systemFrom).answeredAt = timers.now
+        break
+      case Probe.relayQuestion:
+        messages.sendProbe(ring, systemFrom, Probe.question, sender)
+        break
+      case Probe.relayAnswer:
+        messages.sendProbe(ring, systemFrom, Probe.answer, sender)
+        break
     }
   }
 
@@ -115,7 +133,10 @@ export class FailureDetector {
     const peer = this.#peer(processor)
     this.#review(signs, processor, peer)
     if (now < peer.distrustedUntil) return
-    if (peer.refusals++ === 0) peer.refusedSince = now
+    if (peer.refusals++ === 0) {
+      peer.refusedSince = now
+      peer.askedSince = Number.POSITIVE_INFINITY
+    }
     if (now - peer.firstRefusedAt > timers.parameters.tokenTimeoutMs) peer.firstRefusedAt = now
     peer.refusedAt = now
     if (!timers.isRunning('examine')) timers.startIn('examine', 0)
@@ -158,13 +179,15 @@ export class FailureDetector {
       this.#review(signs, processor, peer)
       if (peer.refusals === 0 || !membership.expects(processor)) continue
       // Only its neighbours get the probes of a node behind a rejecting firewall.
-      if (membership.state === 'operational' && !this.#watched().includes(processor)) continue
-      if (this.#isDead(signs, processor, peer)) {
+      if (membership.state === 'operational' && !this.#watched().includes(processor)) {
+        peer.askedSince = Number.POSITIVE_INFINITY
+      } else if (this.#isDead(signs, processor, peer)) {
         peer.refusals = 0
         dead.push(processor)
       } else {
+        peer.askedSince = Math.min(peer.askedSince, this.#environment.timers.now)
         this.#ask(signs, processor)
-        this.#askThroughRelay(processor)
+        this.#askThroughRelays(processor)
         isOpen = true
       }
     }
@@ -172,18 +195,22 @@ export class FailureDetector {
     return isOpen
   }
 
-  /** A firewall that rejects this node may let another one through. The answer comes here directly. */
-  #askThroughRelay(suspect: Processor): void {
+  /** A firewall that rejects this node may let another one through. */
+  #askThroughRelays(suspect: Processor): void {
     const membership = this.#membership
-    const relay = this.#relays.find(processor => membership.expects(processor) && !this.#peers.get(processor)?.refusals)
-    if (relay !== undefined) membership.messages.sendProbe(membership.ring, relay, Probe.relay, suspect)
+    const others = membership
+      .candidates()
+      .filter(other => membership.expects(other) && !this.#peers.get(other)?.refusals)
+    for (const relay of this.#relays.choose(others)) {
+      membership.messages.sendProbe(membership.ring, relay, Probe.relayQuestion, suspect)
+    }
   }
 
   /** Forgets refusals that are old, or that a sign of life has followed. */
   #review(signs: LifeSigns, processor: Processor, peer: Peer): void {
     if (peer.refusals === 0) return
     const { now, parameters } = this.#environment.timers
-    const aliveAt = Math.max(signs.heardAt(this.#nodeId(processor)), this.#allAliveAt)
+    const aliveAt = Math.max(signs.heardAt(this.#nodeId(processor)), peer.answeredAt, this.#allAliveAt)
     const isRefuted = aliveAt > peer.refusedSince
     if (isRefuted || now - peer.refusedAt > REFUSAL_KEPT_MS) peer.refusals = 0
     if (isRefuted && aliveAt > peer.firstRefusedAt + IN_FLIGHT_MS)
@@ -194,7 +221,7 @@ export class FailureDetector {
     const { doubt, timers } = this.#environment
     const { now } = timers
     doubt.checkSocket(now)
-    const waitedMs = Math.min(now - peer.refusedSince, doubt.attentiveMs(now))
+    const waitedMs = Math.min(now - peer.askedSince, doubt.attentiveMs(now))
     return (
       peer.refusals >= REFUSALS_NEEDED &&
       waitedMs >= Math.max(ANSWER_MS, ANSWER_ROTATIONS * this.#rotationMs()) &&
@@ -285,6 +312,8 @@ export class FailureDetector {
         refusals: 0,
         refusedSince: 0,
         refusedAt: 0,
+        askedSince: Number.POSITIVE_INFINITY,
+        answeredAt: Number.NEGATIVE_INFINITY,
         firstRefusedAt: Number.NEGATIVE_INFINITY,
         distrustedUntil: Number.NEGATIVE_INFINITY,
       }

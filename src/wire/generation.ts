@@ -91,10 +91,13 @@ export interface McastHeader {
 
 /**
  * A probe is a merge detect message to one member. It has one of these in the header's field `encapsulated`, where the
- * C engine writes 0 and does not look. Only 3.x has probes. The `answer` to a `question` goes to its `systemFrom`.
- * A `relay` asks its receiver to pass a question of the sender on, to the node in `systemFrom`.
+ * C engine writes 0 and does not look. Only 3.x has probes.
+ *
+ * A question and its answer can go through a third node, the relay. `systemFrom` then names the far end. Example:
+ * node 1 sends node 2 a `relayQuestion` that names 3, and node 2 sends node 3 a `question` that names 1. The answer
+ * returns in the same way.
  */
-export const Probe = { routine: 0x10, question: 0x11, answer: 0x12, relay: 0x13 } as const
+export const Probe = { routine: 0x10, question: 0x11, answer: 0x12, relayQuestion: 0x13, relayAnswer: 0x14 } as const
 export type ProbeKind = (typeof Probe)[keyof typeof Probe]
 
 export interface MergeDetect {

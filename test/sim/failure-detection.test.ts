@@ -95,20 +95,15 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
-    it('are no evidence when a firewall rejects one node, and the probes from behind it are lost', () => {
-      const cutBack = (atMs: number, forMs: number): ScheduledFault => ({
-        atMs,
-        fault: { kind: 'cut', from: 1, to: 0, forMs },
-      })
-      // The path back is cut for half of each probe interval. In some of these runs, that half holds every probe.
-      for (const phase of hosts(10)) {
-        const faults: ScheduledFault[] = [
-          cutBack(-200, 200),
-          { atMs: 0, fault: { kind: 'reject', host: 1, senders: [0], link: 0, forMs: 600 } },
-          ...hosts(6).map(n => cutBack(100 * n + 10 * phase, 50)),
-        ]
-        assertUndisturbed(watch({ nodes: 5, ...network }, faults, 6000))
-      }
+    it('are no evidence about a node that was not asked yet when a change of the ring begins', () => {
+      const faults: ScheduledFault[] = [
+        { atMs: 0, fault: forge(2, 0) },
+        // The token stands still at node 5, and the first join of node 3 is late.
+        { atMs: -50, fault: { kind: 'pause', host: 4, forMs: 700, inputFirst: true } },
+        { atMs: 490, fault: { kind: 'pause', host: 2, forMs: 50, inputFirst: true } },
+        { atMs: 500, fault: { kind: 'interface', host: 0 } },
+      ]
+      assert.deepEqual(eventsOf(watch({ nodes: 5, ...network }, faults, 6000), 'failedByEvidence'), [])
     })
 
     it('are no evidence when they are forged, about a neighbour or another node', () => {
