@@ -44,6 +44,10 @@ export class RingOutput implements TotemLower {
     return this.#network.signs
   }
 
+  get cutsAreMutual(): boolean {
+    return this.#network.cutsAreMutual ?? false
+  }
+
   joinReceived(nodeId: number): void {
     this.#network.joinReceived?.(nodeId)
   }

@@ -34,6 +34,8 @@ export interface NodeNetwork {
   droppedInput?(): number
   /** Left out where the driver reports no refusals. Only timeouts find failed nodes then. */
   readonly signs?: LifeSigns | undefined
+  /** A node that does not hear another one stops sending to it, as over knet. */
+  readonly cutsAreMutual?: boolean
   /** The datagram being received is a join of that node; 0: a leave message. Left out: nobody needs to know. */
   joinReceived?(nodeId: number): void
 }

@@ -69,6 +69,7 @@ export class KnetNode implements SimNode {
         ...output,
         network: {
           ...output.network,
+          cutsAreMutual: true,
           signs: signs && {
             ...signs,
             heardAt: nodeId => this.#heardAt(nodeId),

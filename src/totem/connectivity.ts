@@ -8,6 +8,7 @@
 import {
   BROKEN_WAYS_MAX,
   type BrokenWay,
+  EMPTY_NOTES,
   type Evidence,
   type Join,
   type JoinNotes,
@@ -18,14 +19,16 @@ import { largestSet } from './largest-set.js'
 
 /** A node notes whom it does not hear once every node has had the time to send this many joins. */
 export const JOINS_BEFORE_NOTES = 4
+/** A node that has sent no join for this many intervals no longer upholds its failed list. */
+const CLAIM_JOINS = 3
 
 interface LastJoin {
   readonly at: number
   /** By its sender, as far as the notes say. */
   readonly heard: readonly Processor[]
   readonly notes: JoinNotes | undefined
-  /** It lists this node as failed. */
-  readonly refuses: boolean
+  /** Its failed list. Each entry has the number of the join that began to list it. */
+  readonly failed: ReadonlyMap<Processor, number>
 }
 
 export class Connectivity {
@@ -33,6 +36,7 @@ export class Connectivity {
   /** When this node gave up its last ring. */
   #since = 0
   readonly #joins = new Map<Processor, LastJoin>()
+  #joinCount = 0
   /** Why processors were declared failed before any timeout, by this node or another. */
   readonly #evidence = new Map<Processor, Evidence>()
   /** The set to which this node has left the ring. */
@@ -67,10 +71,21 @@ export class Connectivity {
   }
 
   joinCame({ systemFrom, procList, failedList, notes }: Join): void {
-    const { self, timers } = this.#environment
+    const { timers } = this.#environment
     const unheard = notes?.unheard && new Set(notes.unheard)
     const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
-    this.#joins.set(systemFrom, { at: timers.now, heard, notes, refuses: failedList.includes(self) })
+    const before = this.#joins.get(systemFrom)?.failed
+    const number = ++this.#joinCount
+    const failed = new Map(failedList.map(processor => [processor, before?.get(processor) ?? number]))
+    this.#joins.set(systemFrom, { at: timers.now, heard, notes, failed })
+  }
+
+  /** Two nodes list each other as failed, and `first` began it. Joins that came in COMMIT count, too. */
+  accusedFirst(first: Processor, second: Processor): boolean {
+    const { now, parameters } = this.#environment.timers
+    const join = this.#joins.get(first)
+    if (join === undefined || now - join.at > CLAIM_JOINS * parameters.joinMs) return false
+    return (join.failed.get(second) ?? Number.POSITIVE_INFINITY) < (this.#joins.get(second)?.failed.get(first) ?? 0)
   }
 
   proved(processor: Processor, evidence: Evidence): void {
@@ -88,11 +103,11 @@ export class Connectivity {
     this.#blamed = distinct([...this.#blamed, ...this.#brokenWays(this.#alive(proc))])
   }
 
-  /** For the next join; undefined while there is nothing to say. `members`: those of the last ring. */
-  notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes | undefined {
+  /** For the next join. `members`: those of the last ring. */
+  notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
     const evidence = this.#evidence
     if (this.joinsPassed < JOINS_BEFORE_NOTES) {
-      return evidence.size === 0 ? undefined : { evidence, lastRing: [], yieldsTo: [], relayed: [] }
+      return evidence.size === 0 ? EMPTY_NOTES : { ...EMPTY_NOTES, evidence }
     }
     const relayed: BrokenWay[] = []
     for (const [to, { unheard = [] }] of this.#currentNotes()) {
@@ -103,6 +118,7 @@ export class Connectivity {
       unheard: [...proc].filter(processor => !this.#hears(processor)),
       lastRing: members,
       yieldsTo: this.#yieldsTo,
+      withoutNotes: this.#heardWithoutNotes(),
       relayed: relayed.slice(0, BROKEN_WAYS_MAX),
     }
   }
@@ -110,13 +126,10 @@ export class Connectivity {
   /** Of the nodes that are alive; empty if no broken way is known. `members`: those of the last ring. */
   largestSet(proc: Iterable<Processor>, members: readonly Processor[]): readonly Processor[] {
     if (this.joinsPassed < JOINS_BEFORE_NOTES) return []
-    const { wire } = this.#environment
     const alive = this.#alive(proc)
     const broken = this.#brokenWays(alive)
     if (broken.length === 0) return []
-    const incumbents = this.#largestLastRing(members)
-    const rank = (processor: Processor) => (incumbents.includes(processor) ? 0 : 1)
-    alive.sort((a, b) => rank(a) - rank(b) || wire.compare(a, b))
+    this.#sortByPreference(alive, members)
     return largestSet(alive, broken)
   }
 
@@ -137,8 +150,9 @@ export class Connectivity {
    * before that: their joins would call it back.
    */
   get isYielding(): boolean {
-    const isWaiting = this.#environment.timers.now - this.#yieldedAt < this.#commitMs
-    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.refuses === false)
+    const { self, timers } = this.#environment
+    const isWaiting = timers.now - this.#yieldedAt < this.#commitMs
+    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.failed.has(self) === false)
   }
 
   /** A node in COMMIT sends no joins, and ignores those of older rings, until its token times out. */
@@ -151,6 +165,20 @@ export class Connectivity {
     const { self, timers } = this.#environment
     const at = this.#joins.get(processor)?.at ?? Number.NEGATIVE_INFINITY
     return processor === self || at >= Math.max(this.#since, timers.now - this.#commitMs)
+  }
+
+  /** As seen by this node, or by the word of others for those that it does not hear. */
+  #withoutNotes(): Set<Processor> {
+    const processors = new Set<Processor>()
+    for (const [, { withoutNotes }] of this.#currentNotes()) {
+      for (const processor of withoutNotes) if (!this.#hears(processor)) processors.add(processor)
+    }
+    for (const processor of this.#heardWithoutNotes()) processors.add(processor)
+    return processors
+  }
+
+  #heardWithoutNotes(): Processor[] {
+    return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
   }
 
   /** Of the other nodes that this one hears. */
@@ -177,6 +205,20 @@ export class Connectivity {
     }
     const isAlive = new Set(alive)
     return distinct(ways.filter(({ from, to }) => from !== to && isAlive.has(from) && isAlive.has(to)))
+  }
+
+  /**
+   * Incumbents come first. Then the kind of daemon counts: a C daemon gives up its ring whenever it hears a node
+   * outside. Where it may hear the node that does not hear it, it must be the one outside. Where cuts are mutual, it is
+   * quiet only inside.
+   */
+  #sortByPreference(nodes: Processor[], members: readonly Processor[]): void {
+    const { wire, lower } = this.#environment
+    const incumbents = new Set(this.#largestLastRing(members))
+    const cDaemons = this.#withoutNotes()
+    const ahead = (set: ReadonlySet<Processor>, a: Processor, b: Processor) => Number(set.has(b)) - Number(set.has(a))
+    const sign = lower.cutsAreMutual ? 1 : -1
+    nodes.sort((a, b) => ahead(incumbents, a, b) || sign * ahead(cDaemons, a, b) || wire.compare(a, b))
   }
 
   /** Its members are preferred, so that a node that comes back does not push another one out. */

@@ -40,7 +40,7 @@ export class ControlMessages {
   }
 
   /** The sets as they are now. This node gets its own join, too: that is how it consents. */
-  sendJoin(sets: GatherSets, ringSeq: number, notes: JoinNotes | undefined): void {
+  sendJoin(sets: GatherSets, ringSeq: number, notes: JoinNotes): void {
     this.#multicastJoin([...sets.proc], [...sets.failed], ringSeq, false, notes)
   }
 

@@ -29,6 +29,15 @@ export type Grounds =
       readonly carried?: true
     }
 
+/** Says whom to believe when a join lists another node as failed (see connectivity.ts). */
+export interface Arbiter {
+  /** The largest set of nodes that all reach each other; empty if no broken way is known. */
+  largestSet(): readonly Processor[]
+  /** The two list each other as failed, and `first` began it. */
+  accusedFirst(first: Processor, second: Processor): boolean
+}
+
+const NO_ARBITER: Arbiter = { largestSet: () => [], accusedFirst: () => false }
 const SILENT: Grounds = { kind: 'silent' }
 const YIELDED: Grounds = { kind: 'yielded' }
 
@@ -188,14 +197,9 @@ export class GatherSets {
   /**
    * Merges a join into the sets (spec: totem 4.3.3 steps 3 to 6). `oldMembers`: members of the last ring.
    * `ignoreRefusal`: if an outsider lists this node as failed, ignore that. The list may be out of date, and the next
-   * join tells. `largestSet`: where ways are known to be broken, the largest set of nodes that all reach each other.
+   * join tells.
    */
-  absorb(
-    join: Join,
-    oldMembers: readonly Processor[],
-    ignoreRefusal: boolean,
-    largestSet: () => readonly Processor[] = () => [],
-  ): JoinEffect {
+  absorb(join: Join, oldMembers: readonly Processor[], ignoreRefusal: boolean, arbiter = NO_ARBITER): JoinEffect {
     const sender = join.systemFrom
     const current = this.#note(join)
     const procWithin = within(join.procList, this.proc)
@@ -224,13 +228,15 @@ export class GatherSets {
         )
       }
     } else if (oldMembers.includes(sender)) {
-      const largest = failedWithin ? [] : largestSet()
+      const largest = failedWithin ? [] : arbiter.largestSet()
       for (const processor of join.failedList) {
         // Between a node of the largest set and one outside, this node believes the one inside.
         if (largest.includes(sender) !== largest.includes(processor)) {
           if (largest.includes(sender)) this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
           continue
         }
+        // Otherwise it believes the first of two members that list each other.
+        if (oldMembers.includes(processor) && arbiter.accusedFirst(processor, sender)) continue
         if (this.#takesTheOtherSide(join, processor)) continue
         this.#fail(processor, current && processor !== sender ? this.#groundsOfRumour(processor, sender) : SILENT)
       }

@@ -69,6 +69,8 @@ export interface TotemLower {
   droppedInput?(): number
   /** Left out where the transport reports no refusals. Only timeouts find failed nodes then. */
   readonly signs?: LifeSigns | undefined
+  /** A node that does not hear another one stops sending to it, as over knet. */
+  readonly cutsAreMutual?: boolean
   /**
    * The datagram being received is a join of that node (0: a leave message). Called before the ring acts on it, so that
    * the answer finds an address that was learned from its source.

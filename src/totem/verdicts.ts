@@ -58,8 +58,10 @@ export class Verdicts {
     const sender = join.systemFrom
     const wasFailed = failed.has(sender)
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
-    const saysWhomItHears = join.notes?.unheard !== undefined
-    const effect = sets.absorb(join, members(), ignoresRefusal, () => (saysWhomItHears ? this.#largestSet() : []))
+    const effect = sets.absorb(join, members(), ignoresRefusal, {
+      largestSet: () => this.#largestSet(),
+      accusedFirst: (first, second) => connectivity.accusedFirst(first, second),
+    })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
     if (failed.size === known) return effect
 
@@ -70,7 +72,7 @@ export class Verdicts {
       const proved = added.filter(processor => join.notes?.evidence.get(processor) === evidence)
       if (proved.length > 0) this.#noteEvidence(proved, evidence, sender)
     }
-    if (saysWhomItHears) connectivity.blame(sets.proc)
+    connectivity.blame(sets.proc)
     return effect
   }
 

@@ -127,9 +127,14 @@ export interface JoinNotes {
   readonly lastRing: readonly Processor[]
   /** The sender leaves the ring to these, because it does not hear all of them. */
   readonly yieldsTo: readonly Processor[]
+  /** Their joins reach the sender, and have no notes: C daemons, or nodes that leave. */
+  readonly withoutNotes: readonly Processor[]
   /** Ways between other nodes, which the sender hears both. */
   readonly relayed: readonly BrokenWay[]
 }
+
+/** They only show that this engine has sent the join. */
+export const EMPTY_NOTES: JoinNotes = { evidence: new Map(), lastRing: [], yieldsTo: [], withoutNotes: [], relayed: [] }
 
 export interface Join {
   nodeId: number

@@ -4,11 +4,21 @@
 //   0       4         5        6                    6 + n
 //   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 )
 //   | u32   | u8      | u8     | each of proc_list  |
+//
+// `EMPTY_NOTES` are the magic alone.
 
 import { readU32, writeU32 } from './cursor.js'
-import { BROKEN_WAYS_MAX, type BrokenWay, type Evidence, type JoinNotes, type Processor } from './generation.js'
+import {
+  BROKEN_WAYS_MAX,
+  type BrokenWay,
+  EMPTY_NOTES,
+  type Evidence,
+  type JoinNotes,
+  type Processor,
+} from './generation.js'
 
 const MAGIC = 0x4e4f5431
+const MAGIC_LENGTH = 4
 /** 1 if the sender says whom it does not hear. */
 const HEARING = 4
 const WAYS = 5
@@ -16,7 +26,7 @@ const FLAGS = 6
 const WAY_TO = 4
 const WAY_LENGTH = 8
 
-const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16 } as const
+const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32 } as const
 
 export function notesLengthMax(procs: number): number {
   return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH
@@ -30,7 +40,9 @@ export function writeNotes(
   off: number,
   little: boolean,
 ): number {
-  const { unheard, lastRing, yieldsTo, evidence, relayed } = notes
+  writeU32(buf, off, MAGIC, little)
+  if (notes === EMPTY_NOTES) return MAGIC_LENGTH
+  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed } = notes
   const flags = new Map<Processor, number>()
   const mark = (processors: readonly Processor[], flag: number): void => {
     for (const processor of processors) flags.set(processor, (flags.get(processor) ?? 0) | flag)
@@ -38,8 +50,8 @@ export function writeNotes(
   mark(unheard ?? [], Flag.unheard)
   mark(lastRing, Flag.lastRing)
   mark(yieldsTo, Flag.yieldsTo)
+  mark(withoutNotes, Flag.withoutNotes)
   for (const [processor, kind] of evidence) mark([processor], Flag[kind])
-  writeU32(buf, off, MAGIC, little)
   buf[off + HEARING] = unheard === undefined ? 0 : 1
   buf[off + WAYS] = relayed.length
   let at = off + FLAGS
@@ -60,7 +72,9 @@ export function readNotes(
   len: number,
   little: boolean,
 ): JoinNotes | undefined {
-  if (len < FLAGS || readU32(buf, off, little) !== MAGIC) return undefined
+  if (len < MAGIC_LENGTH || readU32(buf, off, little) !== MAGIC) return undefined
+  if (len === MAGIC_LENGTH) return EMPTY_NOTES
+  if (len < FLAGS) return undefined
   const ways = buf[off + WAYS]!
   const waysAt = off + FLAGS + procList.length
   if (ways > BROKEN_WAYS_MAX || waysAt + ways * WAY_LENGTH > off + len) return undefined
@@ -73,6 +87,12 @@ export function readNotes(
   for (let at = waysAt; relayed.length < ways; at += WAY_LENGTH) {
     relayed.push({ from: readU32(buf, at, little), to: readU32(buf, at + WAY_TO, little) })
   }
-  const notes = { evidence, lastRing: marked(Flag.lastRing), yieldsTo: marked(Flag.yieldsTo), relayed }
+  const notes = {
+    evidence,
+    lastRing: marked(Flag.lastRing),
+    yieldsTo: marked(Flag.yieldsTo),
+    withoutNotes: marked(Flag.withoutNotes),
+    relayed,
+  }
   return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
 }

@@ -88,6 +88,9 @@ export class Member {
       strict,
       lower: {
         signs: signs(nodeId),
+        get cutsAreMutual() {
+          return network.cutsAreMutual
+        },
         unicast: (to, buf, off, len) => network.send(nodeId, to, buf, off, len),
         multicast: (buf, off, len, loopback) => {
           for (const other of network.members.values()) {
@@ -130,6 +133,8 @@ export interface RingNetworkOptions {
 }
 
 export class RingNetwork {
+  /** What the members are told about their transport. */
+  cutsAreMutual = false
   readonly members = new Map<number, Member>()
   now = 0
   /** Return false to lose the datagram. */

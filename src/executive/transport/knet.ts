@@ -41,6 +41,7 @@ export class KnetTransport implements RingTransport {
   readonly stats = new TransportStats()
   /** The sockets may be there or not: the node goes on alone, and finds the others when links come up. */
   readonly linkState: LinkStateName = 'up'
+  readonly cutsAreMutual = true
   readonly endpoint: KnetEndpoint
   readonly signs: LifeSigns = {
     heardAt: nodeId => this.endpoint.heardAt(nodeId),

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createJoin, createMergeDetect, type Join, type JoinNotes, Probe } from '../../../src/wire/generation.js'
+import {
+  createJoin,
+  createMergeDetect,
+  EMPTY_NOTES,
+  type Join,
+  type JoinNotes,
+  Probe,
+} from '../../../src/wire/generation.js'
 import { createGeneration3 } from '../../../src/wire/generation3.js'
 
 const NOTES: JoinNotes = {
@@ -11,6 +18,7 @@ const NOTES: JoinNotes = {
   unheard: [2, 4, 5],
   lastRing: [1, 2, 3],
   yieldsTo: [2, 3],
+  withoutNotes: [3],
   relayed: [{ from: 3, to: 70_000 }],
 }
 const JOIN = { ...createJoin(), nodeId: 1, systemFrom: 1, procList: [1, 2, 3, 4, 5], failedList: [4, 5] }
@@ -39,6 +47,11 @@ describe('notes in a join', () => {
     assert.deepEqual(read(written({ ...NOTES, unheard: [] })).notes?.unheard, [])
   })
 
+  it('take four bytes when they are empty, and still differ from no notes', () => {
+    assert.equal(written(EMPTY_NOTES).length, written(undefined).length + 4)
+    assert.deepEqual(read(written(EMPTY_NOTES)).notes, EMPTY_NOTES)
+  })
+
   it('stand behind the bytes that a C daemon reads', () => {
     const plain = written(undefined)
     assert.deepEqual(written(NOTES).subarray(0, plain.length), plain)
@@ -47,7 +60,8 @@ describe('notes in a join', () => {
   it('are left out when they are cut short, and the join counts', () => {
     const bytes = written(NOTES)
     for (let length = written(undefined).length; length < bytes.length; length++) {
-      assert.deepEqual(read(bytes.subarray(0, length)), { ...JOIN, notes: undefined })
+      const notes = length === written(EMPTY_NOTES).length ? EMPTY_NOTES : undefined
+      assert.deepEqual(read(bytes.subarray(0, length)), { ...JOIN, notes })
     }
   })
 })

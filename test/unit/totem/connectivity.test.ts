@@ -1,0 +1,81 @@
+// Whom a node believes when a cut parts a node of this engine from a C daemon. The tests send the joins of the C daemon.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { form, joinBytes } from '../../support/formed-ring.js'
+import { FAST } from '../../support/ring-network.js'
+import { Traffic } from '../../support/ring-traffic.js'
+
+const ALL = [1, 2, 3]
+const COMMIT_TOKEN = 4
+
+/** The next node in the ring does not hear the C daemon, whose joins list it as failed from `failsAfterMs` on. */
+function membersAfterCut(daemon: number, failsAfterMs = Number.POSITIVE_INFINITY, cutsAreMutual = false) {
+  const { network, members } = form(ALL)
+  const [deaf, third] = [members[daemon % 3]!, members[(daemon + 1) % 3]!]
+  const ringSeq = deaf.ring.ring.seq
+  network.cutsAreMutual = cutsAreMutual
+  network.pass = from => from !== daemon
+  deaf.ring.interfaceChanged(network.now)
+  for (let ms = 0; ms < FAST.consensusMs + 4 * FAST.joinMs; ms += FAST.joinMs) {
+    const failedList = ms < failsAfterMs ? [] : [deaf.nodeId]
+    network.inject(joinBytes({ systemFrom: daemon, procList: ALL, failedList, ringSeq }), third.nodeId)
+    network.run(FAST.joinMs)
+  }
+  return [deaf.ring.members, third.ring.members]
+}
+
+describe('a C daemon that one node does not hear', () => {
+  const WITHOUT_C = [2, 3]
+
+  it('is left out, although its node id is the lower one', () => {
+    assert.deepEqual(membersAfterCut(1), [WITHOUT_C, WITHOUT_C])
+  })
+
+  it('is not believed about that node, even if its word comes first', () => {
+    assert.deepEqual(membersAfterCut(1, FAST.consensusMs - 2 * FAST.joinMs), [WITHOUT_C, WITHOUT_C])
+  })
+
+  it('stays where cuts are mutual, although its node id is the higher one', () => {
+    const [mutual] = membersAfterCut(3, Number.POSITIVE_INFINITY, true)
+    const [oneWay] = membersAfterCut(3)
+    assert.deepEqual({ mutual, oneWay }, { mutual: [1], oneWay: [1, 2] })
+  })
+})
+
+describe('of two nodes that declare each other failed', () => {
+  /** Node 1 is in COMMIT with all three when node 3 lists node 2. After `laterMs`, node 2 answers and calls it back. */
+  function failedAtThirdNode(ring: number[], laterMs: number) {
+    const { network, members } = form(ring)
+    const node = members[0]!
+    const ringSeq = node.ring.ring.seq
+    network.pass = (_from, _to, bytes) => bytes[3] !== COMMIT_TOKEN
+    for (let ms = 0; ms < 3 * FAST.joinMs; ms += FAST.joinMs) {
+      network.inject(joinBytes({ systemFrom: 3, procList: ALL, ringSeq }))
+      network.run(FAST.joinMs)
+    }
+    assert.equal(node.ring.state, 'commit')
+
+    const traffic = new Traffic(network, () => false)
+    network.run(1)
+    const first = joinBytes({ systemFrom: 3, procList: ALL, failedList: [2], ringSeq })
+    network.inject(first, 1)
+    network.run(laterMs)
+    network.inject(joinBytes({ systemFrom: 2, procList: ALL, failedList: [3], ringSeq: node.ring.ring.seq }), 1)
+    network.inject(first, 1, 1)
+    network.run(2)
+    return traffic.joins.findLast(join => join.from === 1)?.message.failedList
+  }
+
+  it('the first is believed, also if its join came in COMMIT', () => {
+    assert.deepEqual(failedAtThirdNode(ALL, 1), [2])
+  })
+
+  it('the second is believed if the first has stopped saying so', () => {
+    assert.deepEqual(failedAtThirdNode(ALL, 4 * FAST.joinMs), [3])
+  })
+
+  it('a member is believed against an outsider that came first', () => {
+    assert.deepEqual(failedAtThirdNode([1, 2], 1), [3])
+  })
+})
