@@ -17,6 +17,12 @@ safHealthcheckKey = compInvoked {
 saAmfHealthcheckPeriod = 10000
 }`
 
+/** A component hears of its answer when the next one may have begun, or ended. */
+async function bothAnswered(stage: AmfStage) {
+  await stage.until(/u1 response/)
+  await stage.until(/u2 response/)
+}
+
 describe('a component with the C names of the SA Forum', { timeout: 240_000 }, () => {
   let stage: AmfStage | undefined
   const handles: bigint[] = []
@@ -59,9 +65,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
 
   it('is told its work with the attributes, and has the state that it has confirmed (AMF-6)', async () => {
     const stage = start(2)
-    // A component hears of its answer when the next one may have begun, or ended.
-    await stage.until(/u1 response/)
-    await stage.until(/u2 response/)
+    await bothAnswered(stage)
     const told = (unit: string) => stage.lines.filter(line => line.startsWith(unit) && /set|response/.test(line))
     assert.deepEqual(
       [...told('u1'), ...told('u2')],
@@ -85,7 +89,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
   it('fails over if its process is killed, and may end as it likes when it is asked to (AMF-10)', async () => {
     const stage = start(2)
     const [, pid] = await stage.until(/u1 pm 1 pid (\d+)/)
-    await stage.until(/u2 response/)
+    await bothAnswered(stage)
     await stage.idle()
     const before = stage.lines.length
     process.kill(Number(pid), 'SIGKILL')
@@ -110,7 +114,7 @@ describe('a component with the C names of the SA Forum', { timeout: 240_000 }, (
   it('finishes its work when it is shut down (AMF-14)', async () => {
     const stage = start(2, 'busy')
     const [, pid] = await stage.until(/u1 pm 1 pid (\d+)/)
-    await stage.until(/u2 response/)
+    await bothAnswered(stage)
     await stage.idle()
     const before = stage.lines.length
     const order = { do: 'administer', operation: 'shutdown', name: unitDn('u1') } as const
