@@ -88,6 +88,12 @@ export class Connectivity {
     return (join.failed.get(second) ?? Number.POSITIVE_INFINITY) < (this.#joins.get(second)?.failed.get(first) ?? 0)
   }
 
+  /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */
+  cDaemonsHeard(): Processor[] {
+    if (!this.#environment.wire.behaviour.hasNotes) return []
+    return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
+  }
+
   proved(processor: Processor, evidence: Evidence): void {
     this.#evidence.set(processor, evidence)
   }
@@ -118,7 +124,7 @@ export class Connectivity {
       unheard: [...proc].filter(processor => !this.#hears(processor)),
       lastRing: members,
       yieldsTo: this.#yieldsTo,
-      withoutNotes: this.#heardWithoutNotes(),
+      withoutNotes: this.cDaemonsHeard(),
       relayed: relayed.slice(0, BROKEN_WAYS_MAX),
     }
   }
@@ -173,12 +179,8 @@ export class Connectivity {
     for (const [, { withoutNotes }] of this.#currentNotes()) {
       for (const processor of withoutNotes) if (!this.#hears(processor)) processors.add(processor)
     }
-    for (const processor of this.#heardWithoutNotes()) processors.add(processor)
+    for (const processor of this.cDaemonsHeard()) processors.add(processor)
     return processors
-  }
-
-  #heardWithoutNotes(): Processor[] {
-    return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
   }
 
   /** Of the other nodes that this one hears. */

@@ -597,7 +597,7 @@ export class Membership {
     })
 
     this.#ordering.install()
-    this.#outsiders.ringInstalled(this.#sets.grounds, timers.now, timers.roundMs)
+    this.#outsiders.ringInstalled(this.#sets.grounds, this.#connectivity.cDaemonsHeard(), timers.now, timers.roundMs)
     if (this.#outsiders.someAbsent) timers.startCall()
     this.#sets.installed(this.#members, this.ring.seq)
     this.#holdNames(true)

@@ -5,6 +5,7 @@
 import type { Join, McastHeader, Processor, RingId } from '../wire/generation.js'
 import { Absent } from './absent.js'
 import type { Grounds } from './gather-sets.js'
+import { RetryPauses } from './retry-pauses.js'
 
 /**
  * An outsider refuses when it lists this node as failed. After one refusal was believed, further ones are ignored for
@@ -15,6 +16,7 @@ const IGNORED_JOINS = 4
 export class Outsiders {
   readonly #self: Processor
   readonly #absent = new Absent()
+  readonly #pauses = new RetryPauses()
   /**
    * Until when refusals of a processor are ignored. Two rings that are about to merge can both act on an outdated join
    * of the other. Each then forms a new ring at once, and the next joins are outdated again. Ignoring them for a while
@@ -32,8 +34,18 @@ export class Outsiders {
     this.#self = self
   }
 
-  /** A ring was installed without the processors in `grounds`. `roundMs`: token timeout plus consensus timeout. */
-  ringInstalled(grounds: ReadonlyMap<Processor, Grounds>, now: number, roundMs: number): void {
+  /**
+   * A ring was installed without the processors in `grounds`. `cDaemons`: those that were heard in the change.
+   * `roundMs`: token timeout plus consensus timeout.
+   */
+  ringInstalled(
+    grounds: ReadonlyMap<Processor, Grounds>,
+    cDaemons: readonly Processor[],
+    now: number,
+    roundMs: number,
+  ): void {
+    const leftOut = cDaemons.filter(processor => grounds.has(processor))
+    this.#pauses.ringInstalled(leftOut, now, roundMs)
     this.#installedByAll = false
     this.#absent.formed(grounds, now, roundMs)
     for (const [processor, until] of this.#refusalIgnoredUntil) {
@@ -48,7 +60,7 @@ export class Outsiders {
 
   /** A multicast of another ring came: whether a ring with its sender may be tried. */
   admitsMcast(mcast: McastHeader, ring: RingId, members: readonly Processor[], now: number): boolean {
-    if (!this.#installedByAll) return false
+    if (!this.#listensTo(mcast.systemFrom, now)) return false
     // A member of this ring has left its former rings for good: this is a late packet, and says nothing new.
     if (mcast.ring.seq < ring.seq && members.includes(mcast.systemFrom)) return false
     return this.#absent.admits(mcast.systemFrom, members, now)
@@ -56,14 +68,18 @@ export class Outsiders {
 
   /** A merge detect message came. `target`: the processor that the sender waits for, 0 when it waits for none. */
   admitsMergeDetect(sender: Processor, target: Processor, members: readonly Processor[], now: number): boolean {
-    if (!this.#installedByAll) return false
+    if (!this.#listensTo(sender, now)) return false
     if (target !== 0 && this.#absent.isAsked(sender, target, this.#self, members, now)) return true
     return this.#absent.admits(sender, members, now)
   }
 
   /** A join of an outsider came. */
   admitsJoin(join: Join, members: readonly Processor[], now: number): boolean {
-    return this.#installedByAll && this.#absent.admitsJoin(join, members, now)
+    return this.#listensTo(join.systemFrom, now) && this.#absent.admitsJoin(join, members, now)
+  }
+
+  #listensTo(processor: Processor, now: number): boolean {
+    return this.#installedByAll && !this.#pauses.ignores(processor, now)
   }
 
   /** The ring lacks processors that it once heard of: it calls them regularly. */

@@ -185,6 +185,8 @@ export interface GenerationBehaviour {
   readonly headersPerFrame: 1 | 2
   /** Multicasts may be longer than what is in them: see `mcastLength`. */
   readonly hasTrailingBytes: boolean
+  /** The joins of this engine have notes, so a join without them is that of a C daemon. */
+  readonly hasNotes: boolean
 }
 
 export interface WireGeneration {

@@ -132,7 +132,12 @@ export function createGeneration3(options: Generation3Options = {}): WireGenerat
   return new Generation3(options.littleEndian ?? HOST_LITTLE_ENDIAN)
 }
 
-const BEHAVIOUR: GenerationBehaviour = { ignoresRefusals: true, headersPerFrame: 2, hasTrailingBytes: false }
+const BEHAVIOUR: GenerationBehaviour = {
+  ignoresRefusals: true,
+  headersPerFrame: 2,
+  hasTrailingBytes: false,
+  hasNotes: true,
+}
 
 class Generation3 implements WireGeneration {
   readonly name = '3'

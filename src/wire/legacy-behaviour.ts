@@ -6,6 +6,6 @@ export const LEGACY_NAMES = ['1.4', '2.4'] as const
 export type LegacyName = (typeof LEGACY_NAMES)[number]
 
 export const LEGACY_BEHAVIOUR: Readonly<Record<LegacyName, GenerationBehaviour>> = {
-  '1.4': { ignoresRefusals: false, headersPerFrame: 1, hasTrailingBytes: true },
-  '2.4': { ignoresRefusals: true, headersPerFrame: 2, hasTrailingBytes: false },
+  '1.4': { ignoresRefusals: false, headersPerFrame: 1, hasTrailingBytes: true, hasNotes: false },
+  '2.4': { ignoresRefusals: true, headersPerFrame: 2, hasTrailingBytes: false, hasNotes: false },
 }

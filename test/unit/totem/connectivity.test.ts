@@ -79,3 +79,26 @@ describe('of two nodes that declare each other failed', () => {
     assert.deepEqual(failedAtThirdNode([1, 2], 1), [3])
   })
 })
+
+describe('a C daemon outside that refuses the ring at every attempt', () => {
+  const ROUND_MS = FAST.tokenTimeoutMs + FAST.consensusMs
+
+  it('is answered at once, then after 2, 4 and 8 rounds, and never later', () => {
+    const { network, members } = form([1, 2])
+    const { ring } = members[0]!
+    const say = (failedList: number[]) => {
+      assert.ok(network.now < 100 * ROUND_MS)
+      network.inject(joinBytes({ systemFrom: 3, procList: ALL, failedList, ringSeq: 4 }))
+      network.run(FAST.joinMs)
+    }
+    const pauses = Array.from({ length: 6 }, () => {
+      const since = network.now
+      while (ring.state === 'operational') say([])
+      const rounds = Math.round((network.now - since) / ROUND_MS)
+      do say([1, 2])
+      while ((ring.state as string) !== 'operational')
+      return rounds
+    })
+    assert.deepEqual(pauses, [0, 0, 2, 4, 8, 8])
+  })
+})
