@@ -23,6 +23,8 @@ export const JOINS_BEFORE_NOTES = 4
 const CLAIM_JOINS = 3
 
 interface LastJoin {
+  /** Joins are counted as they come. */
+  readonly number: number
   readonly at: number
   /** By its sender, as far as the notes say. */
   readonly heard: readonly Processor[]
@@ -77,7 +79,7 @@ export class Connectivity {
     const before = this.#joins.get(systemFrom)?.failed
     const number = ++this.#joinCount
     const failed = new Map(failedList.map(processor => [processor, before?.get(processor) ?? number]))
-    this.#joins.set(systemFrom, { at: timers.now, heard, notes, failed })
+    this.#joins.set(systemFrom, { number, at: timers.now, heard, notes, failed })
   }
 
   /** Two nodes list each other as failed, and `first` began it. Joins that came in COMMIT count, too. */
@@ -86,6 +88,18 @@ export class Connectivity {
     const join = this.#joins.get(first)
     if (join === undefined || now - join.at > CLAIM_JOINS * parameters.joinMs) return false
     return (join.failed.get(second) ?? Number.POSITIVE_INFINITY) < (this.#joins.get(second)?.failed.get(first) ?? 0)
+  }
+
+  /**
+   * A C daemon has repeated its failed list, and none in the list has listed the daemon. So the list is no answer to
+   * theirs: the daemon does not hear them, and has no other way to say so.
+   */
+  insists(sender: Processor): boolean {
+    const join = this.#joins.get(sender)
+    if (join === undefined || join.notes !== undefined) return false
+    return [...join.failed].every(
+      ([other, since]) => since < join.number && !this.#joins.get(other)?.failed.has(sender),
+    )
   }
 
   /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */

@@ -31,7 +31,7 @@ export type Grounds =
 
 /** Says whom to believe when a join lists another node as failed (see connectivity.ts). */
 export interface Arbiter {
-  /** The largest set of nodes that all reach each other; empty if no broken way is known. */
+  /** The largest set of nodes that all reach each other; empty if it does not decide about this join. */
   largestSet(): readonly Processor[]
   /** The two list each other as failed, and `first` began it. */
   accusedFirst(first: Processor, second: Processor): boolean

@@ -59,7 +59,7 @@ export class Verdicts {
     const wasFailed = failed.has(sender)
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
     const effect = sets.absorb(join, members(), ignoresRefusal, {
-      largestSet: () => this.#largestSet(),
+      largestSet: () => (connectivity.insists(sender) ? [] : this.#largestSet()),
       accusedFirst: (first, second) => connectivity.accusedFirst(first, second),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)

@@ -17,7 +17,7 @@ function membersAfterCut(daemon: number, failsAfterMs = Number.POSITIVE_INFINITY
   network.cutsAreMutual = cutsAreMutual
   network.pass = from => from !== daemon
   deaf.ring.interfaceChanged(network.now)
-  for (let ms = 0; ms < FAST.consensusMs + 4 * FAST.joinMs; ms += FAST.joinMs) {
+  for (let ms = 0; ms < 2 * FAST.consensusMs; ms += FAST.joinMs) {
     const failedList = ms < failsAfterMs ? [] : [deaf.nodeId]
     network.inject(joinBytes({ systemFrom: daemon, procList: ALL, failedList, ringSeq }), third.nodeId)
     network.run(FAST.joinMs)
@@ -32,8 +32,13 @@ describe('a C daemon that one node does not hear', () => {
     assert.deepEqual(membersAfterCut(1), [WITHOUT_C, WITHOUT_C])
   })
 
-  it('is not believed about that node, even if its word comes first', () => {
-    assert.deepEqual(membersAfterCut(1, FAST.consensusMs - 2 * FAST.joinMs), [WITHOUT_C, WITHOUT_C])
+  it('is not believed about that node, if its word only overtakes the word of that node', () => {
+    assert.deepEqual(membersAfterCut(1, FAST.consensusMs - FAST.joinMs), [WITHOUT_C, WITHOUT_C])
+  })
+
+  it('is believed if it repeats its word before that node has declared it failed', () => {
+    const [deaf] = membersAfterCut(1, FAST.consensusMs - 3 * FAST.joinMs)
+    assert.deepEqual(deaf, [2])
   })
 
   it('stays where cuts are mutual, although its node id is the higher one', () => {
