@@ -597,7 +597,8 @@ export class Membership {
     })
 
     this.#ordering.install()
-    this.#outsiders.ringInstalled(this.#sets.grounds, this.#connectivity.cDaemonsHeard(), timers.now, timers.roundMs)
+    const cDaemons = this.#connectivity.cDaemonsHeard()
+    this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
     if (this.#outsiders.someAbsent) timers.startCall()
     this.#sets.installed(this.#members, this.ring.seq)
     this.#holdNames(true)

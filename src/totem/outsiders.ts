@@ -39,13 +39,14 @@ export class Outsiders {
    * `roundMs`: token timeout plus consensus timeout.
    */
   ringInstalled(
+    members: readonly Processor[],
     grounds: ReadonlyMap<Processor, Grounds>,
     cDaemons: readonly Processor[],
     now: number,
     roundMs: number,
   ): void {
     const leftOut = cDaemons.filter(processor => grounds.has(processor))
-    this.#pauses.ringInstalled(leftOut, now, roundMs)
+    this.#pauses.ringInstalled(members.length, leftOut, now, roundMs)
     this.#installedByAll = false
     this.#absent.formed(grounds, now, roundMs)
     for (const [processor, until] of this.#refusalIgnoredUntil) {

@@ -19,10 +19,11 @@ interface Pause {
 export class RetryPauses {
   #pauses = new Map<Processor, Pause>()
 
-  /** `roundMs`: token timeout plus consensus timeout. */
-  ringInstalled(leftOut: readonly Processor[], now: number, roundMs: number): void {
+  /** `size`: of the new ring. `roundMs`: token timeout plus consensus timeout. */
+  ringInstalled(size: number, leftOut: readonly Processor[], now: number, roundMs: number): void {
     const pauses = new Map<Processor, Pause>()
-    for (const processor of leftOut) {
+    // The smaller side never pauses: the C daemons would hear it, and wait for its answer instead of working.
+    for (const processor of size > leftOut.length ? leftOut : []) {
       const failures = (this.#pauses.get(processor)?.failures ?? 0) + 1
       const rounds = failures === 1 ? 0 : Math.min(2 ** (failures - 1), PAUSE_ROUNDS_MAX)
       pauses.set(processor, { failures, until: now + rounds * roundMs })

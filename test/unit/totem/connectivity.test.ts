@@ -88,22 +88,30 @@ describe('of two nodes that declare each other failed', () => {
 describe('a C daemon outside that refuses the ring at every attempt', () => {
   const ROUND_MS = FAST.tokenTimeoutMs + FAST.consensusMs
 
-  it('is answered at once, then after 2, 4 and 8 rounds, and never later', () => {
-    const { network, members } = form([1, 2])
+  /** The rounds before each of six attempts. */
+  function pausesOf(ids: number[]) {
+    const { network, members } = form(ids)
     const { ring } = members[0]!
     const say = (failedList: number[]) => {
       assert.ok(network.now < 100 * ROUND_MS)
-      network.inject(joinBytes({ systemFrom: 3, procList: ALL, failedList, ringSeq: 4 }))
+      network.inject(joinBytes({ systemFrom: 3, procList: [...ids, 3], failedList, ringSeq: 4 }))
       network.run(FAST.joinMs)
     }
-    const pauses = Array.from({ length: 6 }, () => {
+    const works = () => ring.state === 'operational'
+    return Array.from({ length: 6 }, () => {
       const since = network.now
-      while (ring.state === 'operational') say([])
+      while (works()) say([])
       const rounds = Math.round((network.now - since) / ROUND_MS)
-      do say([1, 2])
-      while ((ring.state as string) !== 'operational')
+      while (!works()) say(ids)
       return rounds
     })
-    assert.deepEqual(pauses, [0, 0, 2, 4, 8, 8])
+  }
+
+  it('is answered at once, then after 2, 4 and 8 rounds, and never later', () => {
+    assert.deepEqual(pausesOf([1, 2]), [0, 0, 2, 4, 8, 8])
+  })
+
+  it('is always answered at once by a ring that is no larger than its side', () => {
+    assert.deepEqual(pausesOf([1]), [0, 0, 0, 0, 0, 0])
   })
 })
