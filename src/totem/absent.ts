@@ -16,6 +16,7 @@
 // listed the absent one earlier, and a node that refuses had listed the refused one earlier. Grounds from before a ring
 // that was never finished (`carried`) are the exception. Example: 1 waits for 3, 3 waits for 2, and 2 leaves the matter
 // to 1. So 1 takes a call for 2 as a call for itself after a while, and less and less often while that does not help.
+// For the same reason, a node that loses a ring in RECOVERY forgets who told it (see gather-sets.ts).
 
 import type { Join, Processor } from '../wire/generation.js'
 import type { Grounds } from './gather-sets.js'

@@ -19,18 +19,14 @@ import { largestSet } from './largest-set.js'
 
 /** A node notes whom it does not hear once every node has had the time to send this many joins. */
 export const JOINS_BEFORE_NOTES = 4
-/** A node that has sent no join for this many intervals no longer upholds its failed list. */
-const CLAIM_JOINS = 3
 
 interface LastJoin {
-  /** Joins are counted as they come. */
-  readonly number: number
   readonly at: number
   /** By its sender, as far as the notes say. */
   readonly heard: readonly Processor[]
   readonly notes: JoinNotes | undefined
-  /** Its failed list. Each entry has the number of the join that began to list it. */
-  readonly failed: ReadonlyMap<Processor, number>
+  /** Its failed list has this node. */
+  readonly refusesMe: boolean
 }
 
 export class Connectivity {
@@ -38,7 +34,6 @@ export class Connectivity {
   /** When this node gave up its last ring. */
   #since = 0
   readonly #joins = new Map<Processor, LastJoin>()
-  #joinCount = 0
   /** Why processors were declared failed before any timeout, by this node or another. */
   readonly #evidence = new Map<Processor, Evidence>()
   /** The set to which this node has left the ring. */
@@ -73,33 +68,10 @@ export class Connectivity {
   }
 
   joinCame({ systemFrom, procList, failedList, notes }: Join): void {
-    const { timers } = this.#environment
+    const { self, timers } = this.#environment
     const unheard = notes?.unheard && new Set(notes.unheard)
     const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
-    const before = this.#joins.get(systemFrom)?.failed
-    const number = ++this.#joinCount
-    const failed = new Map(failedList.map(processor => [processor, before?.get(processor) ?? number]))
-    this.#joins.set(systemFrom, { number, at: timers.now, heard, notes, failed })
-  }
-
-  /** Two nodes list each other as failed, and `first` began it. Joins that came in COMMIT count, too. */
-  accusedFirst(first: Processor, second: Processor): boolean {
-    const { now, parameters } = this.#environment.timers
-    const join = this.#joins.get(first)
-    if (join === undefined || now - join.at > CLAIM_JOINS * parameters.joinMs) return false
-    return (join.failed.get(second) ?? Number.POSITIVE_INFINITY) < (this.#joins.get(second)?.failed.get(first) ?? 0)
-  }
-
-  /**
-   * A C daemon has repeated its failed list, and none in the list has listed the daemon. So the list is no answer to
-   * theirs: the daemon does not hear them, and has no other way to say so.
-   */
-  insists(sender: Processor): boolean {
-    const join = this.#joins.get(sender)
-    if (join === undefined || join.notes !== undefined) return false
-    return [...join.failed].every(
-      ([other, since]) => since < join.number && !this.#joins.get(other)?.failed.has(sender),
-    )
+    this.#joins.set(systemFrom, { at: timers.now, heard, notes, refusesMe: failedList.includes(self) })
   }
 
   /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */
@@ -170,9 +142,8 @@ export class Connectivity {
    * before that: their joins would call it back.
    */
   get isYielding(): boolean {
-    const { self, timers } = this.#environment
-    const isWaiting = timers.now - this.#yieldedAt < this.#commitMs
-    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.failed.has(self) === false)
+    const isWaiting = this.#environment.timers.now - this.#yieldedAt < this.#commitMs
+    return isWaiting && this.#yieldsTo.some(processor => this.#joins.get(processor)?.refusesMe === false)
   }
 
   /** A node in COMMIT sends no joins, and ignores those of older rings, until its token times out. */

@@ -29,7 +29,7 @@ export type Grounds =
       readonly carried?: true
     }
 
-/** Says whom to believe when a join lists another node as failed (see connectivity.ts). */
+/** Says whom to believe when a join lists another node as failed (see connectivity.ts and claims.ts). */
 export interface Arbiter {
   /** The largest set of nodes that all reach each other; empty if it does not decide about this join. */
   largestSet(): readonly Processor[]
@@ -47,8 +47,6 @@ export class GatherSets {
   readonly proc = new Set<Processor>()
   readonly failed = new Set<Processor>()
   #grounds = new Map<Processor, Grounds>()
-  /** Grounds on which the present ring was formed without the absent nodes. */
-  #formerGrounds: ReadonlyMap<Processor, Grounds> = new Map()
   readonly #consensus = new Set<Processor>()
   /** For each processor in `proc`: its newest join, by ring sequence number. */
   readonly #heard = new Map<Processor, { readonly ringSeq: number; readonly failed: readonly Processor[] }>()
@@ -78,7 +76,6 @@ export class GatherSets {
       this.proc.add(member)
       this.#heard.set(member, { ringSeq, failed: [] })
     }
-    this.#formerGrounds = this.#grounds
     this.#nobodyFailed()
     this.#consensus.clear()
   }
@@ -93,6 +90,14 @@ export class GatherSets {
   carryGrounds(): void {
     for (const [processor, grounds] of this.#grounds)
       if (grounds.kind === 'refuses') this.#grounds.set(processor, { ...grounds, carried: true })
+  }
+
+  /**
+   * The ring was lost in RECOVERY, so a member may have installed it and cleared its failed list. That member would
+   * learn the failures again from this node, and each would leave the absent nodes to the other.
+   */
+  forgetTellers(): void {
+    for (const [processor, { kind }] of this.#grounds) if (kind === 'told') this.#grounds.set(processor, SILENT)
   }
 
   resetConsensus(): void {
@@ -238,7 +243,7 @@ export class GatherSets {
         // Otherwise it believes the first of two members that list each other.
         if (oldMembers.includes(processor) && arbiter.accusedFirst(processor, sender)) continue
         if (this.#takesTheOtherSide(join, processor)) continue
-        this.#fail(processor, current && processor !== sender ? this.#groundsOfRumour(processor, sender) : SILENT)
+        this.#fail(processor, current && processor !== sender ? { kind: 'told', by: sender } : SILENT)
       }
     }
     // The failed list of an outsider changes nothing. An answer to it would be answered in turn, without end.
@@ -287,12 +292,6 @@ export class GatherSets {
 
   #holdsForFailed(processor: Processor, other: Processor): boolean {
     return this.#heard.get(processor)?.failed.includes(other) ?? false
-  }
-
-  /** A member that has not installed the present ring may repeat what this node told it before. */
-  #groundsOfRumour(processor: Processor, by: Processor): Grounds {
-    const former = this.#formerGrounds.get(processor)
-    return former === undefined || former.kind === 'told' ? { kind: 'told', by } : former
   }
 
   /** The first grounds count: a processor that reports the same failure later may have heard it from this node. */

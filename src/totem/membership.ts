@@ -22,6 +22,7 @@ import {
   type RingId,
   sameRingId,
 } from '../wire/generation.js'
+import { Claims } from './claims.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
 import { Connectivity } from './connectivity.js'
 import { ControlMessages } from './control-messages.js'
@@ -88,6 +89,7 @@ export class Membership {
   #consensusMs = 0
   readonly #pace: JoinPace
   readonly #verdicts: Verdicts
+  readonly #claims: Claims
   readonly #connectivity: Connectivity
   readonly #watcher: MembershipWatcher
   readonly #outsiders: Outsiders
@@ -107,6 +109,7 @@ export class Membership {
 
   constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
     this.#watcher = watcher
+    this.#claims = new Claims(environment)
     this.#connectivity = new Connectivity(environment)
     this.#environment = environment
     this.#ordering = ordering
@@ -117,6 +120,7 @@ export class Membership {
     this.#pace = new JoinPace(environment)
     this.#verdicts = new Verdicts(environment, {
       sets: this.#sets,
+      claims: this.#claims,
       connectivity: this.#connectivity,
       outsiders: this.#outsiders,
       members: () => this.#members,
@@ -195,7 +199,10 @@ export class Membership {
     this.#originatedToken = false
     if (this.#state === 'operational') this.#connectivity.changeBegan()
     if (this.#state === 'commit' || this.#state === 'recovery') this.#sets.carryGrounds()
-    if (this.#state === 'recovery') this.#lostRings = (this.#lostRings + 1) % LOST_RINGS_COUNTED
+    if (this.#state === 'recovery') {
+      this.#sets.forgetTellers()
+      this.#lostRings = (this.#lostRings + 1) % LOST_RINGS_COUNTED
+    }
     this.#sets.proc.add(this.#self)
     this.#holdNames(false)
     if (announced) this.announceJoin()
@@ -243,7 +250,10 @@ export class Membership {
     if (this.#discardAfterPause()) return
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
     this.#ringSeq.heard(join.ringSeq)
-    if (this.#sets.proc.has(join.systemFrom)) this.#connectivity.joinCame(join)
+    if (this.#sets.proc.has(join.systemFrom)) {
+      this.#claims.joinCame(join)
+      this.#connectivity.joinCame(join)
+    }
     switch (this.#state) {
       case 'operational':
         if (this.#mayInterrupt(join)) this.#processJoin(join)
@@ -613,6 +623,7 @@ export class Membership {
     copyRingId(this.ring, this.#oldRing)
     this.#watcher.ringInstalled()
     event({ kind: 'operationalEntered', ring })
+    this.#claims.ringInstalled()
     const ways = this.#connectivity.ringInstalled(this.#members)
     if (ways.length > 0) {
       event({

@@ -3,6 +3,7 @@
 // changed in membership.ts.
 
 import type { Evidence, Join, Processor } from '../wire/generation.js'
+import type { Claims } from './claims.js'
 import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import type { RingEnvironment } from './environment.js'
 import type { GatherSets, JoinEffect } from './gather-sets.js'
@@ -15,6 +16,7 @@ const JOINS_BEFORE_SILENT = JOINS_BEFORE_NOTES + 2
 
 export interface VerdictParts {
   readonly sets: GatherSets
+  readonly claims: Claims
   readonly connectivity: Connectivity
   readonly outsiders: Outsiders
   /** Of the ring installed last. */
@@ -52,15 +54,15 @@ export class Verdicts {
   /** Merges a join into the sets. */
   absorb(join: Join): JoinEffect {
     const { self, timers, wire, event } = this.#environment
-    const { sets, connectivity, outsiders, members } = this.#parts
+    const { sets, claims, connectivity, outsiders, members } = this.#parts
     const { failed } = sets
     const known = failed.size
     const sender = join.systemFrom
     const wasFailed = failed.has(sender)
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
     const effect = sets.absorb(join, members(), ignoresRefusal, {
-      largestSet: () => (connectivity.insists(sender) ? [] : this.#largestSet()),
-      accusedFirst: (first, second) => connectivity.accusedFirst(first, second),
+      largestSet: () => (claims.insists(sender) ? [] : this.#largestSet()),
+      accusedFirst: (first, second) => claims.accusedFirst(first, second),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
     if (failed.size === known) return effect

@@ -113,15 +113,18 @@ describe('the grounds on which a processor is in the failed list', () => {
     assert.deepEqual([...sets.grounds], [[4, { kind: 'silent' }]])
   })
 
-  it('are the former ones when a member repeats what this node may have told it', () => {
-    const sets = new GatherSets(1, (a, b) => a - b)
-    for (const processor of MEMBERS) sets.proc.add(processor)
-    sets.resetConsensus()
-    for (const sender of [2, 3]) sets.absorb(join(sender, MEMBERS, []), MEMBERS, false)
-    sets.failSilent()
-    sets.installed([1, 2, 3], 12)
-    sets.absorb(join(2, MEMBERS, [4], 12), [1, 2, 3], false)
-    assert.deepEqual([...sets.grounds], [[4, { kind: 'silent' }]])
+  it('no longer name the member that listed it after a ring was lost in RECOVERY', () => {
+    const sets = gatheringAfter()
+    sets.absorb(join(2, MEMBERS, [4]), MEMBERS, false)
+    sets.absorb(join(3, MEMBERS, [1]), MEMBERS, false)
+    sets.forgetTellers()
+    assert.deepEqual(
+      [...sets.grounds],
+      [
+        [4, { kind: 'silent' }],
+        [3, { kind: 'refuses', whom: [1] }],
+      ],
+    )
   })
 
   it('end with the ring', () => {
