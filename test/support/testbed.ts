@@ -214,9 +214,12 @@ export class Host implements Seat {
     return ip === 4 ? `10.77.${link}.${this.index}` : `fd77:${link === 0 ? '' : `${link}:`}:${this.index}`
   }
 
-  /** The command line that puts a program on this host. */
+  /**
+   * The command line that puts a program on this host. The wrapper is killed when this process ends. It stops together
+   * with a frozen program, and the host could not end before the wrapper has collected that program.
+   */
   wrap(command: string, args: readonly string[]): [string, string[]] {
-    return ['nsenter', inside(this.#holder, command, args)]
+    return ['setpriv', ['--pdeathsig', 'KILL', 'nsenter', ...inside(this.#holder, command, args)]]
   }
 
   /** Starts a program that runs until it ends or is stopped. */

@@ -1,0 +1,41 @@
+// The testbed leaves nothing behind, however its user ends.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import { isStopped } from '../support/stopped.js'
+import { HostProcess, interopSkip, until } from '../support/testbed.js'
+
+const MODULE = new URL('../support/testbed.js', import.meta.url).href
+const PATIENCE_MS = 30_000
+/** Prints the process id of the wrapper of a program that freezes itself. */
+const USER = `
+  import { Testbed } from '${MODULE}'
+  const testbed = await Testbed.create({ hosts: 1 })
+  console.log(testbed.host(1).spawn('sh', ['-c', 'kill -STOP $$']).child.pid)`
+
+function hasEnded(pid: number): boolean {
+  try {
+    return /\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  } catch {
+    return true
+  }
+}
+
+describe('a testbed whose user is killed', { skip: interopSkip() }, () => {
+  it('is not kept alive by the wrapper of a frozen program', async t => {
+    const user = new HostProcess(spawn(process.execPath, ['--input-type=module', '-e', USER]), 'itself')
+    t.after(() => user.signal('SIGKILL'))
+    const wrapper = await until(
+      'the wrapper',
+      PATIENCE_MS,
+      () => Number(user.stdout) || undefined,
+      () => user.stderr,
+    )
+    t.after(() => void (hasEnded(wrapper) || process.kill(wrapper, 'SIGKILL')))
+    await until('the program to freeze', PATIENCE_MS, () => isStopped(wrapper) || undefined)
+
+    user.signal('SIGKILL')
+    assert.ok(await until('the wrapper to end', PATIENCE_MS, () => hasEnded(wrapper) || undefined))
+  })
+})
