@@ -125,6 +125,12 @@ export class Connectivity {
     return largestSet(alive, broken)
   }
 
+  /** The nodes at the other ends of the broken ways of `processor`. */
+  partedFrom(processor: Processor, proc: Iterable<Processor>): Processor[] {
+    const ways = this.#brokenWays(this.#alive(proc))
+    return ways.flatMap(({ from, to }) => (from === processor ? to : to === processor ? from : []))
+  }
+
   /**
    * This node is about to declare those candidates failed that it does not hear. If some of them belong to the largest
    * set, this node has to go instead: returns those.

@@ -607,7 +607,7 @@ export class Membership {
     })
 
     this.#ordering.install()
-    const cDaemons = this.#connectivity.cDaemonsHeard()
+    const cDaemons = this.#connectivity.cDaemonsHeard().filter(processor => !this.#announcedLeave.has(processor))
     this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
     if (this.#outsiders.someAbsent) timers.startCall()
     this.#sets.installed(this.#members, this.ring.seq)

@@ -35,7 +35,7 @@ export class Outsiders {
   }
 
   /**
-   * A ring was installed without the processors in `grounds`. `cDaemons`: those that were heard in the change.
+   * A ring was installed without the processors in `grounds`. `cDaemons`: those that tried to get into it.
    * `roundMs`: token timeout plus consensus timeout.
    */
   ringInstalled(
@@ -76,6 +76,7 @@ export class Outsiders {
 
   /** A join of an outsider came. */
   admitsJoin(join: Join, members: readonly Processor[], now: number): boolean {
+    if (join.notes !== undefined) this.#pauses.replaced(join.systemFrom)
     return this.#listensTo(join.systemFrom, now) && this.#absent.admitsJoin(join, members, now)
   }
 

@@ -31,6 +31,11 @@ export class RetryPauses {
     this.#pauses = pauses
   }
 
+  /** The node runs this engine now, which does not try in vain. */
+  replaced(processor: Processor): void {
+    this.#pauses.delete(processor)
+  }
+
   ignores(processor: Processor, now: number): boolean {
     return now < (this.#pauses.get(processor)?.until ?? Number.NEGATIVE_INFINITY)
   }

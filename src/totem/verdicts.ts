@@ -61,7 +61,7 @@ export class Verdicts {
     const wasFailed = failed.has(sender)
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
     const effect = sets.absorb(join, members(), ignoresRefusal, {
-      largestSet: () => (claims.insists(sender) ? [] : this.#largestSet()),
+      largestSet: () => this.#largestSetAgainst(join),
       accusedFirst: (first, second) => claims.accusedFirst(first, second),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
@@ -108,6 +108,15 @@ export class Verdicts {
     sets.yieldRing(unheard)
     this.#environment.event({ kind: 'yields', nodeIds: this.#nodeIds(unheard) })
     return true
+  }
+
+  /** A C daemon that insists may take the place of one node in the largest set, but not of two. */
+  #largestSetAgainst({ systemFrom, failedList }: Join): readonly Processor[] {
+    const { sets, claims, connectivity } = this.#parts
+    const largest = this.#largestSet()
+    if (!claims.insists(systemFrom)) return largest
+    const displaced = new Set([...failedList, ...connectivity.partedFrom(systemFrom, sets.proc)])
+    return largest.filter(processor => displaced.has(processor)).length > 1 ? largest : []
   }
 
   #largestSet(): readonly Processor[] {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import type { TotemParameters } from '../../src/totem/parameters.js'
 import { createJoin, type Join } from '../../src/wire/generation.js'
 import { createGeneration3 } from '../../src/wire/generation3.js'
+import { notesLengthMax } from '../../src/wire/join-notes.js'
 import { FAST, type Member, RingNetwork } from './ring-network.js'
 
 const wire = createGeneration3()
@@ -26,7 +27,7 @@ export function messages(member: Member): string[] {
 export function joinBytes(join: Partial<Join>): Uint8Array {
   const full = { ...createJoin(), ...join }
   if (full.nodeId === 0 && !full.leave) full.nodeId = full.systemFrom
-  const bytes = new Uint8Array(wire.joinLength(full.procList.length, full.failedList.length))
-  wire.writeJoin(full, bytes, 0)
-  return bytes
+  const procs = full.procList.length
+  const bytes = new Uint8Array(wire.joinLength(procs, full.failedList.length) + notesLengthMax(procs))
+  return bytes.slice(0, wire.writeJoin(full, bytes, 0))
 }

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { EMPTY_NOTES, type Join } from '../../../src/wire/generation.js'
 import { form, joinBytes } from '../../support/formed-ring.js'
 import { FAST } from '../../support/ring-network.js'
 import { Traffic } from '../../support/ring-traffic.js'
@@ -48,6 +49,26 @@ describe('a C daemon that one node does not hear', () => {
   })
 })
 
+describe('a C daemon that two nodes do not hear', () => {
+  for (const listed of [[1, 2], [2]]) {
+    it(`is left out, although it repeats first that it does not hear ${listed.join(' and ')}`, () => {
+      const { network, members } = form([...ALL, 4])
+      const ringSeq = members[0]!.ring.ring.seq
+      network.pass = from => from !== 4
+      members[1]!.ring.interfaceChanged(network.now)
+      for (let ms = 0; ms < 2 * FAST.consensusMs; ms += FAST.joinMs) {
+        const failedList = ms < FAST.consensusMs - 3 * FAST.joinMs ? [] : listed
+        network.inject(joinBytes({ systemFrom: 4, procList: [...ALL, 4], failedList, ringSeq }), 3)
+        network.run(FAST.joinMs)
+      }
+      assert.deepEqual(
+        members.slice(0, 3).map(member => member.ring.members),
+        [ALL, ALL, ALL],
+      )
+    })
+  }
+})
+
 describe('of two nodes that declare each other failed', () => {
   /** Node 1 is in COMMIT with all three when node 3 lists node 2. After `laterMs`, node 2 answers and calls it back. */
   function failedAtThirdNode(ring: number[], laterMs: number) {
@@ -88,23 +109,23 @@ describe('of two nodes that declare each other failed', () => {
 describe('a C daemon outside that refuses the ring at every attempt', () => {
   const ROUND_MS = FAST.tokenTimeoutMs + FAST.consensusMs
 
-  /** The rounds before each of six attempts. */
-  function pausesOf(ids: number[]) {
-    const { network, members } = form(ids)
-    const { ring } = members[0]!
+  /** Returns the rounds before the ring answers. */
+  function attempt({ network, members }: ReturnType<typeof form>, ids: number[], more: Partial<Join> = {}) {
     const say = (failedList: number[]) => {
       assert.ok(network.now < 100 * ROUND_MS)
-      network.inject(joinBytes({ systemFrom: 3, procList: [...ids, 3], failedList, ringSeq: 4 }))
+      network.inject(joinBytes({ systemFrom: 3, procList: [...ids, 3], failedList, ringSeq: 4, ...more }))
       network.run(FAST.joinMs)
     }
-    const works = () => ring.state === 'operational'
-    return Array.from({ length: 6 }, () => {
-      const since = network.now
-      while (works()) say([])
-      const rounds = Math.round((network.now - since) / ROUND_MS)
-      while (!works()) say(ids)
-      return rounds
-    })
+    const works = () => members[0]!.ring.state === 'operational'
+    const since = network.now
+    while (works()) say([])
+    const rounds = Math.round((network.now - since) / ROUND_MS)
+    while (!works()) say(ids)
+    return rounds
+  }
+
+  function pausesOf(ids: number[], ring = form(ids)) {
+    return Array.from({ length: 6 }, () => attempt(ring, ids))
   }
 
   it('is answered at once, then after 2, 4 and 8 rounds, and never later', () => {
@@ -113,5 +134,21 @@ describe('a C daemon outside that refuses the ring at every attempt', () => {
 
   it('is always answered at once by a ring that is no larger than its side', () => {
     assert.deepEqual(pausesOf([1]), [0, 0, 0, 0, 0, 0])
+  })
+
+  it('does not leave its pause to a node of this engine that replaces it', () => {
+    const ring = form([1, 2])
+    pausesOf([1, 2], ring)
+    assert.equal(attempt(ring, [1, 2], { notes: EMPTY_NOTES }), 0)
+  })
+
+  it('has not made an attempt by leaving the ring before', () => {
+    const ring = form(ALL)
+    ring.members[2]!.ring.leave(ring.network.now)
+    ring.network.run(1)
+    ring.network.pass = (from, to) => from !== 3 && to !== 3
+    ring.network.run(ROUND_MS)
+    assert.deepEqual(ring.members[0]!.ring.members, [1, 2])
+    assert.deepEqual(pausesOf([1, 2], ring), [0, 0, 2, 4, 8, 8])
   })
 })
