@@ -40,7 +40,7 @@ Measures the time from a fault on one node until all survivors have a ring witho
 The exit status is 1 if another node was lost or a measurement failed.`
 
 /** The faults of a batch are this far apart, so that its rings do not compete for the processors when they form. */
-const STAGGER_MS = 600
+const STAGGER_MS = 2000
 const KEY = 'remove_silent_hosts: yes'
 
 interface RingKind {
