@@ -23,8 +23,9 @@ export class SafeLine {
 
   /** A token of the installed ring begins its visit, for the first time. Returns whether more messages are safe. */
   tokenCame(aru: number): boolean {
+    // Each aru is compared with the line: `seqLess` is not transitive among the far numbers of forged tokens.
+    if (!seqLess(this.seq, aru) || !seqLess(this.seq, this.#sentAru)) return false
     const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru
-    if (!seqLess(this.seq, safe)) return false
     this.position = this.positionOf(safe)
     this.seq = safe
     return true

@@ -1,6 +1,7 @@
 // Safe messages: those that every member of the ring is known to have (spec: evs-properties D8).
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SafeLine } from '../../../src/totem/safe-line.js'
 import { form } from '../../support/formed-ring.js'
 import { FAST, type Member, type RingNetwork } from '../../support/ring-network.js'
 import { Traffic } from '../../support/ring-traffic.js'
@@ -94,6 +95,13 @@ describe('a message is safe', () => {
     network.run(3)
     assert.ok(copies > 0)
     assert.deepEqual([members[1]!.ring.position, members[1]!.safe], [1, 0])
+  })
+
+  it('not because a forged aru that counts as behind is followed by a lower one that counts as ahead', () => {
+    const safe = new SafeLine()
+    safe.ringInstalled(45, 0)
+    safe.tokenLeaves(0x80000001)
+    assert.deepEqual([safe.tokenCame(0x80000000), safe.seq], [false, 45])
   })
 })
 
