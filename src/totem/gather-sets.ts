@@ -29,7 +29,7 @@ export type Grounds =
       readonly carried?: true
     }
 
-/** Says whom to believe when a join lists another node as failed (see connectivity.ts and claims.ts). */
+/** Says whom to believe when a join lists another node as failed (see connectivity.ts and accusations.ts). */
 export interface Arbiter {
   /** The largest set of nodes that all reach each other; empty if it does not decide about this join. */
   largestSet(): readonly Processor[]

@@ -22,7 +22,7 @@ import {
   type RingId,
   sameRingId,
 } from '../wire/generation.js'
-import { Claims } from './claims.js'
+import { Accusations } from './accusations.js'
 import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
 import { Connectivity } from './connectivity.js'
 import { ControlMessages } from './control-messages.js'
@@ -89,7 +89,7 @@ export class Membership {
   #consensusMs = 0
   readonly #pace: JoinPace
   readonly #verdicts: Verdicts
-  readonly #claims: Claims
+  readonly #accusations: Accusations
   readonly #connectivity: Connectivity
   readonly #watcher: MembershipWatcher
   readonly #outsiders: Outsiders
@@ -109,7 +109,7 @@ export class Membership {
 
   constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
     this.#watcher = watcher
-    this.#claims = new Claims(environment)
+    this.#accusations = new Accusations(environment)
     this.#connectivity = new Connectivity(environment)
     this.#environment = environment
     this.#ordering = ordering
@@ -120,7 +120,7 @@ export class Membership {
     this.#pace = new JoinPace(environment)
     this.#verdicts = new Verdicts(environment, {
       sets: this.#sets,
-      claims: this.#claims,
+      accusations: this.#accusations,
       connectivity: this.#connectivity,
       outsiders: this.#outsiders,
       members: () => this.#members,
@@ -251,7 +251,7 @@ export class Membership {
     if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
     this.#ringSeq.heard(join.ringSeq)
     if (this.#sets.proc.has(join.systemFrom)) {
-      this.#claims.joinCame(join)
+      this.#accusations.joinCame(join)
       this.#connectivity.joinCame(join)
     }
     switch (this.#state) {
@@ -623,7 +623,7 @@ export class Membership {
     copyRingId(this.ring, this.#oldRing)
     this.#watcher.ringInstalled()
     event({ kind: 'operationalEntered', ring })
-    this.#claims.ringInstalled()
+    this.#accusations.ringInstalled()
     const ways = this.#connectivity.ringInstalled(this.#members)
     if (ways.length > 0) {
       event({

@@ -3,7 +3,7 @@
 // changed in membership.ts.
 
 import type { Evidence, Join, Processor } from '../wire/generation.js'
-import type { Claims } from './claims.js'
+import type { Accusations } from './accusations.js'
 import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import type { RingEnvironment } from './environment.js'
 import type { GatherSets, JoinEffect } from './gather-sets.js'
@@ -16,7 +16,7 @@ const JOINS_BEFORE_SILENT = JOINS_BEFORE_NOTES + 2
 
 export interface VerdictParts {
   readonly sets: GatherSets
-  readonly claims: Claims
+  readonly accusations: Accusations
   readonly connectivity: Connectivity
   readonly outsiders: Outsiders
   /** Of the ring installed last. */
@@ -54,7 +54,7 @@ export class Verdicts {
   /** Merges a join into the sets. */
   absorb(join: Join): JoinEffect {
     const { self, timers, wire, event } = this.#environment
-    const { sets, claims, connectivity, outsiders, members } = this.#parts
+    const { sets, accusations, connectivity, outsiders, members } = this.#parts
     const { failed } = sets
     const known = failed.size
     const sender = join.systemFrom
@@ -62,7 +62,7 @@ export class Verdicts {
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
     const effect = sets.absorb(join, members(), ignoresRefusal, {
       largestSet: () => this.#largestSetAgainst(join),
-      accusedFirst: (first, second) => claims.accusedFirst(first, second),
+      accusedFirst: (first, second) => accusations.accusedFirst(first, second),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
     if (failed.size === known) return effect
@@ -112,9 +112,9 @@ export class Verdicts {
 
   /** A C daemon that insists may take the place of one node in the largest set, but not of two. */
   #largestSetAgainst({ systemFrom, failedList }: Join): readonly Processor[] {
-    const { sets, claims, connectivity } = this.#parts
+    const { sets, accusations, connectivity } = this.#parts
     const largest = this.#largestSet()
-    if (!claims.insists(systemFrom)) return largest
+    if (!accusations.insists(systemFrom)) return largest
     const displaced = new Set([...failedList, ...connectivity.partedFrom(systemFrom, sets.proc)])
     return largest.filter(processor => displaced.has(processor)).length > 1 ? largest : []
   }

@@ -1,12 +1,12 @@
 // Who has listed whom as failed, and in which order, while a ring is being formed (docs/one-way-cuts.md). A node that
-// is listed answers by listing the other one, so only the first of two claims shows a broken way. In: joins, also those
-// that come in COMMIT. Out: which claims count.
+// is listed answers by listing the other one, so only the first of two accusations shows a broken way. In: joins, also
+// those that come in COMMIT. Out: which accusations count.
 
 import type { Join, Processor } from '../wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 
 /** A node that has sent no join for this many intervals no longer upholds its failed list. */
-const CLAIM_JOINS = 3
+const UPHELD_JOINS = 3
 
 interface LastJoin {
   /** Joins are counted as they come. */
@@ -17,7 +17,7 @@ interface LastJoin {
   readonly failed: ReadonlyMap<Processor, number>
 }
 
-export class Claims {
+export class Accusations {
   readonly #environment: RingEnvironment
   readonly #joins = new Map<Processor, LastJoin>()
   #joinCount = 0
@@ -41,7 +41,7 @@ export class Claims {
   accusedFirst(first: Processor, second: Processor): boolean {
     const { now, parameters } = this.#environment.timers
     const join = this.#joins.get(first)
-    if (join === undefined || now - join.at > CLAIM_JOINS * parameters.joinMs) return false
+    if (join === undefined || now - join.at > UPHELD_JOINS * parameters.joinMs) return false
     return (join.failed.get(second) ?? Number.POSITIVE_INFINITY) < (this.#joins.get(second)?.failed.get(first) ?? 0)
   }
 
