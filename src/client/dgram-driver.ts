@@ -82,6 +82,11 @@ export class DgramDriver implements NodeNetwork {
     }
   }
 
+  /** The ring's UDP port. */
+  get port(): number {
+    return this.#transport.port
+  }
+
   /** Binds the socket, again and again for a while if need be, and starts the node. Rejects with TransportError. */
   async open(node: DrivenNode): Promise<void> {
     this.#node = node

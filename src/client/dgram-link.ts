@@ -1,6 +1,8 @@
 // The link to a node on this thread over node:dgram: where there is no Linux or no binding to the C library. Assembles
 // node, driver and the in-thread channels.
 
+import { createDeathNotice, deliverDeathNotice } from '../executive/death-notice.js'
+import { DeathNoticeKeeper } from '../executive/death-notice-keeper.js'
 import { LocalPrograms } from '../executive/local-programs.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from '../executive/setup.js'
 import { LogFilter } from '../log/filter.js'
@@ -11,6 +13,7 @@ import type { DrivenNode } from '../node/types.js'
 import { EngineRecorder } from '../recorder/engine-recorder.js'
 import type { EngineRecording } from '../recorder/engine-recording.js'
 import { GroupWatch } from '../services/cpg/group-watch.js'
+import { isDeathNotice } from '../wire/death-notice.js'
 import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './end-signals.js'
 import { EngineError } from './errors.js'
@@ -32,11 +35,13 @@ export function createDgramLink(
   const sink: LogSink = (level, subsystem, message) => {
     if (filter.enabled(level, subsystem)) log({ timeMs: Date.now(), level, subsystem, message })
   }
+  const keeper = new DeathNoticeKeeper(sink)
   let over = false
   const end = async (error: Error | undefined): Promise<void> => {
     if (over) return
     over = true
     forgetSignal(stop)
+    keeper.keep(undefined)
     await driver.close()
     ringId.close()
     if (error === undefined) recording?.end('left')
@@ -68,15 +73,18 @@ export function createDgramLink(
     },
     () => node.cfg,
   )
+  const addressesOf = (nodeId: number): readonly string[] =>
+    setup.transport.members.find(member => member.nodeId === nodeId)?.addresses.slice(0, 1) ?? []
+  const links = { ports: () => [driver.port], addressesOf }
+  const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice))
   const node: ClusterNode = new ClusterNode({
     config,
-    output: driver.output,
+    output: { ...driver.output, deathNotice },
     random: Math.random,
     observer,
     map: liveMap(setup.map),
     host,
-    addressesOf: nodeId =>
-      setup.transport.members.find(member => member.nodeId === nodeId)?.addresses.slice(0, 1) ?? [],
+    addressesOf,
   })
 
   const leave = async (): Promise<void> => {
@@ -131,7 +139,11 @@ export function createDgramLink(
   }
   const driven: DrivenNode = {
     start: (now, ringSequence) => guarded(() => node.start(now, ringSequence)),
-    receive: (now, buf, off, len, from) => guarded(() => node.receive(now, buf, off, len, from)),
+    receive: (now, buf, off, len, from) =>
+      guarded(() => {
+        if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
+        else node.receive(now, buf, off, len, from)
+      }),
     expire: now => guarded(() => node.expire(now)),
     nextDeadline: () => node.nextDeadline(),
     interfaceChanged: now => guarded(() => node.interfaceChanged(now)),

@@ -29,6 +29,7 @@ export interface TotemTimers {
   readonly missCountConst: number
   readonly blockUnlistedIps: boolean
   readonly cancelTokenHoldOnRetransmit: boolean
+  readonly usesDeathNotices: boolean
   readonly removesDeadDaemons: boolean
   readonly removesSilentHosts: boolean
 }
@@ -78,6 +79,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     missCountConst: number('miss_count_const'),
     blockUnlistedIps: yes('block_unlisted_ips'),
     cancelTokenHoldOnRetransmit: yes('cancel_token_hold_on_retransmit'),
+    usesDeathNotices: settings.text('totem.remove_dead_daemons') !== 'no',
     removesDeadDaemons: yes('remove_dead_daemons'),
     removesSilentHosts: yes('remove_silent_hosts'),
   }
@@ -202,6 +204,7 @@ export function totemParameters(timers: TotemTimers, netMtu: number): TotemParam
     windowOffer: timers.isWindowGiven ? 0 : windowOffer(timers.windowSize, netMtu),
     missCountConst: timers.missCountConst,
     cancelTokenHoldOnRetransmit: timers.cancelTokenHoldOnRetransmit,
+    usesDeathNotices: timers.usesDeathNotices,
     removesDeadDaemons: timers.removesDeadDaemons,
     removesSilentHosts: timers.removesSilentHosts,
     netMtu,
@@ -260,7 +263,10 @@ export function publishTimers(settings: Settings, timers: TotemTimers, nodes: nu
   }
   flag('block_unlisted_ips', timers.blockUnlistedIps)
   flag('cancel_token_hold_on_retransmit', timers.cancelTokenHoldOnRetransmit)
-  settings.note('totem.remove_dead_daemons', timers.removesDeadDaemons ? 'yes' : 'no')
+  settings.note(
+    'totem.remove_dead_daemons',
+    timers.removesDeadDaemons ? 'yes' : timers.usesDeathNotices ? 'auto' : 'no',
+  )
   settings.note('totem.remove_silent_hosts', timers.removesSilentHosts ? 'yes' : 'no')
   u32('knet_pmtud_interval', settings.number('totem.knet_pmtud_interval'))
   u32('knet_mtu', settings.number('totem.knet_mtu'))

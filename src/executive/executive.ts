@@ -13,6 +13,7 @@ import { GroupWatch } from '../services/cpg/group-watch.js'
 import { Epoll } from '../sys/layout.js'
 import type { WireGeneration } from '../wire/generation.js'
 import { Absences } from './absences.js'
+import { createDeathNotice } from './death-notice.js'
 import { ExpectedVotesFile } from './expected-votes-file.js'
 import { Explanations } from './explanations.js'
 import { HOST_READINGS } from './host-readings.js'
@@ -170,9 +171,12 @@ export class Executive {
     recording: SharedArrayBuffer | undefined,
   ): ClusterNode {
     const { transport } = this.#loop
+    const links = transport.noticeLinks
+    const deathNotice =
+      links && createDeathNotice(config.nodeId, links, notice => this.#main.tell({ type: 'deathNotice', notice }))
     return new ClusterNode({
       config,
-      output: this.#loop.output,
+      output: { ...this.#loop.output, deathNotice },
       random: Math.random,
       observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
       totemEvent: (now, event) => this.#explanations.take(now, event),

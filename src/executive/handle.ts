@@ -11,6 +11,7 @@ import { BUNDLE_ADVICE, isInPlace } from '../sys/bundle.js'
 import { openEventFd, signalEventFd } from '../sys/eventfd.js'
 import { closeFd } from '../sys/thread-fd.js'
 import type { RingIdentity } from '../totem/types.js'
+import { DeathNoticeKeeper } from './death-notice-keeper.js'
 import type { LostHost } from './explanations.js'
 import { hostAnswers } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
@@ -66,6 +67,8 @@ export class ExecutiveThread implements ExecutiveHandle {
   #snapshot: Promise<NodeSnapshot> | undefined
   #snapshotTaken: (snapshot: NodeSnapshot) => void = () => {}
   readonly #recording: EngineRecording | undefined
+  readonly #isDaemon: boolean
+  readonly #deathNotice: DeathNoticeKeeper
   #lastWord: ExecutiveEnd | undefined
   #error: Error | undefined
   #ended = false
@@ -80,6 +83,11 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.heartbeat = this.#words.subarray(SharedWord.HEARTBEAT, SharedWord.HEARTBEAT + 1)
     this.#listener = listener
     this.#recording = recording
+    this.#isDaemon = setup.ipc !== undefined
+    this.#deathNotice = new DeathNoticeKeeper(
+      (level, subsystem, message) => listener.log({ timeMs: Date.now(), level, subsystem, message }),
+      (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
+    )
     this.#wakerFd = openEventFd()
     const data: WorkerData = {
       setup,
@@ -133,6 +141,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     signalEventFd(this.#wakerFd)
     Atomics.wait(this.#words, SharedWord.STOPPED, 0, timeoutMs)
     const stopped = Atomics.load(this.#words, SharedWord.STOPPED) !== 0
+    if (stopped) this.#deathNotice.keep(undefined)
     if (stopped) this.#recording?.end('left')
     else this.#recording?.end('failed', 'the executive did not stop')
     return stopped
@@ -161,6 +170,9 @@ export class ExecutiveThread implements ExecutiveHandle {
       case 'service':
         Atomics.sub(this.#words, SharedWord.SERVICE_WAITING, 1)
         this.#listener.service?.(message.message)
+        break
+      case 'deathNotice':
+        this.#deathNotice.keep(message.notice)
         break
       case 'flightDataWanted':
         this.#listener.flightDataWanted?.()
@@ -222,6 +234,8 @@ export class ExecutiveThread implements ExecutiveHandle {
     // Lets go of the promise that waits for a ring.
     Atomics.notify(this.#words, SharedWord.TO_MAIN)
     const end: ExecutiveEnd = this.#lastWord ?? { kind: 'died', error: this.#error, exitCode }
+    // A daemon that failed is about to exit, and needs its notice. A process with an embedded node may keep running.
+    if (end.kind === 'left' || !this.#isDaemon) this.#deathNotice.keep(undefined)
     if (end.kind === 'left') this.#recording?.end('left', end.reason)
     else if (end.kind === 'killed') this.#recording?.end('failed', end.reason)
     else this.#recording?.end('failed', end.kind === 'fatal' ? end.message : end.error?.message)

@@ -8,6 +8,7 @@ import type { NodeSnapshot } from '../observe/snapshot.js'
 import type { ConfigurationRead, MapEntry } from '../services/cfg/types.js'
 import type { RingIdentity } from '../totem/types.js'
 import type { SharedMemory } from './channel.js'
+import type { PreparedNotice } from './death-notice.js'
 import type { LostHost } from './explanations.js'
 import type { FromService, ToService } from './local-programs.js'
 import type { ExecutiveSetup } from './setup.js'
@@ -68,6 +69,8 @@ export type FromExecutive =
   /** Which of these hosts answer, though their daemons do not? */
   | { readonly type: 'hostsWanted'; readonly record: number; readonly hosts: readonly LostHost[] }
   | { readonly type: 'snapshot'; readonly snapshot: NodeSnapshot }
+  /** What to send if this process dies; undefined for nothing. */
+  | { readonly type: 'deathNotice'; readonly notice: PreparedNotice | undefined }
   /** A service tells the program. */
   | { readonly type: 'service'; readonly message: FromService }
   /** An administrator wants flight data to be written. */

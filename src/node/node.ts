@@ -22,10 +22,11 @@ import { Votequorum7Service } from '../services/votequorum/version7.js'
 import { WdService } from '../services/wd/service.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import { SingleRing } from '../totem/single-ring.js'
-import { ringText } from '../totem/types.js'
+import { type QuorumRules, ringText } from '../totem/types.js'
 import { CPG_SAFETY_KEY } from '../wire/cpg-safety-ipc.js'
 import type { QuorumView } from '../wire/quorum-ipc.js'
 import { Loopback } from './loopback.js'
+import { quorumRulesOf } from './quorum-rules.js'
 import { RingOutput } from './ring-output.js'
 import { TotemLog } from './totem-log.js'
 import type { NodeMembership, NodeOptions } from './types.js'
@@ -49,6 +50,7 @@ export class ClusterNode {
   readonly #membershipCallbacks: ((membership: NodeMembership) => void)[] = []
   readonly #received: (buf: Uint8Array, len: number) => void
   readonly #scheduleMisses: ScheduleMisses | undefined
+  readonly #quorumRules: QuorumRules | undefined
   #now = 0
   /** The ring is to be formed anew as soon as the call under way has ended. */
   #gatherWanted = false
@@ -61,7 +63,7 @@ export class ClusterNode {
     this.nodeId = config.nodeId
     this.map = options.map ?? new LiveMap()
     this.#received = (buf, len) => this.#receive(buf, 0, len, 'myself')
-    const totemLog = new TotemLog(output.log)
+    const totemLog = new TotemLog(output.log, options.addressesOf)
     const guess = () => wire.guessSender(this.#lastBuf, this.#lastOff)
     this.layer = new ServiceLayer({
       nodeId: config.nodeId,
@@ -72,6 +74,7 @@ export class ClusterNode {
           parameters: config.totem,
           lower: new RingOutput(config.nodeId, output, this.#loopback),
           upper,
+          quorumRules: () => this.#quorumRules,
           random: options.random,
           event: event => {
             totemLog.write(this.#now, event, guess)
@@ -128,6 +131,7 @@ export class ClusterNode {
     }
     if (provider === 'ykd') layer.useYkd({ nodeId: config.nodeId, log: output.log, report })
     layer.register(this.quorum)
+    this.#quorumRules = quorumRulesOf(this.quorum, this.votequorum)
 
     publishServices(map, layer.table.counters)
     watchControlKeys({
@@ -170,6 +174,12 @@ export class ClusterNode {
   refused(now: number, nodeId: number): void {
     this.#now = now
     this.ring.refused(now, nodeId)
+  }
+
+  /** A death notice in the name of that node has arrived. `hash` is that of the whole datagram. */
+  deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
+    this.#now = now
+    this.ring.deathNotice(now, nodeId, hash)
   }
 
   /** Time has passed: before requests of programs are handed to services, which set timers by it. */

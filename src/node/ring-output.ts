@@ -1,7 +1,7 @@
 // The way out of the ring: to other nodes through the network, to this node itself through the loopback. Joins and hold
 // cancels go both ways. In: datagrams of the single-ring machine. Out: the driver's network. Copies nothing for others.
 
-import type { LifeSigns, TotemLower } from '../totem/types.js'
+import type { LifeSigns, OwnDeathNotice, TotemLower } from '../totem/types.js'
 import type { Loopback } from './loopback.js'
 import type { NodeNetwork, NodeOutput } from './types.js'
 
@@ -42,6 +42,10 @@ export class RingOutput implements TotemLower {
 
   get signs(): LifeSigns | undefined {
     return this.#network.signs
+  }
+
+  get deathNotice(): OwnDeathNotice | undefined {
+    return this.#output.deathNotice
   }
 
   get cutsAreMutual(): boolean {

@@ -2,18 +2,28 @@
 // search for it, then whatever we know beyond it as key=value (spec: totem 2.9, 4.2, 4.15).
 
 import type { LogSink } from '../log/types.js'
+import type { AddressesOf } from '../services/cmap/member-keys.js'
 import { GATHER_REASONS, type TotemEvent } from '../totem/events.js'
 import { ringText } from '../totem/types.js'
+import type { Evidence } from '../wire/generation.js'
+
+const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
+  exited: 'its host sent a death notice',
+  refused: 'its host refuses packets',
+  silent: 'its host does not answer',
+}
 
 /** A cause of refused datagrams is reported at most once in this time; a flood must not become a flood of lines. */
 const REFUSAL_INTERVAL_MS = 1000
 
 export class TotemLog {
   readonly #log: LogSink
+  readonly #addressesOf: AddressesOf | undefined
   /** By cause: when it was last reported, and how often it came since. */
   readonly #refusals = new Map<string, { reported: number; suppressed: number }>()
 
-  constructor(log: LogSink) {
+  constructor(log: LogSink, addressesOf?: AddressesOf) {
+    this.#addressesOf = addressesOf
     this.#log = log
   }
 
@@ -36,13 +46,16 @@ export class TotemLog {
       case 'operationalEntered':
         log('debug', 'TOTEM', `entering OPERATIONAL state. ring=${ringText(event.ring)}`)
         break
-      case 'tokenLost':
+      case 'tokenLost': {
+        const { heartbeatMs, tokenTimeoutMs, consensusMs } = event
+        const why = `${heartbeatMs === undefined ? 'token' : 'heartbeat'} timed out (${heartbeatMs ?? tokenTimeoutMs}ms)`
         log(
           'notice',
           'TOTEM',
-          `A processor failed, forming new configuration: token timed out (${event.tokenTimeoutMs}ms), waiting ${event.consensusMs}ms for consensus.`,
+          `A processor failed, forming new configuration: ${why}, waiting ${consensusMs}ms for consensus.`,
         )
         break
+      }
       case 'tokenLate':
         log('notice', 'TOTEM', `Token has not been received in ${Math.round(event.lateMs)} ms `)
         break
@@ -63,11 +76,21 @@ export class TotemLog {
         log('debug', 'TOTEM', `No consensus in time, declared failed: ${event.nodeIds.join(' ')}`)
         break
       case 'failedByEvidence': {
-        const why = event.evidence === 'refused' ? 'its host refuses packets' : 'its host does not answer'
-        const facts = `failed=${event.nodeIds.join()} reported_by=${event.by}`
+        const why = EVIDENCE_TEXTS[event.evidence]
+        const facts = `failed=${event.nodeIds.join()} reported_by=${event.by}${this.#addresses(event.nodeIds)}`
         log('notice', 'TOTEM', `A processor failed, forming new configuration: ${why}. ${facts}`)
         break
       }
+      case 'removalDeferred':
+        log(
+          'notice',
+          'TOTEM',
+          `The daemon of node ${event.nodeId} has exited. It stays a member until the timeouts, because quorum depends on it.`,
+        )
+        break
+      case 'deathNoticeRejected':
+        this.#refuse(now, event.kind, `Ignoring a death notice with a wrong secret. node=${event.nodeId}`)
+        break
       case 'doubtsItself': {
         const why = event.cause === 'paused' ? 'This node was paused' : 'The socket of this node overflowed'
         log('notice', 'TOTEM', `${why}, so it waits longer for consensus. wait_ms=${event.waitMs}`)
@@ -84,9 +107,17 @@ export class TotemLog {
         const joined = event.joined.length > 0 ? ` joined: ${event.joined.join(' ')}` : ''
         const left = event.left.length > 0 ? ` left: ${event.left.join(' ')}` : ''
         const text = joined + left === '' ? '' : ` Members${joined}${left}`
-        log('notice', 'TOTEM', `A new membership (${ringText(event.ring)}) was formed.${text}`)
+        log(
+          'notice',
+          'TOTEM',
+          `A new membership (${ringText(event.ring)}) was formed.${text}${this.#addresses([...event.joined, ...event.left])}`,
+        )
         if (event.unannounced.length > 0) {
-          log('notice', 'TOTEM', `Failed to receive the leave message. failed: ${event.unannounced.join(' ')}`)
+          log(
+            'notice',
+            'TOTEM',
+            `Failed to receive the leave message. failed: ${event.unannounced.join(' ')}${this.#addresses(event.unannounced)}`,
+          )
         }
         break
       }
@@ -120,6 +151,15 @@ export class TotemLog {
     }
   }
 
+  /** A node id that was generated from an IPv4 address tells a reader nothing, so the line names the address too. */
+  #addresses(nodeIds: readonly number[]): string {
+    const pairs = [...new Set(nodeIds)].flatMap(nodeId => {
+      const address = this.#addressesOf?.(nodeId).find(text => isGeneratedFrom(nodeId, text))
+      return address === undefined ? [] : `${nodeId}:${address}`
+    })
+    return pairs.length === 0 ? '' : ` addresses=${pairs.join()}`
+  }
+
   #refuse(now: number, cause: string, text: string): void {
     const known = this.#refusals.get(cause)
     if (known !== undefined && now - known.reported < REFUSAL_INTERVAL_MS) {
@@ -130,4 +170,12 @@ export class TotemLog {
     this.#refusals.set(cause, { reported: now, suppressed: 0 })
     this.#log('warning', 'TOTEM', text + more)
   }
+}
+
+/** In either byte order, with or without `clear_node_high_bit`. */
+function isGeneratedFrom(nodeId: number, address: string): boolean {
+  const bytes = address.split('.').map(Number)
+  const matches = (order: readonly number[]): boolean =>
+    ((order.reduce((word, byte) => word * 256 + byte) ^ nodeId) & 0x7fffffff) === 0
+  return bytes.length === 4 && (matches(bytes) || matches(bytes.toReversed()))
 }

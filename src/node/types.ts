@@ -9,7 +9,7 @@ import type { HostReadings } from '../services/host-readings.js'
 import type { TrackingStore } from '../services/votequorum/service.js'
 import type { TotemEvent } from '../totem/events.js'
 import type { TotemParameters } from '../totem/parameters.js'
-import type { LifeSigns, RingIdentity, TotemObserver } from '../totem/types.js'
+import type { LifeSigns, OwnDeathNotice, RingIdentity, TotemObserver } from '../totem/types.js'
 import type { WireGeneration } from '../wire/generation.js'
 
 export interface NodeConfig {
@@ -42,6 +42,8 @@ export interface NodeNetwork {
 
 export interface NodeOutput {
   readonly network: NodeNetwork
+  /** Left out: the node announces no death notice, and gets none. */
+  readonly deathNotice?: OwnDeathNotice | undefined
   /** Writes the ring-id file; synchronous; throws when it cannot (fatal). */
   persistRingSequence(seq: number): void
   /** The node wants to end (a fatal condition or a newer configuration elsewhere): leave the ring and stop. */
@@ -101,6 +103,8 @@ export interface DrivenNode {
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   /** The host of that node has refused a datagram. Datagrams that came earlier have been handed in. */
   refused?(now: number, nodeId: number): void
+  /** A death notice in the name of that node has arrived. `hash` is that of the whole datagram. */
+  deathNotice?(now: number, nodeId: number, hash: Uint8Array): void
   expire(now: number): void
   /** When `expire` is wanted; Infinity if never, in the past when work is pending. */
   nextDeadline(): number

@@ -68,7 +68,7 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   const own = links.filter(link => link.nodeId === nodeId)
   const proves = (kind: Ground['kind']) =>
     grounds.some(ground => ground.kind === kind && ground.nodes?.includes(nodeId))
-  if (proves('hostRefuses') || own.some(link => link.down === 'unreachable')) return 'ended'
+  if (proves('deathNotice') || proves('hostRefuses') || own.some(link => link.down === 'unreachable')) return 'ended'
   if (proves('hostUnanswering') && !isCut(record, nodeId)) return 'silent'
   if (pausedTooLong(record)) return 'pause'
   if (record.unlisted) return 'dismissed'

@@ -224,6 +224,8 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   joinInRecovery: 'a node asks for a new ring',
   interfaceChange: 'the network interface came up or changed',
   daemonDied: 'a daemon has died',
+  daemonExited: 'a daemon has exited',
+  deathNotice: 'a death notice came from the host of',
   hostSilent: 'a host does not answer',
   hostRefuses: 'packets are refused by the host of',
   hostUnanswering: 'no answer for a second from the host of',

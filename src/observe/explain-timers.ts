@@ -67,7 +67,9 @@ export function explainTimers(facts: TimerFacts): Explanation {
   )
   if (latencyMs > 0) details.push(`the slowest link has a round trip of ${latencyMs.toFixed(2)} ms`)
   if (facts.removesEarly?.deadDaemons) {
-    details.push('a dead daemon does not wait for these timers: it is removed within 0.3 s (totem.remove_dead_daemons)')
+    details.push(
+      'a dead daemon is removed within 0.3 s if its host reports that and quorum is kept (totem.remove_dead_daemons)',
+    )
   }
   if (facts.removesEarly?.silentHosts) {
     details.push(

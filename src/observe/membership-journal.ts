@@ -69,6 +69,8 @@ interface Change {
   state: FormingRing['state']
 }
 
+const EVIDENCE_GROUNDS = { exited: 'deathNotice', refused: 'hostRefuses', silent: 'hostUnanswering' } as const
+
 export class MembershipJournal {
   /** Newest first. */
   readonly records: MembershipRecord[] = []
@@ -105,7 +107,7 @@ export class MembershipJournal {
         break
       case 'tokenLost':
         this.#change ??= this.#begin(now, this.#options.ring().lastTokenAt || now)
-        this.#add(now, { kind: 'tokenLost', ms: event.tokenTimeoutMs })
+        this.#add(now, { kind: 'tokenLost', ms: event.heartbeatMs ?? event.tokenTimeoutMs })
         break
       case 'silentProcessors':
         this.#add(now, { kind: 'silent', nodes: event.nodeIds })
@@ -115,7 +117,7 @@ export class MembershipJournal {
         else this.#add(now, { kind: 'heldForFailed', nodes: event.nodeIds, by: event.by })
         break
       case 'failedByEvidence': {
-        const kind = event.evidence === 'refused' ? 'hostRefuses' : 'hostUnanswering'
+        const kind = EVIDENCE_GROUNDS[event.evidence]
         this.#add(now, { kind, nodes: event.nodeIds, by: event.by }, EVIDENCE_MAX)
         break
       }

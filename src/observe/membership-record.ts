@@ -25,6 +25,8 @@ export interface Ground {
     | 'silent'
     /** `by` declared these nodes failed, or these nodes declared this node failed. */
     | 'heldForFailed'
+    /** Node `by` has received the death notices of these nodes. */
+    | 'deathNotice'
     /** Node `by` has seen that the hosts of these nodes refuse packets: their daemons have died. */
     | 'hostRefuses'
     /** Node `by` has seen that the hosts of these nodes answer nothing. */
@@ -170,7 +172,7 @@ export function shortenedRecord(record: MembershipRecord): MembershipRecord {
   const links = record.links.filter(({ nodeId }) => record.unannounced.includes(nodeId))
   const refusals = record.unannounced.flatMap(nodeId => refusalsOf(nodeId, record.refusals))
   const grounds = record.grounds.filter(
-    ({ kind }, place) => place < 4 || kind === 'hostRefuses' || kind === 'hostUnanswering',
+    ({ kind }, place) => place < 4 || kind === 'deathNotice' || kind === 'hostRefuses' || kind === 'hostUnanswering',
   )
   const ways = record.brokenWays === undefined ? {} : { brokenWays: record.brokenWays.slice(0, 48) }
   const shorter = { ...record, links, refusals, grounds, ...ways }

@@ -61,6 +61,7 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
     case 'poweroff':
       return { kind: 'poweroff', host, forMs }
     case 'reject':
+      if (prng.chance(0.6)) return chooseFirewall(prng, nodes, links, forMs)
       return {
         kind: 'reject',
         host,
@@ -90,6 +91,14 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
     default:
       return undefined
   }
+}
+
+/** Any subset of the hosts, any run of links, in either direction or both. */
+export function chooseFirewall(prng: Prng, nodes: number, links: number, forMs: number): Fault {
+  const hosts = prng.shuffled(everyHost(nodes)).slice(0, 1 + prng.int(nodes))
+  const incoming = prng.chance(0.8)
+  const outgoing = !incoming || prng.chance(0.5)
+  return { kind: 'firewall', hosts, link: prng.int(links), count: 1 + prng.int(links), incoming, outgoing, forMs }
 }
 
 /** Number 0 is none. */

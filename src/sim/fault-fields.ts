@@ -39,6 +39,7 @@ export const FAULT_FIELDS: { readonly [K in FaultKind]: FieldsOf<K> } = {
   crash: { host: 'host', forMs: 'duration', disk: 'damage' },
   poweroff: { host: 'host', forMs: 'duration' },
   reject: { host: 'host', senders: 'hosts', link: 'link', forMs: 'duration' },
+  firewall: { hosts: 'hosts', link: 'link', count: 'count', incoming: 'flag', outgoing: 'flag', forMs: 'duration' },
   forge: { from: 'host', to: 'host', everyMs: 'duration', forMs: 'duration' },
   leave: { host: 'host', forMs: 'duration' },
   interface: { host: 'host' },

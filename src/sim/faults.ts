@@ -2,6 +2,7 @@
 // and the function that carries one out (and takes it back after its time). Must not know: what nodes are.
 
 import type { TotemState } from '../totem/types.js'
+import { NOTICE_COPIES_MS } from './death-notice.js'
 import { type DiskDamage, describeDamage } from './disk.js'
 import type { EventSchedule } from './event-schedule.js'
 import type { SimHost } from './host.js'
@@ -64,6 +65,19 @@ export type Fault =
       readonly host: number
       readonly senders: readonly number[]
       readonly link: number
+      readonly forMs: number
+    }
+  /**
+   * The firewalls of these hosts reject packets on `count` links from `link` on: incoming ones, outgoing ones, or both.
+   * The sender gets a refusal either way.
+   */
+  | {
+      readonly kind: 'firewall'
+      readonly hosts: readonly number[]
+      readonly link: number
+      readonly count: number
+      readonly incoming: boolean
+      readonly outgoing: boolean
       readonly forMs: number
     }
   /** `to` gets forged refusals in the name of `from`, on every link. */
@@ -293,6 +307,10 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
       const host = target.hosts[fault.host]!
       if (host.state === 'down') break
       host.crash()
+      const notice = host.deathNotice
+      if (notice !== undefined) {
+        for (const afterMs of NOTICE_COPIES_MS) queue.pushAction(now + afterMs, at => host.sendDeathNotice(at, notice))
+      }
       if (fault.disk !== undefined) {
         host.disk.damage(fault.disk)
         target.diskDamaged(host)
@@ -308,8 +326,12 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
       startAgain(target, now + fault.forMs, host)
       break
     }
-    case 'reject': {
-      const ways = fault.senders.map(from => network.way(from, fault.host, fault.link))
+    case 'reject':
+    case 'firewall': {
+      const ways =
+        fault.kind === 'reject'
+          ? fault.senders.map(from => network.way(from, fault.host, fault.link))
+          : waysThroughFirewalls(target, fault)
       for (const way of ways) network.rejected.begin(way, 1)
       ends(() => {
         for (const way of ways) network.rejected.end(way, 1)
@@ -390,6 +412,16 @@ export function carryOut(target: FaultTarget, now: number, fault: Fault): void {
   }
 }
 
+function waysThroughFirewalls({ hosts, network }: FaultTarget, fault: Extract<Fault, { kind: 'firewall' }>): number[] {
+  const ways = fault.hosts.flatMap(host =>
+    hosts.flatMap(({ index }) => [
+      ...(fault.incoming && index !== host ? [network.ways(index, host)] : []),
+      ...(fault.outgoing && index !== host ? [network.ways(host, index)] : []),
+    ]),
+  )
+  return ways.flatMap(links => [...links, ...links].slice(fault.link, fault.link + Math.min(fault.count, links.length)))
+}
+
 /** The least time between two forged refusals. */
 const FORGERY_MS = 1
 
@@ -460,6 +492,11 @@ export function describeFault(hosts: readonly { readonly nodeId: number }[], fau
       return `the host of node ${id(fault.host)} loses its power for ${ms(fault.forMs)}`
     case 'reject':
       return `a firewall of node ${id(fault.host)} rejects ${named(fault.senders)} on link ${fault.link} for ${ms(fault.forMs)}`
+    case 'firewall': {
+      const directions = [fault.incoming && 'incoming', fault.outgoing && 'outgoing'].filter(Boolean).join(' and ')
+      const links = fault.count === 1 ? `link ${fault.link}` : `${fault.count} links from link ${fault.link} on`
+      return `firewalls of ${named(fault.hosts)} reject ${directions || 'no'} packets on ${links} for ${ms(fault.forMs)}`
+    }
     case 'forge':
       return `node ${id(fault.to)} gets a forged refusal of ${id(fault.from)} every ${ms(fault.everyMs)} for ${ms(fault.forMs)}`
     case 'leave':

@@ -5,7 +5,9 @@
 import type { LogLevel, LogSink, Subsystem } from '../log/types.js'
 import type { NodeOutput } from '../node/types.js'
 import type { LifeSigns, TotemObserver, TotemState } from '../totem/types.js'
+import { isDeathNotice, nodeIdOfDeathNotice } from '../wire/death-notice.js'
 import { HostClock } from './clock.js'
+import { SimDeathNotice, toyHashOf } from './death-notice.js'
 import { SimDisk } from './disk.js'
 import { HostConfiguration } from './host-configuration.js'
 import type { Datagram, Network } from './network.js'
@@ -88,6 +90,8 @@ export class SimHost {
   /** When the slow host has read its next datagram; Infinity while there is none. */
   #nextReadMs = Number.POSITIVE_INFINITY
   #services: HostServices | undefined
+  /** Of the last incarnation. Nodes that do not use notices have none, like C daemons and older releases. */
+  deathNotice: SimDeathNotice | undefined
 
   constructor(
     index: number,
@@ -131,6 +135,7 @@ export class SimHost {
     this.incarnation++
     this.totemState = 'gather'
     this.configuration.restart()
+    if (this.#config.totem.usesDeathNotices) this.deathNotice = new SimDeathNotice(this.nodeId, this.incarnation)
     this.#services = {
       output: this.#output(),
       random: this.#prng.float,
@@ -147,6 +152,16 @@ export class SimHost {
   crash(): void {
     if (this.state === 'down') return
     this.#end('crashed')
+  }
+
+  /** One copy of the notice of a dead incarnation leaves on every link. */
+  sendDeathNotice(now: number, { datagram, recipients }: SimDeathNotice): void {
+    if (!this.hasPower) return
+    for (const nodeId of recipients) {
+      for (let link = 0; link < this.#network.linksPerPair; link++) {
+        this.#network.unicast(now, this.index, this.#indexOf.get(nodeId)!, datagram, 0, datagram.length, link)
+      }
+    }
   }
 
   /** First half of an orderly end. */
@@ -248,6 +263,7 @@ export class SimHost {
     const local = this.clock.local(now)
     if (icmp === 'refusal') node.refused?.(local, this.#nodeIds[from]!, link)
     else if (icmp === 'echoReply') this.#echoedAt[from] = local
+    else if (isDeathNotice(buf, 0, len)) node.deathNotice?.(local, nodeIdOfDeathNotice(buf, 0), toyHashOf(buf))
     else {
       this.#heardAt[from] = local
       node.receive(local, buf, 0, len, this.#addresses[from]![link]!)
@@ -400,6 +416,7 @@ export class SimHost {
         droppedInput: () => this.#overflows,
         signs: this.#config.wire.name === '3' ? this.#signs() : undefined,
       },
+      deathNotice: this.deathNotice,
       persistRingSequence: seq => {
         this.disk.write(seq)
         this.#events.persisted(this, seq)

@@ -137,6 +137,11 @@ export class KnetNode implements SimNode {
     if (peer >= 0) this.endpoint.pathRefused(now - this.#began, this.#pathTo(peer, link))
   }
 
+  deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
+    this.#now = now
+    this.#node.deathNotice?.(now, nodeId, hash)
+  }
+
   /** On the host's clock. */
   #heardAt(nodeId: number): number {
     return this.endpoint.heardAt(nodeId) + this.#began

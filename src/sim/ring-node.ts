@@ -85,6 +85,12 @@ export class RingNode implements SimNode {
     this.ring.refused(now, nodeId)
   }
 
+  deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
+    this.#now = now
+    this.ring.deathNotice(now, nodeId, hash)
+    this.#drain()
+  }
+
   expire(now: number): void {
     this.#now = now
     this.ring.expire(now)

@@ -85,12 +85,13 @@ const TOTEM_READERS = {
   windowOffer: whole(0, WINDOW_OFFER_MAX),
   missCountConst: whole(1, U32_MAX),
   cancelTokenHoldOnRetransmit: flag,
+  usesDeathNotices: flag,
   removesDeadDaemons: flag,
   removesSilentHosts: flag,
   netMtu: whole(SMALLEST_MTU, LARGEST_MTU),
 }
 
-const readTotem = object<TotemParameters>(TOTEM_READERS, SHORT_TIMERS)
+const readTotem = object<TotemParameters>(TOTEM_READERS, { ...SHORT_TIMERS, usesDeathNotices: undefined })
 
 /** Any of them. */
 const readSomeTotem = object<Partial<TotemParameters>>(

@@ -271,18 +271,21 @@ function chooseWindowOffer(seed: number): number {
   return prng.chance(0.6) ? prng.pick([60, 150, 300, 1000]) : 0
 }
 
-/** Most rings remove dead daemons early, as the daemon does by default. The older wires cannot. */
+/** Most rings use death notices, as the daemon does by default, and some also refusals or silence. The older wires cannot. */
 function chooseDetection(
   seed: number,
   nodes: number,
   wire: LegacyName | undefined,
-): Pick<TotemParameters, 'removesDeadDaemons' | 'removesSilentHosts'> & { readonly passive: number[] } {
+): Pick<TotemParameters, 'usesDeathNotices' | 'removesDeadDaemons' | 'removesSilentHosts'> & {
+  readonly passive: number[]
+} {
   const prng = new Prng(seed, 'detection')
-  const removesDeadDaemons = wire === undefined && prng.chance(0.8)
-  const removesSilentHosts = removesDeadDaemons && prng.chance(0.4)
-  const isMixed = removesDeadDaemons && prng.chance(0.3)
+  const usesDeathNotices = wire === undefined && prng.chance(0.8)
+  const removesSilentHosts = usesDeathNotices && prng.chance(0.25)
+  const isMixed = usesDeathNotices && prng.chance(0.3)
   const passive = Array.from({ length: nodes }, (_, host) => host).filter(() => isMixed && prng.chance(0.5))
-  return { removesDeadDaemons, removesSilentHosts, passive }
+  const removesDeadDaemons = usesDeathNotices && prng.chance(0.3)
+  return { usesDeathNotices, removesDeadDaemons, removesSilentHosts, passive }
 }
 
 function chooseSize(prng: Prng, nodes: ScenarioOptions['nodes']): number {
@@ -436,7 +439,7 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
   return { slow }
 }
 
-const PASSIVE = { removesDeadDaemons: false, removesSilentHosts: false }
+const PASSIVE = { usesDeathNotices: false, removesDeadDaemons: false, removesSilentHosts: false }
 
 /** What the node of a host is configured with, differences of its own included. */
 export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeConfig, 'wire'> {

@@ -30,6 +30,7 @@ export interface SimNode {
   sendRaw?(buf: Uint8Array, off: number, len: number): boolean
   /** Nobody listens at the other end of a link: what was sent there has come back as an error. */
   refused?(now: number, nodeId: number, link: number): void
+  deathNotice?(now: number, nodeId: number, hash: Uint8Array): void
   /** One phase of a change to another key for all packets. */
   changeKey?(now: number, phase: KeyPhase, key: number): void
   /** `has` of its links says something else than before. */

@@ -181,8 +181,8 @@ function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFau
 
 /** First with all times in proportion, then the timers alone. */
 function* shortTimers(scenario: Scenario): Steps {
-  const { removesDeadDaemons, removesSilentHosts } = scenario.totem
-  const short = { ...SHORT_TIMERS, removesDeadDaemons, removesSilentHosts }
+  const { usesDeathNotices = false, removesDeadDaemons, removesSilentHosts } = scenario.totem
+  const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts }
   if (JSON.stringify(scenario.totem) === JSON.stringify(short)) return scenario
   const share = SHORT_TIMERS.tokenTimeoutMs / scenario.totem.tokenTimeoutMs
   const { totem } = scenario

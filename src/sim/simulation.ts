@@ -128,8 +128,8 @@ export class Simulation implements FaultTarget, HostEvents {
       scenario.conditions,
       linksOf(scenario),
     )
-    this.network.refuses = scenario.knet !== undefined || scenario.totem.removesDeadDaemons
-    this.network.limitsRefusals = scenario.totem.removesDeadDaemons
+    this.network.limitsRefusals = scenario.totem.removesDeadDaemons || scenario.totem.usesDeathNotices === true
+    this.network.refuses = scenario.knet !== undefined || this.network.limitsRefusals
     this.#notice = new NoticeBound(scenario, this.network)
     this.groups = new GroupChecker(this.checker.model)
     this.replicas = new ReplicaChecker(this.checker.model)
@@ -431,6 +431,15 @@ export class Simulation implements FaultTarget, HostEvents {
     })
   }
 
+  /** L6: a death notice never removes a process that is running and was in the ring. */
+  #checkExited(host: SimHost, nodeIds: readonly number[]): void {
+    const ring = this.#process(host).view?.ring
+    for (const other of this.hosts) {
+      if (ring === undefined || other.state === 'down' || !nodeIds.includes(other.nodeId)) continue
+      if (this.#process(other).views.has(ring)) this.#fail('L6', host.nodeId, `node ${other.nodeId} has not exited`)
+    }
+  }
+
   diskDamaged(host: SimHost): void {
     this.checker.diskDamaged(host.nodeId, host.disk.read())
   }
@@ -538,6 +547,9 @@ export class Simulation implements FaultTarget, HostEvents {
       event: event => {
         this.#watch?.event?.(event)
         this.#emit(host.now, host.nodeId, { kind: 'totem', event })
+        if (event.kind === 'failedByEvidence' && event.evidence === 'exited' && event.by === host.nodeId) {
+          this.#checkExited(host, event.nodeIds)
+        }
       },
     }
   }

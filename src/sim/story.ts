@@ -300,9 +300,17 @@ export function declarationText(event: TotemEvent): string | undefined {
       return `declares ${whom} failed, as ${who}, a member of its ring, did`
     }
     case 'failedByEvidence': {
-      const why = event.evidence === 'refused' ? 'the host refuses packets' : 'the host answers nothing'
+      const why = {
+        exited: 'the daemon has exited',
+        refused: 'the host refuses packets',
+        silent: 'the host answers nothing',
+      }[event.evidence]
       return `declares ${event.nodeIds.join(' ')} failed at once: ${event.by} has seen that ${why}`
     }
+    case 'removalDeferred':
+      return `keeps ${event.nodeId} although its daemon has exited: quorum depends on it`
+    case 'deathNoticeRejected':
+      return `ignores a death notice in the name of ${event.nodeId}`
     case 'yields':
       return `leaves the ring to the others: it does not hear ${event.nodeIds.join(' ')}`
     case 'doubtsItself':

@@ -12,10 +12,11 @@ import {
   type Evidence,
   type Join,
   type JoinNotes,
+  PROCESSOR_COUNT_MAX,
   type Processor,
 } from '../wire/generation.js'
 import type { RingEnvironment } from './environment.js'
-import { largestSet } from './largest-set.js'
+import { largestSet, type Votes } from './largest-set.js'
 
 /** A node notes whom it does not hear once every node has had the time to send this many joins. */
 export const JOINS_BEFORE_NOTES = 4
@@ -41,6 +42,8 @@ export class Connectivity {
   #yieldedAt = 0
   /** The ways that were broken when processors were declared failed. */
   #blamed: readonly BrokenWay[] = []
+  /** Nodes of an older release, which compare sets by size alone. Kept across rings: a cut may hide their joins. */
+  readonly #ignoringVotes = new Set<Processor>()
 
   constructor(environment: RingEnvironment) {
     this.#environment = environment
@@ -72,6 +75,8 @@ export class Connectivity {
     const unheard = notes?.unheard && new Set(notes.unheard)
     const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
     this.#joins.set(systemFrom, { at: timers.now, heard, notes, refusesMe: failedList.includes(self) })
+    if (notes === undefined || notes.deathHash !== undefined) this.#ignoringVotes.delete(systemFrom)
+    else if (this.#ignoringVotes.size < PROCESSOR_COUNT_MAX) this.#ignoringVotes.add(systemFrom)
   }
 
   /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */
@@ -97,6 +102,12 @@ export class Connectivity {
 
   /** For the next join. `members`: those of the last ring. */
   notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
+    const notes = this.#observations(proc, members)
+    const deathHash = this.#environment.lower.deathNotice?.hash
+    return deathHash === undefined ? notes : { ...notes, deathHash }
+  }
+
+  #observations(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
     const evidence = this.#evidence
     if (this.joinsPassed < JOINS_BEFORE_NOTES) {
       return evidence.size === 0 ? EMPTY_NOTES : { ...EMPTY_NOTES, evidence }
@@ -122,7 +133,13 @@ export class Connectivity {
     const broken = this.#brokenWays(alive)
     if (broken.length === 0) return []
     this.#sortByPreference(alive, members)
-    return largestSet(alive, broken)
+    return largestSet(alive, broken, this.#votes(alive))
+  }
+
+  /** Undefined unless all nodes that write notes count votes: they have to choose the same set. */
+  #votes(alive: readonly Processor[]): Votes | undefined {
+    // Notes exist on the wire of 3.x only, where a processor is its node id.
+    return alive.some(processor => this.#ignoringVotes.has(processor)) ? undefined : this.#environment.quorumRules()
   }
 
   /** The nodes at the other ends of the broken ways of `processor`. */

@@ -7,7 +7,7 @@ import type { FramePool } from './frame.js'
 import type { Invariant } from './invariant.js'
 import type { SelfDoubt } from './self-doubt.js'
 import type { RingTimers } from './timers.js'
-import type { TotemLower, TotemObserver, TotemUpper } from './types.js'
+import type { QuorumRules, TotemLower, TotemObserver, TotemUpper } from './types.js'
 
 export interface RingEnvironment {
   readonly nodeId: number
@@ -16,6 +16,8 @@ export interface RingEnvironment {
   readonly wire: WireGeneration
   readonly lower: TotemLower
   readonly upper: TotemUpper
+  /** Undefined where every ring has quorum. */
+  readonly quorumRules: () => QuorumRules | undefined
   /** Uniform in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void

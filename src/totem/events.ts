@@ -24,6 +24,7 @@ export const GATHER_REASONS = {
   interfaceChange: { number: 15, text: 'interface change' },
   daemonDied: { number: 16, text: 'a host refuses packets' },
   hostSilent: { number: 17, text: 'a host does not answer' },
+  daemonExited: { number: 18, text: 'a host sent a death notice' },
 } as const
 export type GatherReason = keyof typeof GATHER_REASONS
 
@@ -32,7 +33,13 @@ export type TotemEvent =
   | { readonly kind: 'commitEntered' | 'operationalEntered'; readonly ring: RingIdentity }
   /** `window`: the one that the members have agreed on; 0 if the configured one holds. */
   | { readonly kind: 'recoveryEntered'; readonly ring: RingIdentity; readonly window: number }
-  | { readonly kind: 'tokenLost'; readonly tokenTimeoutMs: number; readonly consensusMs: number }
+  | {
+      readonly kind: 'tokenLost'
+      readonly tokenTimeoutMs: number
+      readonly consensusMs: number
+      /** Present if the heartbeat timer expired, and not the token timer. */
+      readonly heartbeatMs?: number
+    }
   | { readonly kind: 'tokenLate'; readonly lateMs: number }
   | { readonly kind: 'failedToReceive' }
   | { readonly kind: 'retransmitList'; readonly seqs: readonly number[] }
@@ -67,6 +74,10 @@ export type TotemEvent =
       readonly evidence: Evidence
       readonly by: number
     }
+  /** The daemon of this node has exited. It stays a member until the timeouts, because quorum depends on it. */
+  | { readonly kind: 'removalDeferred'; readonly nodeId: number }
+  /** A death notice did not match the hash that the node announced. */
+  | { readonly kind: 'deathNoticeRejected'; readonly nodeId: number }
   /** The round of GATHER lasts longer, because this node may have missed joins. */
   | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
   /** This node leaves the ring to a set of nodes that all reach each other. It does not hear `nodeIds`. */

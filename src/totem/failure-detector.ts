@@ -1,6 +1,6 @@
-// Finds failed nodes by evidence, long before the token and consensus time out (docs/failure-detection.md). A host
-// without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, signs of life,
-// timers. Out: probes, verdicts. What a verdict does to the ring is in membership.ts.
+// The opt-in detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/failure-detection.md). A host
+// without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, received packets,
+// timers. Out: probes, verdicts. By default a node only answers, relays and returns the probes of other nodes.
 //
 // Evidence only opens a case. The node then asks the suspect, directly and through other nodes, and sends the token
 // round. Any sign of life closes the case, and the timeouts of the ring remain.
@@ -101,12 +101,13 @@ export class FailureDetector {
     const { messages } = membership
     const { wire, timers } = this.#environment
     const sender = wire.processorOfNode(nodeId)
-    if (!this.#isEnabled || !membership.expects(sender) || !membership.expects(systemFrom)) return
+    if (!this.#cooperates || !membership.expects(sender) || !membership.expects(systemFrom)) return
     switch (probe) {
       case Probe.routine:
         if (!sameRingId(ring, membership.ring)) break
         this.#peer(sender).watches = true
         this.#relays.probed(sender)
+        if (!timers.isRunning('probe')) timers.startIn('probe', 0)
         break
       case Probe.question:
         if (sender === systemFrom) messages.sendProbe(membership.ring, sender, Probe.answer)
@@ -146,8 +147,9 @@ export class FailureDetector {
   probe(): void {
     const { timers } = this.#environment
     const { state, ring, messages } = this.#membership
-    if (this.#signs === undefined) return
-    const watched = this.#watched()
+    if (!this.#cooperates) return
+    // A member that probes this node takes the lack of probes in return as evidence against it.
+    const watched = this.#watched().filter(processor => this.#isEnabled || this.#peers.get(processor)?.watches)
     if (state === 'operational') {
       if (watched.length === 0) return
       for (const processor of watched) messages.sendProbe(ring, processor, Probe.routine)
@@ -191,7 +193,11 @@ export class FailureDetector {
         isOpen = true
       }
     }
-    if (dead.length > 0) membership.daemonsDied(dead)
+    if (dead.length === 0) return isOpen
+    const unsuspected = membership
+      .candidates()
+      .filter(other => !dead.includes(other) && !this.#peers.get(other)?.refusals)
+    if (membership.keepsQuorumWith(unsuspected)) membership.daemonsDied(dead, 'refused')
     return isOpen
   }
 
@@ -276,6 +282,10 @@ export class FailureDetector {
   get #isEnabled(): boolean {
     const { removesDeadDaemons, removesSilentHosts } = this.#environment.timers.parameters
     return removesDeadDaemons || removesSilentHosts
+  }
+
+  get #cooperates(): boolean {
+    return this.#isEnabled || this.#environment.timers.parameters.usesDeathNotices === true
   }
 
   /** Undefined if this node does not watch others. */

@@ -168,6 +168,17 @@ export class Membership {
     return processor !== this.#self && this.#sets.proc.has(processor) && !this.#sets.failed.has(processor)
   }
 
+  /** False if this node has quorum, and would lose it in a ring of these processors. */
+  keepsQuorumWith(processors: readonly Processor[]): boolean {
+    const rules = this.#environment.quorumRules()
+    return rules === undefined || !rules.isQuorate() || rules.wouldHaveQuorum(this.nodeIds(processors))
+  }
+
+  /** Whether this is the sequence number of the ring installed last, or of the one being formed. */
+  isOwnRingSequence(seq: number): boolean {
+    return seq === this.#oldRing.seq || seq === this.ring.seq
+  }
+
   /** The originator is a member, and its node id fits. Any other message of this ring is forged (B4). */
   isOrigin(mcast: McastHeader): boolean {
     return this.#state === 'recovery'
@@ -341,10 +352,10 @@ export class Membership {
     this.enterGather('consensusTimeout')
   }
 
-  /** The hosts of these processors refuse datagrams. */
-  daemonsDied(processors: readonly Processor[]): void {
-    this.#verdicts.failRefusing(processors)
-    this.#announceVerdict('daemonDied')
+  /** The hosts of these processors have sent death notices, or refuse datagrams. */
+  daemonsDied(processors: readonly Processor[], evidence: 'exited' | 'refused'): void {
+    this.#verdicts.failDead(processors, evidence)
+    this.#announceVerdict(evidence === 'exited' ? 'daemonExited' : 'daemonDied')
   }
 
   /** The hosts of these processors answer nothing; said again and again while that lasts. */
@@ -359,13 +370,13 @@ export class Membership {
     this.announceJoin()
   }
 
-  tokenTimeout(): void {
+  tokenTimeout(timer: 'token' | 'heartbeat' = 'token'): void {
     const { timers, stats, event } = this.#environment
     switch (this.#state) {
       case 'operational': {
-        const { tokenTimeoutMs, consensusMs } = timers.parameters
+        const { tokenTimeoutMs, consensusMs, heartbeatMs } = timers.parameters
         stats.operational_token_lost++
-        event({ kind: 'tokenLost', tokenTimeoutMs, consensusMs })
+        event({ kind: 'tokenLost', tokenTimeoutMs, consensusMs, ...(timer === 'heartbeat' ? { heartbeatMs } : {}) })
         this.enterGather('tokenLostInOperational')
         break
       }

@@ -17,6 +17,7 @@ import {
   sameRingId,
   type WireGeneration,
 } from '../wire/generation.js'
+import { DeathNotices } from './death-notices.js'
 import { createTotemStats, type TotemEvent } from './events.js'
 import { FailureDetector } from './failure-detector.js'
 import { type Frame, FramePool } from './frame.js'
@@ -30,6 +31,7 @@ import { seqLess, seqNext } from './sequence.js'
 import { RingTimers } from './timers.js'
 import { TokenSamples } from './token-samples.js'
 import {
+  type QuorumRules,
   type RingIdentity,
   ringIdentity,
   type TotemLower,
@@ -55,6 +57,8 @@ export interface SingleRingOptions {
   readonly parameters: TotemParameters
   readonly lower: TotemLower
   readonly upper: TotemUpper
+  /** Left out, or undefined: every ring has quorum. */
+  readonly quorumRules?: () => QuorumRules | undefined
   /** Uniform in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
@@ -84,6 +88,7 @@ export class SingleRing {
   readonly #ordering: Ordering
   readonly #membership: Membership
   readonly #detector: FailureDetector
+  readonly #notices: DeathNotices
   readonly #doubt: SelfDoubt
   readonly #samples = new TokenSamples()
   readonly #headersPerFrame: number
@@ -124,6 +129,7 @@ export class SingleRing {
       wire,
       lower,
       upper,
+      quorumRules: options.quorumRules ?? (() => undefined),
       random,
       event: this.#event,
       observer,
@@ -136,9 +142,16 @@ export class SingleRing {
     }
     this.#ordering = new Ordering(environment, (seq, frame, previous) => this.#deliver(seq, frame, previous))
     this.#membership = new Membership(environment, this.#ordering, {
-      gatherEntered: () => this.#detector.resume(),
-      ringInstalled: () => this.#detector.ringInstalled(),
+      gatherEntered: () => {
+        this.#detector.resume()
+        this.#notices.gatherEntered()
+      },
+      ringInstalled: () => {
+        this.#detector.ringInstalled()
+        this.#notices.ringInstalled()
+      },
     })
+    this.#notices = new DeathNotices(environment, this.#membership)
     this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)
   }
 
@@ -167,6 +180,15 @@ export class SingleRing {
     this.#detector.refused(this.#wire.processorOfNode(nodeId))
   }
 
+  /** A death notice in the name of a node has arrived. `hash` is that of the whole datagram. */
+  deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    if (this.#notices.receive(this.#wire.processorOfNode(nodeId), hash)) return
+    this.#drop()
+    this.#event({ kind: 'deathNoticeRejected', nodeId })
+  }
+
   /** Forms the ring again, as if the token had been lost. */
   forceGather(now: number): void {
     if (!this.#running) return
@@ -185,6 +207,7 @@ export class SingleRing {
     this.#ordering.setLimits(parameters)
     if (!this.#running) return
     this.#detector.parametersChanged()
+    this.#notices.updateRecipients()
     // Beats come five times in a token timeout. With a shorter timeout, the time since the last beat of the old, slower
     // pace would look like a pause.
     this.#membership.restartPauses()
@@ -222,7 +245,7 @@ export class SingleRing {
       switch (timer) {
         case 'token':
         case 'heartbeat':
-          membership.tokenTimeout()
+          membership.tokenTimeout(timer)
           break
         case 'tokenWarning':
           this.#event({ kind: 'tokenLate', lateMs: now - this.stats.token_last_received })
@@ -247,7 +270,7 @@ export class SingleRing {
           if (state === 'gather') membership.sendJoin()
           break
         case 'consensus':
-          if (state === 'gather') membership.consensusTimeout()
+          if (state === 'gather' && !this.#notices.extendsRound()) membership.consensusTimeout()
           break
         case 'merge':
           if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
@@ -301,6 +324,7 @@ export class SingleRing {
         if (wire.readJoin(buf, off, len, this.#join)) {
           this.#lower.joinReceived?.(this.#join.nodeId)
           this.#membership.receiveJoin(this.#join)
+          this.#notices.joinCame(this.#join)
         } else this.#reject('memb_join', from)
         break
       case MessageType.commitToken:

@@ -47,6 +47,25 @@ export interface LifeSigns {
   hasUnread(): boolean
 }
 
+/** This node's death notice, which its host sends after the process has exited. */
+export interface OwnDeathNotice {
+  /** Announced in joins. */
+  readonly hash: Uint8Array
+  /** Replaces the list of nodes that get the notice. */
+  setRecipients(nodeIds: readonly number[]): void
+}
+
+/** What the quorum provider would decide. Nodes are named by node id. */
+export interface QuorumRules {
+  /** Whether this node has quorum now. */
+  isQuorate(): boolean
+  votesOf(nodeId: number): number
+  /** Whether a ring of exactly these nodes would have quorum. */
+  wouldHaveQuorum(nodeIds: readonly number[]): boolean
+  /** The node whose side wins an even split, if there is one. */
+  tieBreaker(): number | undefined
+}
+
 /** The layer below. Byte ranges are valid during the call: a layer that keeps them copies them. */
 export interface TotemLower {
   /**
@@ -69,6 +88,8 @@ export interface TotemLower {
   droppedInput?(): number
   /** Left out where the transport reports no refusals. Only timeouts find failed nodes then. */
   readonly signs?: LifeSigns | undefined
+  /** Absent if this node announces none. */
+  readonly deathNotice?: OwnDeathNotice | undefined
   /** A node that does not hear another one stops sending to it, as over knet. */
   readonly cutsAreMutual?: boolean
   /**

@@ -2,7 +2,7 @@
 // others, the end of a round, evidence. Out: changes of the sets, and the events that say why. The state of the node is
 // changed in membership.ts.
 
-import type { Evidence, Join, Processor } from '../wire/generation.js'
+import { EVIDENCE_KINDS, type Evidence, type Join, type Processor } from '../wire/generation.js'
 import type { Accusations } from './accusations.js'
 import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
 import type { RingEnvironment } from './environment.js'
@@ -70,7 +70,7 @@ export class Verdicts {
     const because = join.leave ? 'leaves' : join.failedList.includes(self) ? 'holdsMe' : 'names'
     const added = [...failed].slice(known)
     event({ kind: 'heldForFailed', nodeIds: this.#nodeIds(added), by: wire.nodeIdOf(sender), because })
-    for (const evidence of ['refused', 'silent'] as const) {
+    for (const evidence of EVIDENCE_KINDS) {
       const proved = added.filter(processor => join.notes?.evidence.get(processor) === evidence)
       if (proved.length > 0) this.#noteEvidence(proved, evidence, sender)
     }
@@ -85,9 +85,9 @@ export class Verdicts {
   }
 
   /** Members of the last ring believe that, C daemons too. */
-  failRefusing(processors: readonly Processor[]): void {
+  failDead(processors: readonly Processor[], evidence: Evidence): void {
     this.#parts.sets.failProved(processors)
-    this.#noteEvidence(processors, 'refused', this.#environment.self)
+    this.#noteEvidence(processors, evidence, this.#environment.self)
   }
 
   /** Returns false while it is too early: other nodes may still say that they hear these hosts. */

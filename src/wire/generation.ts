@@ -109,8 +109,9 @@ export interface MergeDetect {
   probe?: ProbeKind | undefined
 }
 
-/** Why a node counts as failed before any timeout: its host refuses datagrams, or answers nothing. */
-export type Evidence = 'refused' | 'silent'
+/** Why a node counts as failed before any timeout: its host sent a death notice, refuses datagrams, or is silent. */
+export const EVIDENCE_KINDS = ['exited', 'refused', 'silent'] as const
+export type Evidence = (typeof EVIDENCE_KINDS)[number]
 
 /** What `from` sends does not reach `to`. */
 export interface BrokenWay {
@@ -131,6 +132,8 @@ export interface JoinNotes {
   readonly withoutNotes: readonly Processor[]
   /** Ways between other nodes, which the sender hears both. */
   readonly relayed: readonly BrokenWay[]
+  /** The hash of the sender's death notice. Absent in the joins of releases that know neither notices nor votes. */
+  readonly deathHash?: Uint8Array
 }
 
 /** They only show that this engine has sent the join. */

@@ -1,17 +1,19 @@
 // Notes behind the lists of a join of 3.x. Only this engine writes and reads them; the C engine accepts a join that is
 // longer than its lists (spec: totem 2.9). In: a join with its lists. Out: bytes, or notes.
 //
-//   0       4         5        6                    6 + n
-//   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 )
-//   | u32   | u8      | u8     | each of proc_list  |
+//   0       4         5        6                    6 + n                       6 + n + 8 w
+//   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 ) | hash of the death notice,
+//   | u32   | u8      | u8     | each of proc_list  |                           | 16 bytes, optional
 //
 // `EMPTY_NOTES` are the magic alone.
 
 import { readU32, writeU32 } from './cursor.js'
+import { DEATH_HASH_LENGTH } from './death-notice.js'
 import {
   BROKEN_WAYS_MAX,
   type BrokenWay,
   EMPTY_NOTES,
+  EVIDENCE_KINDS,
   type Evidence,
   type JoinNotes,
   type Processor,
@@ -26,10 +28,10 @@ const FLAGS = 6
 const WAY_TO = 4
 const WAY_LENGTH = 8
 
-const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32 } as const
+const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32, exited: 64 } as const
 
 export function notesLengthMax(procs: number): number {
-  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH
+  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + DEATH_HASH_LENGTH
 }
 
 /** Returns the length. */
@@ -42,7 +44,7 @@ export function writeNotes(
 ): number {
   writeU32(buf, off, MAGIC, little)
   if (notes === EMPTY_NOTES) return MAGIC_LENGTH
-  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed } = notes
+  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed, deathHash } = notes
   const flags = new Map<Processor, number>()
   const mark = (processors: readonly Processor[], flag: number): void => {
     for (const processor of processors) flags.set(processor, (flags.get(processor) ?? 0) | flag)
@@ -61,7 +63,8 @@ export function writeNotes(
     writeU32(buf, at + WAY_TO, to, little)
     at += WAY_LENGTH
   }
-  return at - off
+  if (deathHash !== undefined) buf.set(deathHash, at)
+  return at - off + (deathHash?.length ?? 0)
 }
 
 /** `len`: the bytes behind the lists. Undefined if they are no notes; the join counts all the same. */
@@ -80,19 +83,22 @@ export function readNotes(
   if (ways > BROKEN_WAYS_MAX || waysAt + ways * WAY_LENGTH > off + len) return undefined
   const marked = (flag: number): Processor[] => procList.filter((_, i) => (buf[off + FLAGS + i]! & flag) !== 0)
   const evidence = new Map<Processor, Evidence>()
-  for (const kind of ['silent', 'refused'] as const) {
+  for (const kind of EVIDENCE_KINDS.toReversed()) {
     for (const processor of marked(Flag[kind])) evidence.set(processor, kind)
   }
   const relayed: BrokenWay[] = []
   for (let at = waysAt; relayed.length < ways; at += WAY_LENGTH) {
     relayed.push({ from: readU32(buf, at, little), to: readU32(buf, at + WAY_TO, little) })
   }
+  const hashAt = waysAt + ways * WAY_LENGTH
+  const hasHash = hashAt + DEATH_HASH_LENGTH <= off + len
   const notes = {
     evidence,
     lastRing: marked(Flag.lastRing),
     yieldsTo: marked(Flag.yieldsTo),
     withoutNotes: marked(Flag.withoutNotes),
     relayed,
+    ...(hasHash ? { deathHash: Uint8Array.from(buf.subarray(hashAt, hashAt + DEATH_HASH_LENGTH)) } : {}),
   }
   return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
 }

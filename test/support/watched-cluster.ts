@@ -73,7 +73,7 @@ function scenarioOf(
   watchMs: number,
 ): { scenario: Scenario; beginMs: number } {
   const { nodes, seed = 1, links, passive = [], gapMs = IDLE, loss = 0 } = setting
-  const totem = { ...defaultTimers(nodes), removesDeadDaemons: true, ...setting.totem }
+  const totem = { ...defaultTimers(nodes), usesDeathNotices: true, ...setting.totem }
   const roundMs = totem.tokenTimeoutMs + totem.consensusMs
   // Hosts have their burst of refusals again by then, and the faults meet any moment of a probe's interval.
   const beginMs = 7000 + 2 * roundMs + ((seed * 37) % 100)

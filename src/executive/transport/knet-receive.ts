@@ -8,6 +8,7 @@ import { ReceiveBatch } from '../../sys/datagrams.js'
 import { Errno } from '../../sys/errno.js'
 import { Epoll } from '../../sys/layout.js'
 import type { NativeMemory } from '../../sys/native.js'
+import { isDeathNotice } from '../../wire/death-notice.js'
 import type { KnetErrors } from './knet-errors.js'
 import type { TransportHost } from './transport.js'
 
@@ -21,6 +22,8 @@ export interface KnetReceiverOptions {
   readonly errors: KnetErrors
   readonly stats: TransportStats
   readonly host: TransportHost
+  /** Death notices are not knet packets: their sender has no key. */
+  readonly deathNotice: (now: number, buf: Uint8Array, off: number) => void
   /** Nothing more is to be read now. */
   readonly holding: () => boolean
 }
@@ -64,7 +67,7 @@ export class KnetReceiver {
   }
 
   #hand(count: number): void {
-    const { stats, endpoint, host } = this.#options
+    const { stats, endpoint, host, deathNotice } = this.#options
     const batch = this.#batch
     const { bytes } = batch.slab
     const now = host.clock()
@@ -85,7 +88,8 @@ export class KnetReceiver {
         const size = Math.min(length - at, segment)
         stats.receivedDatagrams++
         stats.receivedBytes += size
-        endpoint.receive(now, bytes, start + at, size, from)
+        if (isDeathNotice(bytes, start + at, size)) deathNotice(now, bytes, start + at)
+        else endpoint.receive(now, bytes, start + at, size, from)
       }
     }
   }

@@ -21,6 +21,7 @@ import type { StatsMap } from '../../services/cmap/stats-map.js'
 import { NativeMemory } from '../../sys/native.js'
 import { SOCKADDR_SIZE } from '../../sys/sockaddr.js'
 import type { LifeSigns } from '../../totem/types.js'
+import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
 import { HostEcho } from './host-echo.js'
 import { KnetErrors } from './knet-errors.js'
 import { KnetReceiver } from './knet-receive.js'
@@ -50,6 +51,7 @@ export class KnetTransport implements RingTransport {
     hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
     hasUnread: () => this.#sockets.hasUnread,
   }
+  readonly noticeLinks: NoticeLinks = { ports: () => this.#ports, addressesOf: nodeId => this.addressesOf(nodeId) }
   readonly #echo: HostEcho
   readonly #config: KnetTransportConfig
   readonly #host: TransportHost
@@ -131,6 +133,7 @@ export class KnetTransport implements RingTransport {
       errors: this.#errors,
       stats: this.stats,
       host,
+      deathNotice: (now, buf, off) => deliverDeathNotice(this.#node!, now, buf, off),
       holding: () => this.#holding,
     })
     log('info', 'TOTEM', 'totemknet initialized')

@@ -10,6 +10,8 @@ import type { DrivenNode } from '../../node/types.js'
 import type { LinkStatusSource } from '../../services/cfg/types.js'
 import type { NativeMemory } from '../../sys/native.js'
 import type { LifeSigns } from '../../totem/types.js'
+import { isDeathNotice } from '../../wire/death-notice.js'
+import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
 import { HostEcho } from './host-echo.js'
 import { InterfaceWatch } from './interface-watch.js'
 import { PlainLink } from './plain-link.js'
@@ -23,6 +25,10 @@ export class PlainTransport implements RingTransport {
     askHost: nodeId => this.#echo.ask(nodeId),
     hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
     hasUnread: () => this.#link.hasUnread,
+  }
+  readonly noticeLinks: NoticeLinks = {
+    ports: () => [this.#config.port],
+    addressesOf: nodeId => this.addressesOf(nodeId),
   }
   readonly #echo: HostEcho
   readonly #config: PlainTransportConfig
@@ -54,7 +60,12 @@ export class PlainTransport implements RingTransport {
   attach(node: DrivenNode, ringSequence: number): void {
     this.#node = node
     this.#ringSequence = ringSequence
-    this.#link.attach(node)
+    this.#link.attach({
+      receive: (now, buf, off, len, from) => {
+        if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
+        else node.receive(now, buf, off, len, from)
+      },
+    })
   }
 
   get linkState(): LinkStateName {

@@ -16,6 +16,7 @@ import type { LinkStatusSource } from '../../services/cfg/types.js'
 import type { LiveMap } from '../../services/cmap/live-map.js'
 import type { StatsMap } from '../../services/cmap/stats-map.js'
 import type { NativeMemory } from '../../sys/native.js'
+import type { NoticeLinks } from '../death-notice.js'
 import type { RingView } from './plain-status.js'
 
 /** Called with the time of the turn and the epoll events of the descriptor. */
@@ -54,6 +55,8 @@ export interface RingTransport extends NodeNetwork {
   readonly linkState: LinkStateName
   /** Memory that datagrams pass through at every turn. */
   readonly arenas: readonly NativeMemory[]
+  /** Where this node's death notice goes. Absent on the wires of 1.4 and 2.4, which have none. */
+  readonly noticeLinks?: NoticeLinks
   /** The node to drive. The transport starts it, at the next `expire` or when its interface is there. */
   attach(node: DrivenNode, ringSequence: number): void
 

@@ -36,7 +36,15 @@ import type { RingHandler, RingPort, Service } from '../types.js'
 import { Device } from './device.js'
 import { VotequorumLibrary } from './library.js'
 import { RuntimeKeys } from './runtime-keys.js'
-import { type Features, listedNodeIds, readFeatures, readSettings, START_KEYS, type VoteSettings } from './settings.js'
+import {
+  type Features,
+  listedNodeIds,
+  listedVotes,
+  readFeatures,
+  readSettings,
+  START_KEYS,
+  type VoteSettings,
+} from './settings.js'
 import { NodeState, VoteState } from './state.js'
 
 /** The configuration and its status, as the part that reloads it writes them. */
@@ -149,6 +157,11 @@ export class VotequorumService implements Service {
 
   get now(): number {
     return this.#options.now()
+  }
+
+  /** As the node last reported them, or as configured if it has not been a member. */
+  votesOf(nodeId: number): number {
+    return this.state.find(nodeId)?.votes ?? listedVotes(this.#options.map, nodeId)
   }
 
   /** The node is about to look for others: its votes are the first thing that its first ring hears. */

@@ -235,6 +235,15 @@ export function listedNodeIds(map: LiveMap): number[] | undefined {
   return ids.length === 0 || ids.includes(0) ? undefined : ids
 }
 
+/** The configured votes of a node; one if the nodelist does not say. */
+export function listedVotes(map: LiveMap, nodeId: number): number {
+  for (const name of nodePositions(map)) {
+    if (map.getNumber(`${NODE_PREFIX}${name}.nodeid`, 'u32') !== nodeId) continue
+    return map.getNumber(`${NODE_PREFIX}${name}.quorum_votes`, 'u32') ?? NODE_VOTES
+  }
+  return NODE_VOTES
+}
+
 function nodePositions(map: LiveMap): ReadonlySet<string> {
   const positions = new Set<string>()
   for (const key of map.keys(NODE_PREFIX)) {

@@ -169,6 +169,22 @@ export class VoteState {
     return { quorum, total }
   }
 
+  /** Predicts the decision for a ring of these nodes. A quorum device is expected to keep its present vote. */
+  wouldHaveQuorum(nodeIds: readonly number[], votesOf: (nodeId: number) => number): boolean {
+    const cast = this.has(NodeFlag.QDEVICE_CAST_VOTE)
+    const total = nodeIds.reduce((sum, nodeId) => sum + votesOf(nodeId), cast ? this.deviceVotes : 0)
+    if (total >= this.quorum) return true
+    const isTie = total === Math.floor(this.us.expected / 2) && this.members.length - nodeIds.length < this.quorum
+    return isTie && nodeIds.some(nodeId => nodeId === this.tieBreakerNode)
+  }
+
+  /** The node whose side wins the next even split; undefined without `auto_tie_breaker`, or before any quorum. */
+  get tieBreakerNode(): number | undefined {
+    const { kind, nodes } = this.tieBreaker
+    if (kind === 'list') return nodes.find(nodeId => this.members.includes(nodeId))
+    return kind === 'none' ? undefined : (kind === 'lowest' ? this.#lowest : this.#highest) || undefined
+  }
+
   /** After any change. `byNodes`: what is here now is all there is. */
   recalculate(allowDecrease: boolean, byNodes: boolean): void {
     const total = this.totalVotes(true)

@@ -45,11 +45,13 @@ export class NoticeBound {
     if (fault.kind !== 'crash' && fault.kind !== 'poweroff') return undefined
     if (!wasCalm || misconfigured !== undefined || !ring?.includes(fault.host)) return undefined
     const watchers = ring.filter(host => host !== fault.host && !passive.includes(host))
+    const sendsNotice = totem.usesDeathNotices === true && !passive.includes(fault.host)
     const isNoticed =
       fault.kind === 'poweroff'
         ? totem.removesSilentHosts
-        : totem.removesDeadDaemons &&
-          watchers.every(to => this.#network.refusalsLeft(now, fault.host, to) >= REFUSALS_LEFT)
+        : sendsNotice ||
+          (totem.removesDeadDaemons &&
+            watchers.every(to => this.#network.refusalsLeft(now, fault.host, to) >= REFUSALS_LEFT))
     if (watchers.length === 0 || !isNoticed) return undefined
     const verdictMs = fault.kind === 'crash' ? DEAD_DAEMON_MS : SILENT_HOST_MS
     return verdictMs / Math.min(1, ...(clockRates ?? [])) + ROTATIONS * rotationMsOf(conditions, ring.length)

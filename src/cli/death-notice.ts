@@ -1,0 +1,77 @@
+// Sends a node's death notice, but only after the kernel has reported the exit of the node's process. In: the prepared
+// notice, from the companion's environment or from the file that systemd's ExecStopPost names. Out: UDP datagrams.
+
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { readFileSync, rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { NoticeRoute, PreparedNotice } from '../executive/death-notice.js'
+
+/** The pause before each copy. Three copies survive ordinary packet loss. */
+const PAUSES_MS = [0, 20, 80]
+/** The kernel closes the files of a process shortly before it reports the exit. After this time nothing is sent. */
+const EXIT_WAIT_MS = 5000
+const EXIT_POLL_MS = 5
+
+export async function main([file]: readonly string[]): Promise<void> {
+  try {
+    const notice = file === undefined ? await afterParentExit() : takeFile(file)
+    if (notice === undefined) return
+    const datagram = Buffer.from(notice.datagram, 'hex')
+    // A link that is down must not hold back the others.
+    const results = await Promise.allSettled(notice.routes.map(route => send(datagram, route)))
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+  } catch (error) {
+    console.error(`Cannot send the death notice: ${(error as Error).message}`)
+    process.exitCode = 1
+  }
+}
+
+/** The kernel gives a process a new parent when the last thread of the old one has exited, even if it is not reaped. */
+async function afterParentExit(): Promise<PreparedNotice | undefined> {
+  if (process.env.NOTICE === undefined) throw new Error('usage: death-notice.cjs FILE')
+  const notice: PreparedNotice = JSON.parse(process.env.NOTICE)
+  for (let waitedMs = 0; process.ppid === notice.pid; waitedMs += EXIT_POLL_MS) {
+    if (waitedMs >= EXIT_WAIT_MS) return undefined
+    await sleep(EXIT_POLL_MS)
+  }
+  return notice
+}
+
+/** Undefined if there is no notice, as after a clean stop, or if its process still exists. */
+function takeFile(file: string): PreparedNotice | undefined {
+  let text: string
+  try {
+    text = readFileSync(file, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
+  const notice: PreparedNotice = JSON.parse(text)
+  if (!isGone(notice.pid)) return undefined
+  rmSync(file, { force: true })
+  return notice
+}
+
+function isGone(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return false
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH'
+  }
+}
+
+/** From the ring's address, but not from its port: the daemon may be restarting, and needs that. */
+async function send(datagram: Uint8Array, { from, port, to }: NoticeRoute): Promise<void> {
+  const socket = createSocket(from.includes(':') ? 'udp6' : 'udp4')
+  try {
+    await once(socket.bind(0, from), 'listening')
+    for (const pauseMs of PAUSES_MS) {
+      await sleep(pauseMs)
+      await Promise.all(to.map(address => new Promise(sent => socket.send(datagram, port, address, sent))))
+    }
+  } finally {
+    socket.close()
+  }
+}

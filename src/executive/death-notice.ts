@@ -1,0 +1,64 @@
+// Creates this node's death notice, and hashes the notices of other nodes (docs/failure-detection.md). In: the routes
+// to the members. Out: the hash for the ring, and the instructions for whatever sends the notice after the exit.
+
+import { createHash, randomBytes } from 'node:crypto'
+import type { DrivenNode } from '../node/types.js'
+import type { OwnDeathNotice } from '../totem/types.js'
+import {
+  DEATH_HASH_LENGTH,
+  DEATH_NOTICE_LENGTH,
+  DEATH_SECRET_LENGTH,
+  nodeIdOfDeathNotice,
+  writeDeathNotice,
+} from '../wire/death-notice.js'
+
+/** One link: this node's address, the ring's UDP port, and the addresses of the recipients. */
+export interface NoticeRoute {
+  readonly from: string
+  readonly port: number
+  readonly to: readonly string[]
+}
+
+/** Passed as JSON. After a package upgrade, a newer sender reads what an older daemon wrote: only add fields. */
+export interface PreparedNotice {
+  readonly pid: number
+  /** In hexadecimal. */
+  readonly datagram: string
+  readonly routes: readonly NoticeRoute[]
+}
+
+export interface NoticeLinks {
+  /** The UDP port of each link, by link number. */
+  ports(): readonly number[]
+  addressesOf(nodeId: number): readonly string[]
+}
+
+/** `prepare` is called whenever the recipients may have changed; with undefined if there are none. */
+export function createDeathNotice(
+  nodeId: number,
+  links: NoticeLinks,
+  prepare: (notice: PreparedNotice | undefined) => void,
+): OwnDeathNotice {
+  const datagram = writeDeathNotice(nodeId, randomBytes(DEATH_SECRET_LENGTH))
+  return {
+    hash: hashOf(datagram),
+    setRecipients(nodeIds: readonly number[]): void {
+      const routes = links.ports().flatMap((port, link): NoticeRoute[] => {
+        const from = links.addressesOf(nodeId)[link]
+        const to = nodeIds.flatMap(other => links.addressesOf(other)[link] || [])
+        return from && to.length > 0 ? [{ from, port, to }] : []
+      })
+      const hex = Buffer.from(datagram).toString('hex')
+      prepare(routes.length === 0 ? undefined : { pid: process.pid, datagram: hex, routes })
+    },
+  }
+}
+
+/** For a datagram that `isDeathNotice` has accepted. */
+export function deliverDeathNotice(node: DrivenNode, now: number, buf: Uint8Array, off: number): void {
+  node.deathNotice?.(now, nodeIdOfDeathNotice(buf, off), hashOf(buf.subarray(off, off + DEATH_NOTICE_LENGTH)))
+}
+
+function hashOf(datagram: Uint8Array): Uint8Array {
+  return createHash('sha256').update(datagram).digest().subarray(0, DEATH_HASH_LENGTH)
+}

@@ -1,0 +1,30 @@
+// Answers the membership protocol's questions about quorum, whichever provider the node uses. In: the state of the
+// quorum services. Out: predictions for sets of nodes. It changes nothing.
+
+import type { QuorumService } from '../services/quorum/service.js'
+import type { VotequorumService } from '../services/votequorum/service.js'
+import type { QuorumRules } from '../totem/types.js'
+
+/** Undefined without a provider: every ring has quorum then. */
+export function quorumRulesOf(
+  quorum: QuorumService,
+  votequorum: VotequorumService | undefined,
+): QuorumRules | undefined {
+  if (quorum.provider === 'none') return undefined
+  const isQuorate = (): boolean => quorum.quorate
+  if (votequorum !== undefined) {
+    return {
+      isQuorate,
+      votesOf: nodeId => votequorum.votesOf(nodeId),
+      wouldHaveQuorum: nodeIds => votequorum.state.wouldHaveQuorum(nodeIds, nodeId => votequorum.votesOf(nodeId)),
+      tieBreaker: () => votequorum.state.tieBreakerNode,
+    }
+  }
+  // Dynamic voting: a majority of the last primary component stays primary.
+  return {
+    isQuorate,
+    votesOf: () => 1,
+    wouldHaveQuorum: nodeIds => 2 * quorum.members.filter(id => nodeIds.includes(id)).length > quorum.members.length,
+    tieBreaker: () => undefined,
+  }
+}

@@ -1,0 +1,30 @@
+// The death notice of one incarnation of a simulated node. Nothing is forged here, so the secret is a counter and is
+// its own hash. In: the recipients that the node names. Out: the datagram that the host sends after a crash.
+
+import type { OwnDeathNotice } from '../totem/types.js'
+import { writeU32 } from '../wire/cursor.js'
+import { DEATH_HASH_LENGTH, DEATH_NOTICE_LENGTH, DEATH_SECRET_LENGTH, writeDeathNotice } from '../wire/death-notice.js'
+
+/** When the copies leave after the crash. The real sender takes about 60 ms to start. */
+export const NOTICE_COPIES_MS: readonly number[] = [60, 80, 160]
+
+export class SimDeathNotice implements OwnDeathNotice {
+  readonly datagram: Uint8Array
+  readonly hash: Uint8Array
+  recipients: readonly number[] = []
+
+  constructor(nodeId: number, incarnation: number) {
+    const secret = new Uint8Array(DEATH_SECRET_LENGTH)
+    writeU32(secret, 0, incarnation, false)
+    this.datagram = writeDeathNotice(nodeId, secret)
+    this.hash = toyHashOf(this.datagram)
+  }
+
+  setRecipients(nodeIds: readonly number[]): void {
+    this.recipients = nodeIds
+  }
+}
+
+export function toyHashOf(datagram: Uint8Array): Uint8Array {
+  return datagram.slice(DEATH_NOTICE_LENGTH - DEATH_HASH_LENGTH, DEATH_NOTICE_LENGTH)
+}
