@@ -1,7 +1,8 @@
 // The votequorum service on rings of 1.4, where it has messages and rules of its own (spec: legacy 9.5): each node
-// tells its votes at every change of the ring, outside the synchronisation, and there are neither features nor quorum
-// devices. In: messages of the ring, configuration changes, the configuration map, requests of programs. Out: messages,
-// reports to the quorum service, events for programs. Counting is the same as in 3.x (state.ts).
+// tells its votes at every change of the ring, outside the synchronisation, and there are no quorum devices. Of
+// the later features only wait_for_all exists, which needs no message. In: messages of the ring, configuration changes,
+// the configuration map, requests of programs. Out: messages, reports to the quorum service, events for programs.
+// Counting is the same as in 3.x (state.ts).
 
 import type { LogLevel } from '../../log/types.js'
 import type { SyncSteps } from '../../sync/types.js'
@@ -33,6 +34,7 @@ import { NodeState, VoteState } from './state.js'
 /** Of a cluster whose configuration does not say: no smaller one has quorum. */
 const EXPECTED_VOTES = 1024
 const NODE_VOTES = 1
+const CANCEL_KEY = 'quorum.cancel_wait_for_all'
 
 export interface Votequorum7Options extends Omit<VotequorumServiceOptions, 'tracking' | 'now'> {
   /** Another node has ordered this one to end. */
@@ -66,7 +68,7 @@ export class Votequorum7Service implements Service {
       expectedVotesChanged: expected => this.library.expectedVotesChanged(expected),
       quorateChanged: () => this.#report(),
       trackingBarrierChanged() {},
-      waitForAllStatusChanged() {},
+      waitForAllStatusChanged: waiting => keys.waitForAllStatus(waiting),
       extremesChanged() {},
     })
     this.device = new Device({ ...NO_DEVICE, state: this.state, now: 0 }, this.#log)
@@ -96,6 +98,8 @@ export class Votequorum7Service implements Service {
     keys.thisNodeId(port.nodeId)
     this.#readMap()
     keys.twoNode(this.state.twoNode)
+    this.state.waitForAll = (map.getNumber('quorum.wait_for_all', 'u8') ?? 0) !== 0
+    this.state.setWaiting(this.state.waitForAll)
     if (map.getNumber('quorum.disallowed', 'u8') === 1) this.#log('warning', 'quorum.disallowed has no effect')
     map.track('quorum.', () => this.#mapChanged(), { prefix: true })
   }
@@ -204,7 +208,16 @@ export class Votequorum7Service implements Service {
     this.state.twoNode = map.getNumber('quorum.two_node', 'u8') === 1
   }
 
+  /** Affects this node only: 1.4 has no message for it. */
+  #cancelWaiting(): void {
+    this.#options.map.set(CANCEL_KEY, { type: 'u8', value: 0 })
+    this.#log('info', `wait_for_all_status reset by user on node ${this.state.us.nodeId}.`)
+    this.state.setWaiting(false)
+    this.state.recalculate(false, false)
+  }
+
   #mapChanged(): void {
+    if ((this.#options.map.getNumber(CANCEL_KEY, 'u8') ?? 0) >= 1) this.#cancelWaiting()
     const { votes, expected, nodeId } = this.state.us
     this.#readMap()
     const { us } = this.state

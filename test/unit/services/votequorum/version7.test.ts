@@ -191,6 +191,38 @@ describe('an order of votequorum to end', () => {
   })
 })
 
+describe('two nodes with wait_for_all on a ring of 1.4', () => {
+  const alone = () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2, two_node: 1, wait_for_all: 1 })
+    votes.form(TWO)
+    votes.form(ONE)
+    assert.deepEqual(votes.quorate, [false, false])
+    return votes
+  }
+
+  it('have no quorum until they have met, and keep it afterwards', () => {
+    const votes = alone()
+    assert.equal(votes.nodes[0]!.map.getNumber('runtime.votequorum.wait_for_all_status', 'u8'), 1)
+    votes.form(ONE, TWO)
+    assert.deepEqual(votes.quorate, [true, true])
+    votes.form(ONE)
+    assert.equal(votes.quorate[0], true)
+  })
+
+  it('stop waiting when an administrator cancels the wait', () => {
+    const votes = alone()
+    votes.nodes[0]!.map.set('quorum.cancel_wait_for_all', { type: 'u8', value: 1 })
+    assert.deepEqual(votes.quorate, [true, false])
+  })
+
+  it('stop waiting when the expected votes are lowered', () => {
+    const votes = alone()
+    assert.equal(votes.nodes[0]!.votequorum7?.setExpected(1), CsError.OK)
+    votes.cluster.run(votes.ring!)
+    assert.deepEqual(votes.quorate, [true, false])
+  })
+})
+
 describe('short messages of votequorum 7', () => {
   it('are dropped', () => {
     const votes = new Votes([ONE], { expected_votes: 1 })
