@@ -54,17 +54,19 @@ const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/c
 # corosync.conf
 
 This page lists every key of corosync 1.x, 2.x and 3.x, and what corosync-ts does with it. \`corosync -t -c FILE\` checks a file without
-touching the network, \`-t -v\` also prints every effective value and its origin. Examples for each transport are in
+touching the network, \`-t -v\` also prints every effective value and its origin, and marks keys that have no effect. Examples for each transport are in
 \`conf/\`.
 
 - The file holds sections (\`name {\` ... \`}\`), items (\`key: value\`) and comments (lines that begin with \`#\`), one per line of
   at most 510 bytes. The last value of a repeated key wins. Unknown keys are stored and have no effect; a warning
   names those that look misspelt.
 - Numbers are decimal, without a unit. Times are in milliseconds unless stated otherwise.
-- The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`. The state directory is
+- The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`; if that does not
+  exist, \`/etc/ais/corosync.conf\`. The state directory is
   \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
 - A comment needs a line of its own, and there are no quotes: behind or around a value, both become part of it. \`corosync -t\`
   names such values.
+- An address has no prefix length, brackets or port: write \`fd00::1\`, not \`[fd00::1]:5405\`. \`corosync -t\` names the part to remove.
 - The file may have a byte-order mark, be in UTF-16, or have DOS or old Mac line ends. No-break spaces count as blanks, except in
   a file that the C daemon accepts with them. C nodes refuse most such files, so save a file for them as plain UTF-8.
 - **Old files**, with \`bindnetaddr\` or \`member\` in an interface section and no nodelist, are read as corosync 1.x did: its

@@ -104,7 +104,7 @@ async function askDaemon(terminal: Terminal): Promise<Answer> {
  */
 export function flightDataFile(directory?: string): string {
   const environment = process.env
-  const path = mainFilePath(undefined, environment)
+  const path = mainFilePath(undefined, environment, HOST_FILES.read)
   return join(directory ?? findStateDirectory({ path, read: HOST_FILES.read, environment }), 'fdata')
 }
 

@@ -13,6 +13,7 @@ import {
   mainFilePath,
   type ReportLine,
   successLines,
+  unusedKeyWarnings,
 } from '../config/index.js'
 import { HOST_FILES, resolveHost } from '../executive/host.js'
 import { terminalLine } from '../log/format.js'
@@ -37,7 +38,7 @@ export interface TestOptions {
 export function testConfiguration(options: TestOptions): number {
   const now = options.now ?? Date.now()
   const result = loadConfiguration({
-    path: mainFilePath(options.path, options.environment),
+    path: mainFilePath(options.path, options.environment, HOST_FILES.read),
     ...HOST_FILES,
     host: options.host,
     environment: options.environment,
@@ -49,9 +50,10 @@ export function testConfiguration(options: TestOptions): number {
     return result.exitCode
   }
   const votes = votesAtStart(result.configuration)
+  const unusedKey = unusedKeyWarnings(result.configuration, { ...HOST_FILES, environment: options.environment })
   const configuration = {
     ...result.configuration,
-    warnings: [...result.configuration.warnings, ...votes.warnings],
+    warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey],
     refusals: [...result.configuration.refusals, ...votes.refusals],
   }
   if (options.verbose) {
@@ -75,7 +77,7 @@ function printed(lines: readonly ReportLine[], style: LoggingConfiguration, time
 export async function testConfigurationHere(
   options: Pick<TestOptions, 'path' | 'verbose' | 'environment'>,
 ): Promise<number> {
-  const host = await resolveHost(mainFilePath(options.path, options.environment))
+  const host = await resolveHost(mainFilePath(options.path, options.environment, HOST_FILES.read))
   return testConfiguration({
     ...options,
     host,

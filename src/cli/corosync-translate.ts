@@ -85,7 +85,7 @@ export async function translateHere(
   option: string | undefined,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<number> {
-  const path = mainFilePath(option, environment)
+  const path = mainFilePath(option, environment, HOST_FILES.read)
   return translate({
     path,
     ...HOST_FILES,

@@ -43,12 +43,24 @@ export function votesAtStart(configuration: Configuration): Pick<Configuration, 
   return { warnings, refusals: [refusal] }
 }
 
+/** The origin of quorum keys that an old file does not set. */
+const PACEMAKER = 'service pacemaker and the member list'
+
 /** None where votes are not counted. */
-export function effectiveVotes({ map, origins, quorumProvider }: Configuration): EffectiveValue[] {
+export function effectiveVotes({
+  map,
+  origins,
+  quorumProvider,
+  wire,
+  legacy,
+  effective,
+}: Configuration): EffectiveValue[] {
   if (quorumProvider !== 'corosync_votequorum') return []
   const values: EffectiveValue[] = []
   /** `why`: what decides where the file does not, or where it is overruled. */
   const note = (name: string, value: string | number | boolean, why?: string, key = `quorum.${name}`) => {
+    // Keys without effect have their row already.
+    if (effective.some(row => row.key === `quorum.${name}`)) return
     const text = typeof value === 'boolean' ? String(Number(value)) : String(value)
     const place = origins.get(key)
     const said = place !== undefined && (why === undefined || String(map.get(key)?.value) === text)
@@ -66,15 +78,17 @@ export function effectiveVotes({ map, origins, quorumProvider }: Configuration):
   }
   const { expected, votes, twoNode, waitForAll, tieBreaker, device } = result.settings
   const position = map.getNumber('nodelist.local_node_pos', 'u32')
-  note(
-    'expected_votes',
-    expected,
-    device === undefined ? 'votes of the nodelist' : 'votes of the nodelist and the device',
-  )
+  const counted = device === undefined ? 'votes of the nodelist' : 'votes of the nodelist and the device'
+  note('expected_votes', expected, legacy ? PACEMAKER : counted)
   note('votes', votes, undefined, position === undefined ? undefined : `nodelist.node.${position}.quorum_votes`)
-  const isOverruled = !twoNode && (map.getNumber('quorum.two_node', 'u8') ?? 0) !== 0
-  note('two_node', twoNode, isOverruled ? 'quorum.auto_tie_breaker' : undefined)
-  note('wait_for_all', waitForAll, waitForAll && features.waitForAll === undefined ? 'quorum.two_node' : undefined)
+  const isTwoNodeSet = (map.getNumber('quorum.two_node', 'u8') ?? 0) !== 0
+  // On a ring of 1.4 no key implies or overrules another one, and the other features do not exist.
+  const isOverruled = isTwoNodeSet && !twoNode && wire !== '1.4'
+  const waits = wire === '1.4' ? features.waitForAll === true : waitForAll
+  if (isOverruled) note('two_node', false, 'quorum.auto_tie_breaker')
+  else note('two_node', isTwoNodeSet, isTwoNodeSet ? PACEMAKER : undefined)
+  note('wait_for_all', waits, waits ? 'quorum.two_node' : undefined)
+  if (wire === '1.4') return values
   note('last_man_standing', features.lastManStanding)
   if (features.lastManStanding) note('last_man_standing_window', `${features.lastManStandingWindowMs} ms`)
   const isSwitchedOff = tieBreaker.kind !== features.tieBreaker.kind

@@ -33,7 +33,6 @@ function namedFile(environment: LoadOptions['environment']): string | undefined 
 export function readAvailability(settings: Settings, options: LoadOptions): AvailabilityConfiguration | undefined {
   if (settings.text('amf.mode') !== 'enabled') return undefined
   const file = amfFilePath(options)
-  settings.note('amf.mode', 'enabled')
   warnAboutMajority(settings)
   let text: string
   try {

@@ -1,9 +1,11 @@
 // The exports of config/ for the rest of the program.
 
 export { amfFilePath } from './availability.js'
+export { unusedKeyWarnings } from './crypto.js'
+export { mainFilePath } from './default-files.js'
 export { asSystemError, errorNumber, errorText } from './errors.js'
 export { isReadOnly } from './keys.js'
-export { findStateDirectory, type LoadOptions, loadConfiguration, mainFilePath } from './load.js'
+export { findStateDirectory, type LoadOptions, loadConfiguration } from './load.js'
 export { type HostInfo, type HostInterface, matchInterface, namesToResolve } from './localnode.js'
 export { ConfigMap, isKeyName, type MapType, type MapValue, type SetResult, sameValue } from './map.js'
 export { readPriority } from './refusals.js'

@@ -167,11 +167,14 @@ export type Conversion =
 export function convert(schema: KeySchema | undefined, path: string, text: string, wire?: string): Conversion {
   if (schema === undefined) return { ok: true, value: { type: 'str', value: text } }
   const rule = schema.words
-  const isOldWord = wire === '2.4' && rule?.oldWords?.includes(text)
-  if (rule?.check === 'parser' && !rule.words.includes(text) && !isOldWord) {
+  const isOldWord = rule?.oldWords?.includes(text) ?? false
+  const isAccepted = rule?.aliases?.has(text) || (isOldWord && wire === '2.4')
+  if (rule?.check === 'parser' && !rule.words.includes(text) && !isAccepted) {
     // `knet_compression_model: none` is the default, but the C daemon refuses it in a file.
     const isDefault = text === schema.defaults[2]
-    const help = isDefault ? `remove the key: ${text} is the default` : `use one of: ${rule.words.join(', ')}`
+    const help = isDefault
+      ? `remove the key: ${text} is the default`
+      : `${whyRefused(text, isOldWord)}use one of: ${rule.words.join(', ')}`
     return { ok: false, reason: rule.reason, help: isDefault ? help : help + leftOut(schema) }
   }
   if (schema.path === 'totem.ip_dscp') return convertDscp(text)
@@ -194,6 +197,13 @@ export function convert(schema: KeySchema | undefined, path: string, text: strin
     reason: `Value of key "${path}" is expected to be integer in range (${min}..${max}), but "${text}" was given`,
     help: `use a whole number from ${min} to ${max}, without a unit${leftOut(schema)}`,
   }
+}
+
+/** For words that other releases of corosync accept; else empty. */
+function whyRefused(text: string, isOldWord: boolean): string {
+  if (isOldWord)
+    return `only corosync 2 has ${text}: for a ring with it, set "wire: 2.4" in the totem section; otherwise `
+  return /^aes-?\d+-ctr$/.test(text) ? 'AES in counter mode is not supported; ' : ''
 }
 
 /** A warning where another word than those of the table means the default. */

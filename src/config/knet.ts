@@ -2,7 +2,7 @@
 // from the map at run time. Out: values that knet accepts, and a warning for each other one, with the wording of the C
 // engine. As there, an invalid value does not prevent the start.
 
-import { linkKey } from './links.js'
+import { linkKey, portOf } from './links.js'
 import type { Settings } from './settings.js'
 import type { ConfiguredMember, KnetConfiguration, KnetLinkConfiguration, LinkConfiguration } from './types.js'
 
@@ -13,6 +13,8 @@ const MTU_MAX = 65535
 const THRESHOLD_MAX = 65536
 /** The pong counter of a link has one byte. */
 const PONG_COUNT_MAX = 255
+/** The timer resolution of libknet. It refuses a shorter ping timeout, which is fatal since corosync 3.1.8. */
+const C_PING_TIMEOUT_MIN_MS = 200
 /** The ping timers that libknet uses if the configured ones are invalid. */
 const PING_TIMERS_FALLBACK = { pingIntervalMs: 1000, pingTimeoutMs: 2000 }
 
@@ -62,9 +64,10 @@ function readCompression(settings: Settings): KnetConfiguration['compression'] {
   return { model, threshold, level: settings.number('totem.knet_compression_level') }
 }
 
-/** The effective knet values of one link. */
+/** The effective knet values of one link. Publishes its port, as corosync 3.1.10 does. */
 export function runnableLink(settings: Settings, link: number, knet: KnetLinkConfiguration): KnetLinkConfiguration {
   const { pongCount, pingIntervalMs, pingTimeoutMs } = knet
+  settings.write(`runtime.config.${linkKey(link, 'mcastport')}`, { type: 'u16', value: portOf(settings, link) })
   if (pongCount > PONG_COUNT_MAX) {
     settings.warn(
       `knet_link_set_pong_count failed: Invalid argument (22). ${linkKey(link, 'knet_pong_count')} is ${pongCount}; ` +
@@ -87,7 +90,19 @@ export function runnableLink(settings: Settings, link: number, knet: KnetLinkCon
       linkKey(link, 'knet_ping_interval'),
     )
   }
+  if (timed && pingTimeoutMs < C_PING_TIMEOUT_MIN_MS) warnAboutPingTimeout(settings, link, pingTimeoutMs)
   return { ...knet, ...(timed ? {} : PING_TIMERS_FALLBACK), pongCount: Math.min(pongCount, PONG_COUNT_MAX) }
+}
+
+function warnAboutPingTimeout(settings: Settings, link: number, timeoutMs: number): void {
+  const key = linkKey(link, 'knet_ping_timeout')
+  const isGiven = settings.givenNumber(key, 'totem.interface.knet_ping_timeout') !== undefined
+  settings.warn(
+    `Link ${link} has a knet_ping_timeout of ${timeoutMs} ms${isGiven ? '' : ' (token timeout / knet_pong_count)'}. ` +
+      `C nodes since corosync 3.1.8 do not start with less than ${C_PING_TIMEOUT_MIN_MS} ms. ` +
+      `For them, raise ${isGiven ? 'it' : 'totem.token or set knet_ping_timeout'}.`,
+    key,
+  )
 }
 
 /** Ignores links over SCTP, like a C daemon on a kernel without SCTP. */

@@ -1,5 +1,5 @@
 // Packet security of the generations 1.4 and 2.4 (spec: legacy 11 and 12): on unless the file says off, with a key of
-// exactly 128 bytes. In: the settings and the key file. Out: what the envelope of the packets needs.
+// 128 bytes. In: the settings and the key file. Out: what the envelope of the packets needs.
 
 import { readKey } from './crypto.js'
 import type { LoadOptions } from './load.js'
@@ -55,7 +55,7 @@ export function readCrypto24(settings: Settings, files: KeyFiles): Extract<Legac
   const hash = settings.given('totem.crypto_hash') ?? (isOff ? 'none' : 'sha1')
   if (!CIPHERS_24.includes(cipher)) {
     settings.fail(
-      'totem.crypto_type',
+      settings.origins.has('totem.crypto_cipher') ? 'totem.crypto_cipher' : 'totem.crypto_type',
       'Invalid cipher type. Should be none, aes256, aes192, aes128 or 3des',
       CIPHERS_HELP,
     )
@@ -89,6 +89,6 @@ function wordOf<T extends string>(settings: Settings, key: string, ...words: rea
 
 function keyOf(settings: Settings, files: KeyFiles): Uint8Array {
   const because = settings.origins.has('totem.secauth') ? 'totem.secauth needs a key' : 'totem.secauth is on by default'
-  const help = `${because}: create one with "corosync-keygen -s ${LEGACY_KEY_BYTES}" and copy it to every node, or set "secauth: off" on all`
+  const help = `${because}: create one with corosync-keygen and copy it to every node, or set "secauth: off" on all`
   return readKey(settings, 'totem.secauth', files, { bytes: LEGACY_KEY_BYTES, help })
 }

@@ -163,7 +163,7 @@ function readRing(settings: Settings, transport: Transport, number: number, host
 }
 
 /** Only IPv4 addresses are found by their network. */
-function bindHelp({ family }: ResolvedAddress, interfaces: readonly HostInterface[]): string {
+export function bindHelp({ family }: ResolvedAddress, interfaces: readonly HostInterface[]): string {
   const own = interfaces.filter(each => each.family === family)
   if (family === 4)
     return `use the address or network of one of: ${own.map(each => `${each.address}/${each.prefix}`).join(', ')}`

@@ -8,6 +8,7 @@ import { ExitCode } from './exit-codes.js'
 import type { HostInfo } from './localnode.js'
 import { readLogging } from './logging.js'
 import type { ConfigMap } from './map.js'
+import { wireAdvice } from './old-settings.js'
 import { createReadState, type ReadState, readIdFile, readMainFile, readServiceFile } from './read.js'
 import { Settings } from './settings.js'
 import { type ConfigProblem, InvalidConfiguration, type LoadResult, type LoggingConfiguration } from './types.js'
@@ -78,7 +79,7 @@ function loadText(options: LoadOptions, change: (text: string) => string): LoadR
     if (!(error instanceof InvalidConfiguration)) throw error
     return {
       ok: false,
-      problems: error.problems,
+      problems: withNote(error.problems, wireAdvice(state)),
       exitCode: error.exitCode,
       warnings: state.warnings,
       ...(logging === undefined ? {} : { logging }),
@@ -86,12 +87,10 @@ function loadText(options: LoadOptions, change: (text: string) => string): LoadR
   }
 }
 
-/** `-c`, else the environment, else the usual place (spec: config 1.2). */
-export function mainFilePath(
-  option: string | undefined,
-  environment: Readonly<Record<string, string | undefined>>,
-): string {
-  return option ?? (environment.COROSYNC_MAIN_CONFIG_FILE || '/etc/corosync/corosync.conf')
+/** The note goes with the last problem, so that it is printed once. */
+function withNote(problems: readonly ConfigProblem[], note: string | undefined): readonly ConfigProblem[] {
+  const last = problems.at(-1)
+  return last === undefined || note === undefined ? problems : problems.with(-1, { ...last, note })
 }
 
 /** The state directory of a daemon with this file, even if the file is invalid or missing. */

@@ -3,6 +3,7 @@
 
 import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
 import { generateNodeId, type ResolvedAddress, resolveAddress } from './addresses.js'
+import { bindHelp } from './legacy.js'
 import {
   type ConfiguredNetwork,
   groupOf,
@@ -15,7 +16,7 @@ import {
   RING_MAX,
   ttlOf,
 } from './links.js'
-import { findLocalNode, type HostInfo, type NodeCandidate } from './localnode.js'
+import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from './localnode.js'
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
 
@@ -83,7 +84,8 @@ export function readNodelist(
       const found = resolve(bind)
       const key = local?.rings.get(link)?.key ?? linkKey(link, 'bindnetaddr')
       if (found === undefined) settings.fail(key, `failed to parse bindnet address '${bind}'`, addressHelp(ipVersion))
-      bound.set(link, found)
+      const isUnlisted = local !== undefined && !local.rings.has(link) && hasMulticastRings(settings, transport)
+      bound.set(link, isUnlisted ? addressInNetwork(settings, key, found, host) : found)
     }
     const group = settings.given(linkKey(link, 'mcastaddr'))
     if (group !== undefined) {
@@ -101,7 +103,7 @@ export function readNodelist(
   for (const node of nodes) readNode(settings, transport, node, ipVersion, host)
 
   // Step 11.
-  warnAboutOldStyle(settings, bindGiven)
+  warnAboutOldStyle(settings, bindGiven && settings.generation === '3')
 
   // Step 12: links.
   const links = configuredLinks(nodes, described)
@@ -143,6 +145,22 @@ export function readNodelist(
     nodesOnLinkZero: nodes.filter(node => node.addresses.has(0)).length,
   }
   return { network, finish: () => checkNodes(settings, transport, nodes, links) }
+}
+
+/** Before corosync 3, a multicast ring needs no addresses in the nodelist: its bindnetaddr is enough. */
+function hasMulticastRings(settings: Settings, transport: Transport): boolean {
+  return transport === 'udp' && settings.generation !== '3'
+}
+
+function addressInNetwork(settings: Settings, key: string, network: ResolvedAddress, host: HostInfo): ResolvedAddress {
+  return (
+    matchInterface(network.address, host.interfaces) ??
+    settings.fail(
+      key,
+      `${PARSE_ERROR}No interface of this host matches bindnetaddr ${network.address}`,
+      bindHelp(network, host.interfaces),
+    )
+  )
 }
 
 /** Nodes in map order: position 10 comes before position 2. */
@@ -350,7 +368,7 @@ function checkNodes(
   for (const link of links) {
     const unequal = `${PARSE_ERROR}Not all nodes have the same number of links`
     const having = onLink(link).length
-    if (having === most) continue
+    if (having === most || (having === 0 && hasMulticastRings(settings, transport))) continue
     if (having === 0) {
       const [section] = settings.map.keys(linkKey(link, ''))
       settings.fail(

@@ -2,6 +2,7 @@
 // of interfaces, the names of members and logging sections, and the types of values. It also records where each key was
 // written. Knows the table of keys, but not how values depend on each other.
 
+import { addressCorrection } from './address-text.js'
 import { type ConfigEvent, type ItemEvent, type ParsedText, parseText } from './grammar.js'
 import { convert, findKey, findStoredKey, ignoredWord, integer, isSecret, meantKey, meantSection } from './keys.js'
 import { ConfigMap, type MapValue } from './map.js'
@@ -257,8 +258,8 @@ class Reader {
   }
 
   /**
-   * In old files it chooses the link. 3.x stores it like any unknown key, and so does this program where there is a
-   * nodelist.
+   * It chooses the link in files without a nodelist, and with the protocols of 1.4 and 2.4. Corosync 3 stores it like
+   * any unknown key.
    */
   #ring(section: Section, event: ItemEvent, item: Pending): void {
     this.#store(`${section.path}.ringnumber`, item)
@@ -323,14 +324,16 @@ class Reader {
 
   #closeInterface(section: Section): void {
     const ring = section.ring?.number ?? 0
-    if (!this.#state.legacy && section.link === undefined && ring > 0) {
+    const { legacy, wire = '3' } = this.#state
+    const hasRings = legacy || wire !== '3'
+    if (!hasRings && section.link === undefined && ring > 0) {
       this.#state.warnings.push({
         message: `ringnumber ${ring} is ignored, as in corosync 3: this section describes link 0. Use linknumber instead.`,
         key: 'totem.interface.ringnumber',
         place: section.ring!.place,
       })
     }
-    const prefix = `totem.interface.${section.link ?? (this.#state.legacy ? ring : 0)}.`
+    const prefix = `totem.interface.${section.link ?? (hasRings ? ring : 0)}.`
     for (const item of section.pending) this.#store(prefix + item.key, item)
     // The reference builds the list from its end: the last member of the file is number 0.
     for (let i = 0; i < section.members.length; i++) {
@@ -381,10 +384,12 @@ class Reader {
       return
     }
     this.#state.origins.set(key, item.place)
-    const stray = item.value.type === 'str' && isFreeText(key) ? strayText(item.value.value) : undefined
+    if (item.value.type !== 'str') return
+    const text = item.value.value
+    const stray = addressCorrection(key, text) ?? (isFreeText(key) ? strayText(text) : undefined)
     if (stray === undefined) return
     this.#at(item.place.line, item.place.column)
-    this.#warn(`${key} is "${String(item.value.value)}": ${stray}.`, key)
+    this.#warn(`${key} is "${text}": ${stray}.`, key)
   }
 }
 

@@ -72,12 +72,12 @@ export function failureLines(result: LoadResult & { ok: false }): ReportLine[] {
 /** The C daemon's message, then, indented, the position and the correction. */
 export function problemLines(problem: ConfigProblem): string[] {
   const where = position(problem)
-  const help = `    help: ${problem.help}`
+  const advice = [...(problem.note === undefined ? [] : [`    note: ${problem.note}`]), `    help: ${problem.help}`]
   if (problem.stage === 'parser') {
-    return [where === '' ? problem.message : `parser error: ${where}: ${problem.message}`, help]
+    return [where === '' ? problem.message : `parser error: ${where}: ${problem.message}`, ...advice]
   }
   const subject = [where, problem.key ?? ''].filter(text => text !== '').join(': ')
-  return subject === '' ? [problem.message, help] : [problem.message, `    ${subject}`, help]
+  return subject === '' ? [problem.message, ...advice] : [problem.message, `    ${subject}`, ...advice]
 }
 
 /** `file:line:column`, or '' for a problem of the file as a whole. */
@@ -101,7 +101,10 @@ function reachesStderr(logging: LoggingConfiguration, level: LogLevel): boolean 
 
 /** The table of `-t -v`: every effective value and its origin. */
 export function effectiveTable(configuration: Configuration): string {
-  const rows = configuration.effective.map(({ key, value, origin }) => [key, value, originText(origin)] as const)
+  const rows = configuration.effective.map(({ key, value, origin, noEffect }) => {
+    const remark = noEffect === undefined ? '' : `, no effect: ${noEffect}`
+    return [key, value, originText(origin) + remark] as const
+  })
   const head = [
     `Configuration ${configuration.file}`,
     configuration.legacy

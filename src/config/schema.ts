@@ -29,6 +29,8 @@ export interface WordRule {
   readonly words: readonly string[]
   /** Further words with `totem.wire: 2.4`. */
   readonly oldWords?: readonly string[]
+  /** Further spellings, and the word that each stands for. */
+  readonly aliases?: ReadonlyMap<string, string>
   readonly check: WordCheck
   /** The C daemon's message for any other word; none where it takes the default in silence. */
   readonly reason: string
@@ -127,6 +129,9 @@ const ZERO: Extra = { zero: 'default' }
 const LINK = 'totem.interface.<link>.'
 const NODE = 'nodelist.node.<node>.'
 
+/** The names of OpenSSL, which corosync accepts after 3.1.10. */
+const CIPHER_ALIASES = new Map([256, 192, 128].map(bits => [`aes-${bits}-cbc`, `aes${bits}`]))
+
 const FACILITIES =
   'daemon local0 local1 local2 local3 local4 local5 local6 local7 auth authpriv cron ftp kern lpr mail news syslog user uucp'.split(
     ' ',
@@ -147,7 +152,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.version', 'u32', '1 2 3', '', 'refused', 'honour', 'Version of the file format; must be 2.', RO),
   key('totem.cluster_name', 'str', '2 3', '', 'refused', 'honour', 'Name of the cluster. If no multicast address is set, it is generated from this name.', RO),
   key('totem.config_version', 'u64', '2 3', '0', 'live', 'honour', 'Version of this file. A node exits when it joins nodes that have a newer version.'),
-  key('totem.wire', 'str', 'project', '(1.4 in files without a nodelist)|(1.4 in files without a nodelist)|3', 'refused', 'honour', 'Generation of the wire protocol: that of the corosync release on the other nodes. It must be the same on every node. 2.4 has to be named.', { words: parserWords('Invalid totem.wire. Should be 3, 2.4 or 1.4', '3', '2.4', '1.4') }),
+  key('totem.wire', 'str', 'project', '(1.4 in files without a nodelist)|(1.4 in files without a nodelist)|3', 'refused', 'honour', 'Generation of the wire protocol: that of the corosync release on the other nodes. It must be the same on every node. 2.4 has to be named; a warning says so if the file has settings of 1.x or 2.x and lacks this key.', { words: parserWords('Invalid totem.wire. Should be 3, 2.4 or 1.4', '3', '2.4', '1.4') }),
   key('totem.nodeid', 'u32', '1 2 3', '(from address)|(from address)|', 'refused', 'honour', 'Node id of this node, in files without a nodelist; otherwise ignored with a warning.', { ro: true, zero: 'default' }),
   key('totem.clear_node_high_bit', 'str', '1 2 3', 'no', 'refused', 'honour', '`yes` clears the top bit of generated node ids.', { ro: true, words: YES_NO }),
   key('totem.transport', 'str', '1 2 3', 'udp|udp|knet', 'refused', 'honour', 'Transport of the packets. knet supports several links, encryption and path MTU discovery; udp and udpu use one unencrypted link, or the rings of 1.x and 2.x.', { ro: true, words: validatedWords('Invalid transport type. Should be udpu, udp or knet', 'udpu', 'udp', 'knet') }),
@@ -159,12 +164,12 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.rrp_mode', 'str', '1 2 3', 'none|none|', 'refused', 'honour', 'How data is spread over two rings: active uses both at once, passive uses them in turn.', { ro: true, words: validatedWords('The RRP mode "<value>" specified is invalid.  It must be none, active, or passive.', 'none', 'active', 'passive') }),
   // --- totem: security
   key('totem.secauth', 'str', '1 2 3', 'on|on|off', 'crypto', 'honour', '`on` encrypts and authenticates packets, with aes256 and sha256 unless crypto_cipher and crypto_hash are set. Any other word means off; those that seem to mean on, such as `yes`, cause a warning. With 1.x and 2.x it is on by default, any word but `off` means on, and the ciphers are others.', RO),
-  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|none', 'crypto', 'honour', 'Cipher that encrypts packets; needs crypto_hash as well. Only with knet, and with 2.4, which also has 3des.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'] } }),
-  key('totem.crypto_hash', 'str', '2 3', '-|sha1|none', 'crypto', 'honour', 'Hash that authenticates packets. Only with knet and 2.4.', { ro: true, words: parserWords('Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512', 'none', 'md5', 'sha1', 'sha256', 'sha384', 'sha512') }),
+  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|none', 'crypto', 'honour', 'Cipher that encrypts packets. Only with knet, and with 2.4, which also has 3des. With knet, `aes-256-cbc`, `aes-192-cbc` and `aes-128-cbc` are other names of the same ciphers; C nodes up to 3.1.10 refuse them. The counter modes (`aes256-ctr`) are not supported.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'], aliases: CIPHER_ALIASES } }),
+  key('totem.crypto_hash', 'str', '2 3', '-|sha1|none', 'crypto', 'honour', 'Hash that authenticates packets; a cipher needs one. Only with knet and 2.4. With knet, a cipher without this key and without secauth gets sha256; C nodes up to 3.1.10 refuse such a file.', { ro: true, words: parserWords('Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512', 'none', 'md5', 'sha1', 'sha256', 'sha384', 'sha512') }),
   key('totem.crypto_model', 'str', '3', 'nss', 'crypto', 'honour', 'Cryptography library of the C daemon. Both produce the same packets; here the value only appears in the log.', { ro: true, words: parserWords('Invalid crypto model. Should be nss or openssl', 'nss', 'openssl') }),
   key('totem.crypto_type', 'str', '1 2', 'sober|aes256|-', 'none', 'honour', 'Cipher of sent packets in 1.4: sober, or nss if crypto_accept is new. In 2.4, an older name of crypto_cipher. Ignored with a warning in 3.x.'),
   key('totem.crypto_accept', 'str', '1', 'old', 'none', 'honour', 'Received packets in 1.4: old refuses those with nss, new takes all. Ignored with a warning in 3.x.'),
-  key('totem.keyfile', 'str', '1 2 3', '/etc/corosync/authkey', 'crypto', 'honour', 'File with the shared key: at least 128 bytes, of which the first 4096 are used; exactly 128 bytes with 1.x and 2.x. If unset, the environment variable COROSYNC_TOTEM_AUTHKEY_FILE is used.', RO),
+  key('totem.keyfile', 'str', '1 2 3', '/etc/corosync/authkey', 'crypto', 'honour', 'File with the shared key: at least 128 bytes, of which the first 4096 are used; the first 128 with 1.x and 2.x. If unset, the environment variable COROSYNC_TOTEM_AUTHKEY_FILE is used. If the default file does not exist, /etc/ais/authkey is used.', RO),
   key('totem.key', 'str', '1 2 3', '', 'crypto', 'honour', 'The shared key itself; used if keyfile is not set.', RO),
   // --- totem: timers and flow control
   key('totem.token', 'u32', '1 2 3', '1000|1000|3000', 'live', 'honour', 'Time after which the token counts as lost, in ms, before token_coefficient is added.', atLeast(30, 'token timeout')),
@@ -204,15 +209,15 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.rrp_autorecovery_check_timeout', 'u32', '1 2 3', '1000|1000|', 'start', 'honour', 'Time between attempts to recover a faulty ring, in ms.', ZERO),
   // --- totem.interface
   key('totem.interface.linknumber', 'u8', '3', '0', 'none', 'honour', 'Number of the link that this section describes, 0 to 7.', { cmap: '' }),
-  key('totem.interface.ringnumber', 'str', '1 2', '0', 'none', 'map', 'Number of the ring, in files without a nodelist; otherwise ignored.'),
-  key('totem.interface.bindnetaddr', 'str', '1 2 3', '(required)|(from nodelist)|(from nodelist)', 'start', 'honour', 'Address or network of the interface to use on this host, in files without a nodelist; otherwise ignored with a warning.', { cmap: `${LINK}bindnetaddr` }),
+  key('totem.interface.ringnumber', 'str', '1 2', '0', 'none', 'map', 'Number of the ring, in files without a nodelist and with `totem.wire` 1.4 or 2.4; otherwise ignored.'),
+  key('totem.interface.bindnetaddr', 'str', '1 2 3', '(required)|(from nodelist)|(from nodelist)', 'start', 'honour', 'Address or network of the interface to use on this host, in files without a nodelist, and for a multicast ring of 1.4 or 2.4 that has no addresses in the nodelist; otherwise ignored.', { cmap: `${LINK}bindnetaddr` }),
   key('totem.interface.mcastaddr', 'str', '1 2 3', '(required)|(from cluster_name)|(from cluster_name)', 'start', 'honour', 'Multicast group (udp).', { cmap: `${LINK}mcastaddr` }),
   key('totem.interface.mcastport', 'u16', '1 2 3', '(5405 + link; from a link with broadcast on: + 2 link)', 'links', 'honour', 'UDP port. The transport udp also uses the next lower port.', { cmap: `${LINK}mcastport`, zero: 'default' }),
   key('totem.interface.broadcast', 'str', '1 2 3', 'no', 'start', 'honour', '`yes` sends to 255.255.255.255 instead of a group (udp).', { cmap: `${LINK}broadcast`, words: YES_NO }),
   key('totem.interface.ttl', 'u8', '1 2 3', '1', 'start', 'honour', 'Time to live of multicast packets; values other than 1 are allowed with udp only.', { cmap: `${LINK}ttl` }),
   key('totem.interface.knet_link_priority', 'u8', '3', '1', 'live', 'honour', 'Priority of the link. In passive mode, the working link with the highest priority carries the data.', { cmap: `${LINK}knet_link_priority`, zero: 'default' }),
   key('totem.interface.knet_ping_interval', 'u32', '3', '(token / (2 knet_pong_count))', 'live', 'honour', 'Time between pings on the link, in ms.', { cmap: `${LINK}knet_ping_interval`, zero: 'default' }),
-  key('totem.interface.knet_ping_timeout', 'u32', '3', '(token / knet_pong_count)', 'live', 'honour', 'Time without a reply after which the link is down, in ms.', { cmap: `${LINK}knet_ping_timeout`, zero: 'default' }),
+  key('totem.interface.knet_ping_timeout', 'u32', '3', '(token / knet_pong_count)', 'live', 'honour', 'Time without a reply after which the link is down, in ms. C nodes since 3.1.8 do not start with less than 200.', { cmap: `${LINK}knet_ping_timeout`, zero: 'default' }),
   key('totem.interface.knet_ping_precision', 'u32', '3', '2048', 'live', 'honour', 'Maximum number of measurements that the average latency is computed from.', { cmap: `${LINK}knet_ping_precision`, zero: 'default' }),
   key('totem.interface.knet_pong_count', 'u32', '3', '2', 'live', 'honour', 'The link is up after this number of replies plus one; at most 255.', { cmap: `${LINK}knet_pong_count`, zero: 'default' }),
   key('totem.interface.knet_transport', 'str', '3', 'udp', 'links', 'honour', 'Protocol of the link. sctp is not supported: such a link is ignored with a warning.', { cmap: `${LINK}knet_transport`, words: validatedWords("Unrecognised knet_transport. expected 'udp' or 'sctp'", 'udp', 'sctp') }),
@@ -230,7 +235,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('quorum.expected_votes', 'u32', '2 3', '(from nodelist)', 'live', 'honour', 'Number of votes in the whole cluster; required without a nodelist.'),
   key('quorum.votes', 'u32', '1 2 3', '1', 'live', 'honour', 'Number of votes of this node, in files without a nodelist.'),
   key('quorum.two_node', 'u8', '2 3', '0', 'live', 'honour', '1: a cluster of two nodes stays quorate when one is lost. Enables wait_for_all unless that is set.'),
-  key('quorum.wait_for_all', 'u8', '2 3', '0', 'start', 'honour', '1: the cluster becomes quorate for the first time only when all nodes are present.'),
+  key('quorum.wait_for_all', 'u8', '2 3', '0', 'start', 'honour', '1: the cluster becomes quorate for the first time only when all nodes are present. With `totem.wire` 1.4, two_node does not enable it, except in files that name the service pacemaker.'),
   key('quorum.cancel_wait_for_all', 'str', '3', '', 'live', 'honour', 'Set it to 1 (u8) through cmap at run time to stop waiting for all nodes.'),
   key('quorum.last_man_standing', 'u8', '2 3', '0', 'start', 'honour', '1: the expected votes are recalculated as nodes leave.'),
   key('quorum.last_man_standing_window', 'u32', '2 3', '10000', 'start', 'honour', 'Delay before that recalculation, in ms.'),

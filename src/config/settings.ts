@@ -1,6 +1,7 @@
 // Values of the map combined with the defaults of one generation: the effective value of a key and its origin. All code
 // after the parser uses this, so that defaults are in the schema table only.
 
+import { addressCorrection } from './address-text.js'
 import { ExitCode } from './exit-codes.js'
 import { defaultOf, schemaOf } from './keys.js'
 import type { ConfigMap, MapValue } from './map.js'
@@ -69,6 +70,12 @@ export class Settings {
     return value
   }
 
+  /** The current values of the keys that the files set. */
+  written(): Map<string, MapValue> {
+    const keys = this.map.keys().filter(key => this.origins.has(key))
+    return new Map(keys.map(key => [key, this.map.get(key)!]))
+  }
+
   origin(key: string): ValueOrigin {
     const place = this.origins.get(key)
     return place === undefined ? { kind: 'default' } : { kind: 'file', place }
@@ -100,7 +107,8 @@ export class Settings {
 
   problem(key: string | undefined, message: string, help: string, stage: ProblemStage = 'validation'): ConfigProblem {
     const value = key === undefined ? undefined : this.map.getString(key)
-    return { stage, ...this.place(key), ...(key === undefined ? {} : { key }), message, help: helpFor(value, help) }
+    const correction = addressCorrection(key ?? '', value ?? '') ?? helpFor(value, help)
+    return { stage, ...this.place(key), ...(key === undefined ? {} : { key }), message, help: correction }
   }
 
   /** Reports a problem and stops the validation. */

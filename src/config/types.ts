@@ -23,6 +23,8 @@ export interface ConfigProblem extends Place {
   readonly message: string
   /** How to correct it. */
   readonly help: string
+  /** Advice about the whole file, which may make the correction unnecessary. */
+  readonly note?: string
 }
 
 /** A valid setting that `-t` accepts, but that is not supported. */
@@ -113,7 +115,7 @@ export interface LegacyRings {
   }
 }
 
-/** Packet security of 1.4 (secauth) and 2.4. The key has 128 bytes. */
+/** Packet security of 1.4 (secauth) and 2.4. The key has 128 bytes: the first ones of the key file. */
 export type LegacySecurity =
   | {
       readonly wire: '1.4'
@@ -196,6 +198,8 @@ export interface EffectiveValue {
   readonly key: string
   readonly value: string
   readonly origin: ValueOrigin
+  /** Why the key has no effect, if it has none. */
+  readonly noEffect?: string
 }
 
 export interface AvailabilityConfiguration {

@@ -24,7 +24,9 @@ import { legacyFrameMtu, readLegacyWire, readSecurityOf } from './legacy-wire.js
 import { type ConfiguredNetwork, finishLinks } from './links.js'
 import type { LoadOptions } from './load.js'
 import { noteLogging } from './logging.js'
+import { noteKeysWithoutEffect } from './no-effect.js'
 import { readNodelist } from './nodelist.js'
+import { wireAdvice } from './old-settings.js'
 import type { ReadState } from './read.js'
 import { collectRefusals, readPriority, warnAboutOldKeys } from './refusals.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
@@ -43,6 +45,7 @@ export function validate(
   logging: LoggingConfiguration,
 ): Configuration {
   const { environment, host } = options
+  const written = settings.written()
   const stateDir = enterStateDirectory(settings, options)
   const ipcPrefix = readIpcPrefix(settings, environment)
   const transport = readTransport(settings)
@@ -87,6 +90,8 @@ export function validate(
   if (knet !== undefined) noteKnet(settings, knet, links, crypto, timers.tokenTimeoutMs)
   noteLogging(settings, logging)
   noteOthers(settings)
+  const usesKey = ((crypto ?? security)?.key.length ?? 0) > 0
+  noteKeysWithoutEffect(settings, written, { wire, transport, usesKey, services: state.services })
   const first = links[0] ?? drafts[0]!
   const families = links.map(({ family }) => family)
   const frames =
@@ -94,6 +99,10 @@ export function validate(
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
   const availability = readAvailability(settings, options)
+  // Files without a nodelist have their own warning, which names the protocols.
+  const advice = settings.legacy ? undefined : wireAdvice(state)
+  if (advice !== undefined)
+    settings.warn(`${advice} If they run corosync 3, "wire: 3" silences this warning.`, 'totem.wire')
   return {
     file: options.path,
     legacy: settings.legacy,
@@ -253,10 +262,11 @@ function statusListen(settings: Settings): Pick<Configuration, 'statusListen'> {
   const address = match === null ? undefined : parseIp(match[1]!)
   const port = Number(match?.[2])
   if (address === undefined || port < 1 || port > PORT_MAX || !isLoopback(address)) {
+    const prefix = /\/\d+(?=\]?(:\d+)?$)/.exec(text)?.[0]
     settings.fail(
       key,
       `${PARSE_ERROR}Invalid ${key} value ${text}`,
-      'use a loopback address and a port, for example 127.0.0.1:9644 or [::1]:9644',
+      `${prefix === undefined ? '' : `remove the prefix length "${prefix}"; `}use a loopback address and a port, for example 127.0.0.1:9644 or [::1]:9644`,
     )
   }
   return { statusListen: { address: address.text, port } }

@@ -54,7 +54,7 @@ for (const secauth of ['off', 'on by default']) {
       pacemaker = new Pacemaker(cluster)
       const key = join(cluster.testbed.directory, 'authkey')
       const security = secauth === 'off' ? 'secauth: off' : `keyfile: ${key}`
-      if (secauth !== 'off') assert.equal((await cluster.host(1).run(KEYGEN, ['-s', '128', '-k', key])).code, 0)
+      if (secauth !== 'off') assert.equal((await cluster.host(1).run(KEYGEN, ['-k', key])).code, 0)
       for (const host of cluster.testbed.hosts) {
         // Pacemaker calls nodes without a name in the configuration by their host names.
         await host.run('hostname', [`n${host.index}`])

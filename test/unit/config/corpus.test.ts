@@ -55,6 +55,8 @@ function recordedMessage(line: string): string {
 
 /** Where a later version, which we follow, words it differently from 3.1.7 or where 3.1.7 crashes. */
 const OWN_WORDING: Readonly<Record<string, string>> = {
+  // The hash has a default there, so the missing key is the first problem.
+  'bad-cipher-without-hash': 'Could not open /nonexistent/authkey: No such file or directory',
   'bad-config-version-text':
     'Value of key "totem.config_version" is expected to be unsigned integer, but "1a" was given',
 }
@@ -63,7 +65,10 @@ describe('the cases of corosync 3.1.7', () => {
   for (const expected of readJson<Case>('expected.json')) {
     it(expected.id, () => {
       const path = join(DATA, 'cases', expected.id, 'corosync.conf')
-      const result = load(path)
+      const result = load(
+        path,
+        expected.id in OWN_WORDING ? { COROSYNC_TOTEM_AUTHKEY_FILE: '/nonexistent/authkey' } : {},
+      )
       const text = printed(result)
       assert.equal(result.ok ? 0 : result.exitCode, expected.expect_exit, text)
       for (const mention of expected.stderr_must_mention) assert.ok(text.includes(mention), `${mention} in ${text}`)
@@ -124,6 +129,9 @@ describe('the cases of corosync 1.4.10', () => {
 const OF_SERVICES =
   /^(internal_configuration\.|runtime\.(?!config\.)|resources\.system\.\w+\.(state|poll_period) |resources\.watchdog_timeout \(u32\) = 6$)/
 
+/** Since corosync 3.1.10. */
+const OF_LATER_RELEASES = /^runtime\.config\.totem\.interface\.\d\.mcastport /
+
 describe('the maps of a running corosync 3.1.7', () => {
   for (const id of readdirSync(join(DATA, 'dumps'))) {
     it(id, () => {
@@ -134,7 +142,7 @@ describe('the maps of a running corosync 3.1.7', () => {
       const recorded = readFileSync(join(DATA, 'dumps', id, 'cmap.txt'), 'utf8')
         .trimEnd()
         .split('\n')
-      const belongs = (line: string) => !OF_SERVICES.test(line)
+      const belongs = (line: string) => !OF_SERVICES.test(line) && !OF_LATER_RELEASES.test(line)
       assert.deepEqual(ours.filter(belongs), recorded.filter(belongs))
     })
   }

@@ -250,7 +250,8 @@ ipc_type: socket
         word,
       )
     }
-    assert.equal(messages.length, 4)
+    assert.match(messages[4] ?? '', /wire: 2\.4/)
+    assert.equal(messages.length, 5)
   })
 })
 

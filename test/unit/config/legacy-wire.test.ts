@@ -239,16 +239,18 @@ describe('packet security of 1.4', () => {
     assert.match(problem(old('crypto_type: aes\n')).help, /use one of: sober, nss/)
   })
 
-  it('needs a key of 128 bytes, and names the option that writes one', () => {
-    for (const [bytes, message] of [
-      [127, 'Could only read 1016 bits of 1024 bits from /etc/corosync/authkey.'],
-      [256, 'The key in /etc/corosync/authkey is too long for corosync 1.x and 2.x: 256 bytes instead of 128.'],
-    ] as const) {
-      for (const wire of ['1.4', '2.4']) {
-        const found = problem(old(`wire: ${wire}\n`), { key: new Uint8Array(bytes) })
-        assert.equal(found.message, message)
-        assert.match(found.help, /corosync-keygen -s 128/)
+  it('uses the first 128 bytes of the key file, and refuses a shorter one', () => {
+    for (const wire of ['1.4', '2.4']) {
+      const text = old(`wire: ${wire}\n`)
+      for (const more of [1, 128, 5000]) {
+        const key = Uint8Array.of(...KEY, ...new Uint8Array(more))
+        assert.deepEqual(good(text, { key }).legacyWire?.security?.key, KEY)
       }
+      const { warnings } = good(text, { key: Uint8Array.of(...new Uint8Array(128), ...KEY) })
+      assert.match(warnings[0]?.message ?? '', /is weak/)
+      const found = problem(text, { key: KEY.subarray(1) })
+      assert.equal(found.message, 'Could only read 1016 bits of 1024 bits from /etc/corosync/authkey.')
+      assert.match(found.help, /corosync-keygen$/)
     }
   })
 })
@@ -358,5 +360,27 @@ describe('an old file', () => {
     assert.ok(result.ok)
     const said = result.configuration.warnings.map(({ message }) => message)
     assert.ok(said.some(message => message.startsWith('COROSYNC_DEFAULT_CONFIG_IFACE=xmlconfig is ignored')))
+  })
+})
+
+describe('an old Pacemaker file with two members', () => {
+  const members = [1, 2].map(n => `member {\nmemberaddr: 10.78.0.${n}\n}\n`).join('')
+  const votes = (quorum: string, service = 'pacemaker') => {
+    const rest = `service {\nname: ${service}\n}\nquorum {\n${quorum}\n}\n`
+    const { map } = good(`totem {\nversion: 2\ntransport: udpu\n${ring(0, members)}}\n${rest}`)
+    return ['wait_for_all', 'expected_votes'].map(name => map.get(`quorum.${name}`)?.value)
+  }
+
+  it('waits for more votes than its own', () => {
+    assert.deepEqual(votes(''), [1, 2])
+    assert.deepEqual(votes('two_node: 1\nexpected_votes: 1'), [1, 2])
+    assert.deepEqual(votes('votes: 2'), [1, 3])
+    assert.deepEqual(votes('provider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1'), [1, 2])
+  })
+
+  it('does not wait if the file says so, or without Pacemaker', () => {
+    assert.deepEqual(votes('wait_for_all: 0'), [0, 2])
+    assert.deepEqual(votes('two_node: 0'), [undefined, 2])
+    assert.deepEqual(votes('provider: corosync_votequorum\ntwo_node: 1', 'corosync_cpg'), [undefined, undefined])
   })
 })

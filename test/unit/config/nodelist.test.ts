@@ -243,7 +243,7 @@ describe('a knet file', () => {
     const threshold = said('knet_compression_model: lz4\nknet_compression_threshold: 65537')
     assert.equal(threshold.message, 'knet_handle_compress failed: Invalid argument (22)')
     assert.equal(threshold.knet?.compression, undefined)
-    const pongs = said('interface {\nlinknumber: 0\nknet_pong_count: 256\n}')
+    const pongs = said('token: 60000\ninterface {\nlinknumber: 0\nknet_pong_count: 256\n}')
     assert.equal(pongs.message, 'knet_link_set_pong_count failed: Invalid argument (22)')
     assert.equal(pongs.links[0]?.knet.pongCount, 255)
     const hasty = said('token: 500\ninterface {\nlinknumber: 0\nknet_pong_count: 255\n}')

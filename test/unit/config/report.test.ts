@@ -179,7 +179,7 @@ describe('the test option', () => {
     const status = testConfiguration({
       path,
       verbose,
-      environment,
+      environment: { COROSYNC_TOTEM_AUTHKEY_FILE: join(folder, 'no-key'), ...environment },
       host: fakeHost(),
       now: new Date(2026, 0, 5, 7, 8, 9, 45).getTime(),
       stdout: chunk => {
@@ -191,6 +191,23 @@ describe('the test option', () => {
     })
     return { status, stdout, stderr }
   }
+
+  it('warns of a key file that is not used', () => {
+    const key = join(folder, 'authkey')
+    writeFileSync(key, 'x')
+    const { status, stderr } = check(GOOD, false, { STATE_DIRECTORY: folder, COROSYNC_TOTEM_AUTHKEY_FILE: key })
+    assert.equal(status, 0)
+    assert.ok(stderr.includes(`The key file ${key} exists but is not used`), stderr)
+  })
+
+  it('shows only the quorum keys that a ring of 1.4 has', () => {
+    const totem = 'totem {\nversion: 2\nsecauth: off\ninterface {\nbindnetaddr: 127.0.0.1\nmcastaddr: 239.5.0.1\n}\n}\n'
+    const quorum = 'quorum {\nprovider: corosync_votequorum\nexpected_votes: 2\ntwo_node: 1\nlast_man_standing: 1\n}\n'
+    const { stdout } = check(totem + quorum, true)
+    assert.match(stdout, /quorum\.wait_for_all +0 +default/)
+    assert.match(stdout, /quorum\.last_man_standing +1 .*no effect: needs totem\.wire 2\.4 or 3/)
+    assert.equal(stdout.match(/last_man_standing|auto_tie_breaker/g)?.length, 1)
+  })
 
   it('prints in the configured format of log lines', () => {
     assert.deepEqual(check(GOOD), {
@@ -233,7 +250,10 @@ describe('the test option', () => {
     })
 
     it('only where they are counted', () => {
-      assert.deepEqual(votes('two_node: 1'), { provider: '(none, votes are not counted), default' })
+      assert.deepEqual(votes('two_node: 1'), {
+        provider: '(none, votes are not counted), default',
+        two_node: '1, corosync.conf:21, no effect: needs quorum.provider corosync_votequorum',
+      })
     })
   })
 

@@ -161,7 +161,7 @@ describe('a switch with a word that does not count', () => {
       ['block_unlisted_ips: off', 'totem.block_unlisted_ips'],
       ['cancel_token_hold_on_retransmit: on', 'totem.cancel_token_hold_on_retransmit'],
       ['clear_node_high_bit: true', 'totem.clear_node_high_bit'],
-      ['interface {\nbroadcast: Yes\n}', 'totem.interface.broadcast'],
+      ['wire: 3\ninterface {\nbroadcast: Yes\n}', 'totem.interface.broadcast'],
       ['block_unlisted_ips: no # test', 'totem.block_unlisted_ips'],
     ]) {
       const { warnings, blockUnlistedIps, totem } = configured(text(line!))

@@ -1,0 +1,44 @@
+// What other programs accept around an address, and corosync.conf does not: a prefix length, brackets, a port. In: a
+// key of the map and its value. Out: which part to remove.
+
+import { numericAddress } from './addresses.js'
+
+/** Keys that hold an address or a host name, and where their port belongs. */
+const ADDRESS_KEYS: readonly (readonly [key: RegExp, portKey?: string])[] = [
+  [/^nodelist\.node\.\d+\.ring\d+_addr$/, 'mcastport in the interface section'],
+  [/^totem\.interface\.\d+\.(bindnetaddr|mcastaddr|member\.\d+)$/, 'mcastport in the interface section'],
+  [/^quorum\.device\.net\.host$/, 'quorum.device.net.port'],
+  [/^nozzle\.ipaddr$/],
+]
+
+/** `/24`, or `/255.255.255.0` */
+const PREFIX = /\/[\d.]+/
+const PORT = /:\d+$/
+
+/** Undefined for other keys, and for values without such parts. */
+export function addressCorrection(key: string, value: string): string | undefined {
+  const rule = ADDRESS_KEYS.find(([pattern]) => pattern.test(key))
+  if (rule === undefined) return undefined
+  const prefix = PREFIX.exec(value)?.[0]
+  const withoutPrefix = value.replace(PREFIX, '')
+  const port = portOf(withoutPrefix)
+  const host = withoutPrefix.slice(0, withoutPrefix.length - (port?.length ?? 0))
+  const bare = host.replace(/^\[|\]$/g, '')
+  const parts = [
+    ...(bare === host ? [] : ['the brackets']),
+    ...(prefix === undefined ? [] : [`the ${prefix.includes('.') ? 'netmask' : 'prefix length'} "${prefix}"`]),
+    ...(port === undefined ? [] : [`the port "${port}"`]),
+  ]
+  if (parts.length === 0 || !/^[\w.:%-]+$/.test(bare)) return undefined
+  const [, portKey] = rule
+  const elsewhere = port === undefined || portKey === undefined ? '' : ` (the port is set by ${portKey})`
+  return `remove ${parts.join(' and ')}, and write ${bare}${elsewhere}`
+}
+
+/** The last group of an IPv6 address looks like a port, so it is one only if the address is complete without it. */
+function portOf(text: string): string | undefined {
+  const port = PORT.exec(text)?.[0]
+  if (port === undefined || numericAddress(text) !== undefined) return undefined
+  const host = text.slice(0, -port.length)
+  return !host.includes(':') || host.endsWith(']') || numericAddress(host) !== undefined ? port : undefined
+}

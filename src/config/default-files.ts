@@ -1,0 +1,34 @@
+// The default locations of the configuration and the key. Installation guides for openais and early corosync 1.x put
+// both into /etc/ais. In: a file name and read access. Out: the path to use.
+
+import { asSystemError } from './errors.js'
+
+const DIRECTORY = '/etc/corosync'
+const OLD_DIRECTORY = '/etc/ais'
+
+type ReadFile = (file: string) => Uint8Array
+
+/** The file in /etc/corosync, unless it exists in /etc/ais only. An unreadable file is never replaced by the other. */
+export function defaultFile(name: 'corosync.conf' | 'authkey', read: ReadFile): string {
+  const [usual, old] = [`${DIRECTORY}/${name}`, `${OLD_DIRECTORY}/${name}`]
+  return isMissing(usual, read) && !isMissing(old, read) ? old : usual
+}
+
+/** `-c`, else the environment, else the default (spec: config 1.2). */
+export function mainFilePath(
+  option: string | undefined,
+  environment: Readonly<Record<string, string | undefined>>,
+  read?: ReadFile,
+): string {
+  const named = option ?? (environment.COROSYNC_MAIN_CONFIG_FILE || undefined)
+  return named ?? (read === undefined ? `${DIRECTORY}/corosync.conf` : defaultFile('corosync.conf', read))
+}
+
+function isMissing(file: string, read: ReadFile): boolean {
+  try {
+    read(file)
+    return false
+  } catch (error) {
+    return ['ENOENT', 'ENOTDIR'].includes(asSystemError(error).code)
+  }
+}
