@@ -2,7 +2,7 @@
 // corosync.conf and loaded like a file, so the same rules apply.
 
 import { CsError } from '../services/errors.js'
-import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX, wrongArgument } from './arguments.js'
+import { checkBoolean, checkObject, checkText, checkWhole, isPromise, U32_MAX, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 
 export interface NodeDescription {
@@ -27,7 +27,10 @@ export interface NodeDescription {
    */
   readonly continueAfterMs?: number
   readonly clusterName?: string
-  /** More keys of the totem section, with their names in corosync.conf. */
+  /**
+   * More keys of the totem section, with their names in corosync.conf. Encryption is set here and nowhere else:
+   * `{ transport: 'knet', secauth: 'on', key }`.
+   */
   readonly totem?: Readonly<Record<string, string | number>>
   /** Keys of the quorum section; `provider: 'corosync_votequorum'` enables votes. */
   readonly quorum?: Readonly<Record<string, string | number>>
@@ -103,6 +106,8 @@ export function checkDescription(description: NodeDescription): void {
   for (const section of ['totem', 'quorum'] as const) {
     const settings = description[section] ?? {}
     checkObject(`config.${section}`, settings)
+    // A forgotten `await`: the promise has no fields, so the node would start without these settings.
+    if (isPromise(settings)) throw wrongArgument(`config.${section}`, 'an object', settings)
     for (const [key, value] of Object.entries(settings)) checkSetting(`config.${section}.${key}`, value)
   }
 }

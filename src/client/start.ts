@@ -19,6 +19,7 @@ import { Cluster } from './cluster.js'
 import { createDgramLink } from './dgram-link.js'
 import { ClusterError, EngineError } from './errors.js'
 import type { EngineLink, EngineListener } from './link.js'
+import { findMisplacedEncryption } from './misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from './node-description.js'
 import { keepLog } from './program-log.js'
 import { WorkerLink } from './worker-link.js'
@@ -206,7 +207,8 @@ function setupOf(configuration: Configuration, options: StartOptions): Executive
   )
 }
 
-async function configurationOf({ config }: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
+async function configurationOf(options: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
+  const { config } = options
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config
   const text = described ? new TextEncoder().encode(configurationText(config)) : undefined
@@ -218,10 +220,19 @@ async function configurationOf({ config }: StartOptions, log: (record: LogRecord
     environment: process.env,
   })
   const { warnings } = result.ok ? result.configuration : result
-  for (const { message } of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
-  if (!result.ok) throw new ConfigurationError(result.problems)
-  if (result.configuration.refusals.length > 0) throw new ConfigurationError(result.configuration.refusals)
+  const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  for (const { message } of warnings) warn(message)
+  const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
+  const problems = [
+    ...misplaced.problems.map(each => ({ stage: 'validation' as const, file: path, line: 0, column: 0, ...each })),
+    ...(result.ok ? result.configuration.refusals : result.problems),
+  ]
+  if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
   if (described) checkSecurity(result.configuration)
+  for (const message of misplaced.warnings) {
+    if (typeof options.log === 'function') warn(message)
+    else process.emitWarning(message)
+  }
   return result.configuration
 }
 
