@@ -6,6 +6,7 @@ import { start } from '../daemon/start.js'
 import { versionText } from '../daemon/version.js'
 import { testConfigurationHere } from './corosync-test-config.js'
 import { translateHere } from './corosync-translate.js'
+import { showDaemonCommandLine } from './daemon-command-line.js'
 
 export async function main(args: readonly string[]): Promise<void> {
   const commandLine = parseCommandLine(args)
@@ -28,6 +29,8 @@ export async function main(args: readonly string[]): Promise<void> {
     process.exitCode = await testConfigurationHere({ ...path, verbose: options.verbose, environment: process.env })
     return
   }
+  // A start in the background runs this program again with -f.
+  if (options.foreground) showDaemonCommandLine(args)
   await start({
     options,
     environment: process.env,

@@ -1,0 +1,19 @@
+// Makes the daemon's command line `/usr/sbin/corosync -f` instead of `node /usr/sbin/corosync -f`. pidof, crmsh and
+// monitoring scripts identify a daemon by the first word. Child processes and `process.execPath` are not affected.
+
+import { basename } from 'node:path'
+import { replaceCommandLine } from '../sys/command-line.js'
+
+const NAME = 'corosync'
+
+export function showDaemonCommandLine(args: readonly string[]): void {
+  const path = process.argv[1] ?? ''
+  // crmsh ends the first word at a space.
+  const isUsable = basename(path) === NAME && !path.includes(' ')
+  try {
+    // The absolute path does not fit if the daemon was started with a much shorter relative one.
+    if (!(isUsable && replaceCommandLine([path, ...args]))) replaceCommandLine([NAME, ...args])
+  } catch {
+    // No /proc, or no native binding. The daemon runs without the first, and its start reports the second.
+  }
+}

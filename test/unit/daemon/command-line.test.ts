@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, describe, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { configurationText } from '../../../src/client/node-description.js'
+import { isSupportedPlatform } from '../../../src/sys/layout.js'
+import { Child } from '../../support/child.js'
+import { freeUdpPort } from '../../support/free-port.js'
+
+const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
+const WAIT_MS = 30_000
+
+async function until(isTrue: () => boolean): Promise<void> {
+  for (const deadline = Date.now() + WAIT_MS; !isTrue(); await delay(20)) assert.ok(Date.now() < deadline, `${isTrue}`)
+}
+
+describe('the command line of the daemon', { skip: isSupportedPlatform() ? false : 'needs the binding' }, () => {
+  let folder: string
+  let pidFile: string
+  let args: string[]
+
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'corosync-command-line-'))
+    pidFile = join(folder, 'pid')
+    const file = join(folder, 'zwölf nodes.conf')
+    const ring = configurationText({
+      nodeId: 1,
+      nodes: [{ nodeId: 1, address: '127.0.0.1' }],
+      port: await freeUdpPort(),
+    })
+    const logging = `logging {\nto_syslog: no\nto_logfile: yes\nlogfile: ${folder}/log\n}\n`
+    writeFileSync(file, `${ring}${logging}system {\nstate_dir: ${folder}\nsched_rr: no\n}\n`)
+    args = ['-c', file, '-l', pidFile]
+  })
+  afterEach(() => rmSync(folder, { recursive: true }))
+
+  /** Runs Node.js with these arguments, and returns what other processes see of the daemon. */
+  async function shown(command: readonly string[], cwd = folder): Promise<string[]> {
+    const read = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '')
+    const env = { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: `corosync-command-line-${process.pid}-` }
+    const child = new Child(process.execPath, [...command, ...args], { cwd, env })
+    try {
+      await until(() => read(join(folder, 'log')).includes('ready to provide service'))
+      const pid = Number(read(pidFile))
+      assert.equal(read(`/proc/${pid}/comm`), 'corosync\n')
+      return read(`/proc/${pid}/cmdline`).replace(/\0+$/, '').split('\0')
+    } finally {
+      if (Number(read(pidFile)) > 0) process.kill(Number(read(pidFile)), 'SIGTERM')
+      await until(() => !existsSync(pidFile))
+      await child.stop()
+    }
+  }
+
+  it('is its path and its arguments, without Node.js and its options', async () => {
+    assert.deepEqual(await shown(['--no-deprecation', COROSYNC, '-f']), [COROSYNC, '-f', ...args])
+  })
+
+  it('is the same in the background', async () => {
+    assert.deepEqual(await shown([COROSYNC]), [COROSYNC, '-f', ...args])
+  })
+
+  it('begins with corosync after a start with a relative path', async () => {
+    const [first, ...rest] = await shown(['corosync', '-f'], dirname(COROSYNC))
+    assert.match(first ?? '', /(^|\/)corosync$/)
+    assert.deepEqual(rest, ['-f', ...args])
+  })
+
+  it('begins with corosync after a start under another name', async () => {
+    symlinkSync(COROSYNC, join(folder, 'engine'))
+    assert.deepEqual(await shown([join(folder, 'engine'), '-f']), ['corosync', '-f', ...args])
+  })
+})
