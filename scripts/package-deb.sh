@@ -25,7 +25,7 @@ umask 022
 program=$root/usr/lib/$name
 mkdir -p "$program"/{conf,dist}
 cp -r bin package.json "$program/"
-cp conf/*.html "$program/conf/"
+cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
 cp -r dist/src "$program/dist/"
 mkdir "$program/dist/programs"
 cp dist/programs/*.{js,json,map} "$program/dist/programs/"
@@ -71,11 +71,10 @@ if [ -e bin/corosync-notifyd ]; then
   install -D -m 644 -t "$root/usr/share/dbus-1/system.d" conf/org.corosync.conf
 fi
 
-# Configuration, documents, the places of state and log.
+# Directories for configuration, state and log; documents. corosync.conf is not in the package: see packaging/deb/common.sh.
 mkdir -p "$root"/etc/corosync/uidgid.d "$root"/var/{lib,log}/corosync "$root/usr/share/doc/$name/examples"
-cp conf/corosync.conf.example.one-node "$root/etc/corosync/corosync.conf"
 cp -r conf/corosync.conf.example.* examples/* "$root/usr/share/doc/$name/examples/"
-cp -r docs/* README.md CONTRIBUTING.md SECURITY.md "$root/usr/share/doc/$name/"
+cp -r docs/* README.md CONTRIBUTING.md SECURITY.md NOTICE "$root/usr/share/doc/$name/"
 # All pages are in one folder there, and all examples in one below it.
 sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' \
   "$root/usr/share/doc/$name/"*.md
@@ -86,6 +85,8 @@ sed -Ei 's#\]\(\.\./\.\./test/#](../test/#g; s#\]\(\.\./\.\./conf/(COROSYNC-MIB)
 find "$root/usr/share/doc/$name/test" -name '*.md' -exec sed -i 's#](../../../docs/#](../../../#g' {} +
 {
   cat LICENSE
+  printf '\n\n'
+  cat NOTICE
   for module in "${modules[@]}"; do
     printf '\n\n%s: %s\n\n' "/usr/lib/$name/$module" "$(node -p 'require(process.argv[1]).license' "./$module/package.json")"
     find "$module" -maxdepth 1 -iname 'LICENSE*' -exec cat {} +
@@ -102,7 +103,11 @@ sed -e "s|@VERSION@|$version|; s|@ARCHITECTURE@|$architecture|; s|@MAINTAINER@|$
   -e "s|@SIZE@|$(du -sk --exclude=DEBIAN "$root" | cut -f1)|" \
   -e "s|@PROVIDES@|$(list "${replaces[@]/%/ (= $corosync)}")|; s|@REPLACES@|$(list "${replaces[@]}")|" \
   packaging/deb/control >"$root/DEBIAN/control"
-install -m 755 packaging/deb/{postinst,prerm,postrm} "$root/DEBIAN/"
+example_sum=$(grep -v '^#' conf/corosync.conf.example.one-node | md5sum)
+for script in preinst postinst prerm postrm; do
+  sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd}' "packaging/deb/$script" | sed "s|@EXAMPLE_SUM@|$example_sum|" >"$root/DEBIAN/$script"
+  chmod 755 "$root/DEBIAN/$script"
+done
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
 (cd "$root" && find . \( -path ./DEBIAN -o -path ./etc \) -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 

@@ -1,8 +1,10 @@
 // The Debian package on a machine that has Debian's corosync: a copy of this one, whose changes lie in memory. It takes
-// the place of the C engine, runs what it installs, and leaves configuration and state when it goes.
+// the place of the C engine, runs what it installs, and leaves configuration and state when it goes. Stand-ins
+// play the packages of Proxmox VE, and an earlier package that had corosync.conf as a conffile.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -13,6 +15,7 @@ const SCRIPT = fileURLToPath(new URL('../../../scripts/package-deb.sh', import.m
 const COMMAND_MS = 60_000
 const DPKG = ['dpkg', '--no-triggers', '--force-depends', '--force-confold']
 const CONFIGURATION = '/etc/corosync/corosync.conf'
+const EXAMPLE = '/usr/lib/corosync-ts/conf/corosync.conf.example.one-node'
 
 describe('the Debian package', { skip: interopSkip() }, () => {
   let testbed: Testbed
@@ -39,11 +42,24 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     return (await run('test', '-e', path)).code === 0
   }
 
+  /** Installs a package that has only one conffile: `path`, as a copy of /conffile. */
+  async function installStandIn(name: string, path: string): Promise<void> {
+    const control = `Package: ${name}\nVersion: 0.0.1\nArchitecture: all\nMaintainer: test\nDescription: stand-in\n`
+    const script = `cd $(mktemp -d); install -D /conffile ".$2"; mkdir -m 755 DEBIAN
+      printf %s "$1" >DEBIAN/control; echo "$2" >DEBIAN/conffiles; dpkg-deb --build . /stand-in.deb`
+    await succeeds('sh', '-ec', script, 'sh', control, path)
+    await succeeds(...DPKG, '--install', '/stand-in.deb')
+  }
+
+  const install = () => succeeds(...DPKG, '--install', '/corosync-ts.deb')
+  const purge = (...names: string[]) => succeeds(...DPKG, '--purge', ...names)
+
   before(async () => {
     testbed = await Testbed.create({ hosts: 1 })
     host = testbed.host(1)
     root = join(host.directory, 'copy/root')
-    const built = spawnSync(SCRIPT, [host.directory], { encoding: 'utf8' })
+    const env = { ...process.env, DPKG_DEB_COMPRESSOR_TYPE: 'none' }
+    const built = spawnSync(SCRIPT, [host.directory], { encoding: 'utf8', env })
     assert.equal(built.status, 0, built.stderr)
     deb = built.stdout.trim()
     const { code, stderr } = await host.run('sh', [
@@ -69,10 +85,23 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   })
 
   it('takes the place of the C engine, and leaves the configuration as it was', async () => {
-    await succeeds(...DPKG, '--install', '/corosync-ts.deb')
+    await install()
     assert.match(await succeeds('corosync', '-v'), /^Implementation: corosync-ts /m)
     assert.match(await succeeds('dpkg', '-s', 'corosync'), /^Status: install ok config-files$/m)
     assert.equal(await succeeds('tail', '-n', '1', CONFIGURATION), '# mine\n')
+  })
+
+  it("has upstream's copyright notice", () => {
+    // Containers often exclude /usr/share/doc from installation.
+    const copyright = readFileSync(join(host.directory, 'files/usr/share/doc/corosync-ts/copyright'), 'utf8')
+    assert.match(copyright, /corosync-ts authors.*MontaVista Software, Inc\..*Red Hat, Inc\./s)
+  })
+
+  it("keeps the configuration when Debian's package is purged", async () => {
+    await purge('corosync')
+    assert.equal(await succeeds('tail', '-n', '1', CONFIGURATION), '# mine\n')
+    // The repair that the documentation gives for the directories that this purge deletes.
+    await install()
   })
 
   it('has units that systemd takes', async () => {
@@ -95,11 +124,22 @@ describe('the Debian package', { skip: interopSkip() }, () => {
   })
 
   it('runs a cluster of one node with the configuration that it brings', async () => {
-    await succeeds('mv', `${CONFIGURATION}.dpkg-dist`, CONFIGURATION)
+    await succeeds('cp', EXAMPLE, CONFIGURATION)
     await succeeds('sed', '-i', 's/^START=.*/START=yes/', '/etc/default/corosync')
     await succeeds('/etc/init.d/corosync', 'start')
     assert.match(await succeeds('corosync-cfgtool', '-s'), /^Local node ID 1, transport knet$/m)
     assert.match(await succeeds('corosync-quorumtool'), /^Quorate: {10}Yes$/m)
+    const pid = (await succeeds('cat', '/run/corosync.pid')).trim()
+    // Other tests run daemons too, so only this daemon and its children count.
+    const family = [pid, ...(await run('pgrep', '-P', pid)).stdout.split('\n')]
+    for (const finder of [['pidof'], ['pgrep', '-x']]) {
+      const found = (await succeeds(...finder, 'corosync')).trim().split(/\s+/)
+      assert.deepEqual(
+        found.filter(each => family.includes(each)),
+        [pid],
+        finder[0],
+      )
+    }
     // What logrotate does after it has renamed the log.
     await succeeds('mv', '/var/log/corosync/corosync.log', '/var/log/corosync/corosync.log.1')
     await succeeds('corosync-cfgtool', '-L')
@@ -121,10 +161,48 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     }
   })
 
-  it('takes them along when it is purged', async () => {
+  it('deletes them when it is purged, if the configuration is still the example', async () => {
     await succeeds(...DPKG, '--purge', 'corosync-ts')
     for (const path of [CONFIGURATION, '/etc/default/corosync', '/var/lib/corosync']) {
       assert.equal(await isThere(path), false, path)
     }
+  })
+
+  it('creates the example on a host that never had corosync, and keeps it once it is edited', async () => {
+    await install()
+    await succeeds('cp', EXAMPLE, '/conffile')
+    await succeeds('cmp', EXAMPLE, CONFIGURATION)
+    await succeeds('sed', '-i', 's/: example/: production/', CONFIGURATION)
+    await purge('corosync-ts')
+    assert.match(await succeeds('cat', CONFIGURATION), /cluster_name: production/)
+    assert.equal(await succeeds('dpkg-divert', '--list', CONFIGURATION), '')
+  })
+
+  it('takes the configuration away from an earlier package without moving it', async () => {
+    await installStandIn('corosync-ts', CONFIGURATION)
+    await succeeds(...DPKG, '--unpack', '/corosync-ts.deb')
+    assert.ok(await isThere(CONFIGURATION))
+    await succeeds(...DPKG, '--configure', 'corosync-ts')
+    await purge('corosync-ts')
+    assert.match(await succeeds('cat', CONFIGURATION), /cluster_name: production/)
+  })
+
+  it('creates no configuration on a host that had corosync without one', async () => {
+    await succeeds('rm', CONFIGURATION)
+    await installStandIn('corosync', '/etc/default/corosync')
+    assert.match(await install(), /does not start until \/etc\/corosync\/corosync\.conf exists/)
+    assert.equal(await isThere(CONFIGURATION), false)
+    await purge('corosync-ts', 'corosync')
+  })
+
+  it('creates none on Proxmox VE, and retires the example that an earlier package left there', async () => {
+    await installStandIn('pve-cluster', '/etc/default/pve-cluster')
+    await install()
+    assert.equal(await isThere(CONFIGURATION), false)
+    await purge('corosync-ts')
+    await installStandIn('corosync-ts', CONFIGURATION)
+    await install()
+    assert.equal(await isThere(CONFIGURATION), false)
+    await succeeds('cmp', EXAMPLE, `${CONFIGURATION}.dpkg-bak`)
   })
 })
