@@ -476,7 +476,8 @@ export class KnetEndpoint implements KnetEndpointApi {
     const wasUp = link.heartbeat.connected
     if (wasUp) this.#down(now, host, link, why)
     if (why !== 'unreachable') return
-    if (!host.reachable) this.#options.upper.refused?.(now, host.nodeId)
+    // A link that fails in silence speaks for a paused daemon or a cable, whatever a firewall says on another link.
+    if (host.links.every(each => each.isRefused(now))) this.#options.upper.refused?.(now, host.nodeId)
     // If the daemon has died, the other links are refused, too.
     else if (wasUp) this.ping(now, host.nodeId)
   }

@@ -123,6 +123,11 @@ export class KnetLink {
     this.down = this.#isOver(now) || (isThere && this.#refusal === 'unreachable') ? 'no-answer' : this.#refusal
   }
 
+  /** The link is down, and the peer's host has recently answered with "port unreachable". */
+  isRefused(now: number): boolean {
+    return !this.heartbeat.connected && this.#refusal === 'unreachable' && !this.#isOver(now)
+  }
+
   #isOver(now: number): boolean {
     return now - this.#refusedAt > Math.max(REFUSAL_MS, 2 * this.#parameters.pingIntervalMs)
   }
