@@ -3,18 +3,15 @@
 // exactly what it added a rotation ago, and a mistake here starves the others.
 
 import type { OrfToken } from '../wire/generation.js'
+import { AdaptiveWindow, visitShare } from './adaptive-window.js'
 import type { TotemParameters } from './parameters.js'
 import { seqLess } from './sequence.js'
 import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
-/** How many messages a member may send in one visit if its ring has agreed on a window: as 17 of 50. */
-export function visitShare(agreedWindow: number): number {
-  return Math.ceil(agreedWindow / 3)
-}
-
 export type FlowLimits = Pick<TotemParameters, 'windowSize' | 'maxMessages' | 'windowOffer'>
 
 export class FlowControl {
+  /** As configured. */
   #windowSize: number
   #maxMessages: number
   /** Messages that this processor sent during the last rotation. */
@@ -24,10 +21,18 @@ export class FlowControl {
   #currentBacklog = 0
   /** Agreed on by the members of the present ring; 0 if there is none. */
   #agreedWindow = 0
+  #adaptive: AdaptiveWindow | undefined
+  /** Messages per visit that this processor may send even if the others use a larger part of the agreed window. */
+  #guaranteed = 0
 
   constructor(limits: FlowLimits) {
     this.#windowSize = limits.windowSize
     this.#maxMessages = limits.maxMessages
+  }
+
+  /** The part of the agreed window that is in use; undefined if the ring has not agreed on one. */
+  get adaptive(): AdaptiveWindow | undefined {
+    return this.#adaptive
   }
 
   /**
@@ -37,6 +42,7 @@ export class FlowControl {
   setLimits({ windowSize, maxMessages, windowOffer }: FlowLimits): void {
     if (this.#agreedWindow !== 0 && windowOffer !== 0) return
     this.#agreedWindow = 0
+    this.#adaptive = undefined
     this.#windowSize = windowSize
     this.#maxMessages = maxMessages
   }
@@ -46,10 +52,13 @@ export class FlowControl {
    * administrator has set another one while the ring was formed. Nobody offers less than the default: such a token is
    * forged.
    */
-  begin({ windowSize, maxMessages, windowOffer }: FlowLimits, agreedWindow: number): void {
+  begin({ windowSize, maxMessages, windowOffer }: FlowLimits, agreedWindow: number, members: number): void {
     this.#agreedWindow = windowOffer === 0 || agreedWindow < windowSize ? 0 : agreedWindow
-    this.#windowSize = this.#agreedWindow || windowSize
-    this.#maxMessages = visitShare(this.#agreedWindow) || maxMessages
+    this.#adaptive = this.#agreedWindow === 0 ? undefined : new AdaptiveWindow(windowSize, agreedWindow)
+    // What each member gets when all of them send: the fcc that a member sees includes its own last visit.
+    this.#guaranteed = Math.max(1, Math.floor(windowSize / (members + 1)))
+    this.#windowSize = windowSize
+    this.#maxMessages = maxMessages
     this.#transmitted = 0
     this.#previousBacklog = 0
     this.#currentBacklog = 0
@@ -57,21 +66,29 @@ export class FlowControl {
 
   /** Messages allowed in this visit, retransmissions included. */
   allowance(token: OrfToken, backlog: number): number {
-    let allowed = this.#maxMessages
-    const window = (this.#windowSize - token.fcc) >>> 0
-    if (allowed > window) allowed = window
     this.#currentBacklog = backlog
-    const total = (token.backlog + backlog - this.#previousBacklog) >>> 0
-    if (total !== 0) {
-      const share = Math.floor(((this.#windowSize * this.#previousBacklog) >>> 0) / total)
-      if (share > 0 && allowed > share) allowed = share
+    const share = this.#shareOf(this.#windowSize, token)
+    if (this.#adaptive === undefined) {
+      const allowed = Math.min(this.#maxMessages, (this.#windowSize - token.fcc) >>> 0)
+      return share > 0 ? Math.min(allowed, share) : allowed
     }
-    return allowed
+    const window = this.#adaptive.size
+    let room = window - token.fcc
+    // A backlog whose share of the configured window rounds to 0 is not limited. Its share of a larger window would be
+    // one or two messages per visit, and a client beside a flood would wait longer than on a ring of C nodes.
+    if (share > 0) room = Math.min(room, this.#shareOf(window, token))
+    return Math.min(visitShare(window), Math.max(room, this.#guaranteed), (this.#agreedWindow - token.fcc) >>> 0)
+  }
+
+  /** This processor's part of a window, in proportion to its backlog; 0 stands for no limit. */
+  #shareOf(window: number, token: OrfToken): number {
+    const total = (token.backlog + this.#currentBacklog - this.#previousBacklog) >>> 0
+    return total === 0 ? 0 : Math.floor(((window * this.#previousBacklog) >>> 0) / total)
   }
 
   /** No new message may be sent while it would push one out of the sort queue that a member could still lack. */
   limitToWindow(allowed: number, lastReleased: number, token: OrfToken): number {
-    const limit = (lastReleased + SORT_QUEUE_SIZE - allowed - this.#windowSize) >>> 0
+    const limit = (lastReleased + SORT_QUEUE_SIZE - allowed - (this.#agreedWindow || this.#windowSize)) >>> 0
     return seqLess(limit, token.seq) ? 0 : allowed
   }
 

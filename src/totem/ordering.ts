@@ -40,14 +40,14 @@ export class Ordering {
 
   /**
    * RECOVERY begins: the numbers of the new ring count from the start. `agreedWindow`: that of its members, 0 if they
-   * have none.
+   * have none. `members`: their number.
    */
-  begin(oldRing: RingId, agreedWindow: number): void {
+  begin(oldRing: RingId, agreedWindow: number, members = 2): void {
     const { firstSeq, timers } = this.#environment
     this.log.beginRecovery(oldRing)
     this.history.begin(firstSeq)
     this.hold.begin(firstSeq)
-    this.#flow.begin(timers.parameters, agreedWindow)
+    this.#flow.begin(timers.parameters, agreedWindow, members)
     this.#served.clear()
   }
 
@@ -68,8 +68,12 @@ export class Ordering {
     const { stats, lower, event, timers } = this.#environment
     const { missCountConst, cancelTokenHoldOnRetransmit } = timers.parameters
     if (log.isRecovering) outbox.dropRecovered()
+    const { adaptive } = this.#flow
+    adaptive?.visitBegins(timers.now, token, timers.parameters)
     let allowed = this.#flow.allowance(token, outbox.waiting)
-    if (token.retransmitCount > 0) event({ kind: 'retransmitList', seqs: requestedSeqs(token) })
+    if (token.retransmitCount > 0) {
+      event({ kind: 'retransmitList', seqs: requestedSeqs(token) })
+    }
 
     const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower)
     stats.mcast_retx += retransmitted
@@ -83,6 +87,7 @@ export class Ordering {
     if (sent > 0 && hold.isHeld) hold.end()
 
     this.#flow.account(token, retransmitted + sent)
+    adaptive?.visitEnds(timers.now, token, hold.isHeld)
     log.advanceAru()
     return retransmitted + sent
   }

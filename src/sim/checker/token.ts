@@ -2,7 +2,7 @@
 // marks, what it numbers and what it lets go of. Out: violations in the model that the other checks use too. Rules that
 // span the ring are kept per ring, the others per processor and ring. Nothing is allocated in a visit.
 
-import { visitShare } from '../../totem/flow-control.js'
+import { visitShare } from '../../totem/adaptive-window.js'
 import type { TotemParameters } from '../../totem/parameters.js'
 import { seqLess, seqLessOrEqual, seqNext } from '../../totem/sequence.js'
 import type { RingIdentity } from '../../totem/types.js'

@@ -88,7 +88,7 @@ describe('what a processor leaves in the token', () => {
 
   it('starts from nothing with a ring', () => {
     const flow = flowAfter(10, 30)
-    flow.begin(LIMITS, 0)
+    flow.begin(LIMITS, 0, 3)
     const first = token({})
     assert.equal(flow.allowance(first, 2), MAX)
     flow.account(first, 2)
@@ -100,16 +100,50 @@ describe('what a processor leaves in the token', () => {
 describe('an agreed window', () => {
   const offering = { ...LIMITS, windowOffer: 300 }
 
-  it('is shared like the configured one', () => {
+  /** On a ring of four that uses this much of a window of 300. */
+  function using(size: number): FlowControl {
     const flow = new FlowControl(offering)
-    flow.begin(offering, 300)
-    assert.equal(flow.allowance(token({}), 0), 100)
-    assert.equal(flow.allowance(token({ fcc: 290 }), 0), 10)
+    flow.begin(offering, 300, 4)
+    flow.adaptive!.size = size
+    return flow
+  }
+
+  it('starts as the configured one', () => {
+    const flow = new FlowControl(offering)
+    flow.begin(offering, 300, 4)
+    assert.equal(flow.allowance(token({}), 0), MAX)
+    assert.equal(flow.allowance(token({ fcc: WINDOW - 12 }), 0), 12)
+  })
+
+  it('is shared like the configured one', () => {
+    assert.equal(using(300).allowance(token({}), 0), 100)
+    assert.equal(using(300).allowance(token({ fcc: 260 }), 0), 40)
+    assert.equal(using(120).allowance(token({}), 0), 40)
+  })
+
+  it('leaves a share to a member that has backed off further than the others', () => {
+    for (const fcc of [WINDOW, 100, 200]) assert.equal(using(WINDOW).allowance(token({ fcc }), 5), 10)
+  })
+
+  it('is never exceeded for that share', () => {
+    assert.equal(using(WINDOW).allowance(token({ fcc: 297 }), 5), 3)
+  })
+
+  it('lets a short backlog beside a flood send no less than the configured window would', () => {
+    for (const backlog of [1, 10, 45, 60, 200, 1000]) {
+      const allowed = [new FlowControl(LIMITS), using(WINDOW), using(300)].map(flow => {
+        const passing = token({ fcc: MAX, backlog: 2800 })
+        flow.allowance(passing, backlog)
+        flow.account(passing, 1)
+        return flow.allowance(passing, backlog)
+      })
+      assert.equal(Math.min(...allowed), allowed[0], `${backlog} messages: ${allowed}`)
+    }
   })
 
   it('that nobody offers does not count', () => {
     const flow = new FlowControl(offering)
-    flow.begin(offering, 3)
+    flow.begin(offering, 3, 3)
     assert.equal(flow.allowance(token({}), 0), MAX)
   })
 })
