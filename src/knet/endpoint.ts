@@ -495,6 +495,12 @@ export class KnetEndpoint implements KnetEndpointApi {
     if (link !== undefined) link.stats[`tx_${kind}_errors`]++
   }
 
+  /** The kernel had no room for a datagram, and the driver will send it again. */
+  sendRetried(path: number, kind: SentKind): void {
+    const link = this.#links[path]
+    if (link !== undefined) link.stats[`tx_${kind}_retries`]++
+  }
+
   #hostOf(link: KnetLink | undefined): KnetHost | undefined {
     if (link !== undefined) for (const host of this.#hosts.values()) if (host.links.includes(link)) return host
     return undefined

@@ -1,6 +1,6 @@
 // The way out of knet on real sockets: datagrams that the endpoint put together wait in a slab and leave as runs, one
 // system call per run and path. In: datagrams with their paths. Out: datagrams on the sockets of their links, what the
-// kernel says of paths. The protocol above recovers from what fails.
+// kernel says of paths. What the kernel has no room for is sent later; the protocol above recovers from what fails.
 
 import type { KnetOutput, ProbeResult, SentKind } from '../../knet/types.js'
 import { RateLimitedLog } from '../../log/rate-limit.js'
@@ -11,7 +11,7 @@ import type { TransportStats } from '../../net/stats.js'
 import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../sys/datagrams.js'
 import { Errno } from '../../sys/errno.js'
 import { NativeMemory, sysError } from '../../sys/native.js'
-import { RunSender } from './run-sender.js'
+import { QueuedSender } from './queued-sender.js'
 
 /**
  * When so much waits it leaves: peers open it while this node seals the next, and the memory stays in the processor's
@@ -42,6 +42,8 @@ export interface PathFailures {
   /** The MTU that the kernel named last when it refused a datagram of this socket; 0 for none. */
   takeLocalMtu(): number
   sendFailed(path: number, errno: number, kind: SentKind): void
+  /** The kernel had no room, and the datagram waits. */
+  sendRetried?(path: number, kind: SentKind): void
 }
 
 export class KnetTransmitter implements KnetOutput {
@@ -53,27 +55,46 @@ export class KnetTransmitter implements KnetOutput {
   /** The paths of each run. */
   readonly #paths: (readonly number[])[] = new Array(RUNS_MAX).fill([])
   readonly #kinds: SentKind[] = new Array(RUNS_MAX).fill('data')
-  /** Of the run that is being sent. */
-  #kind: SentKind = 'data'
-  readonly #sender: RunSender
+  readonly #sender: QueuedSender
   readonly #failures: RateLimitedLog
 
   constructor(options: KnetTransmitterOptions) {
-    const { paths, sockaddrs, offload, stats, log, failures } = options
-    const slab = new NativeMemory(SLAB_BYTES)
+    const { paths, sockaddrs, fds, offload, stats, log, clock, failures } = options
+    const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
     this.#options = options
     this.bytes = slab.bytes
     this.arenas = [slab]
-    this.#runs = new SendRuns(slab.bytes, RUNS_MAX)
+    this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
-    this.#sender = new RunSender({
+    this.#sender = new QueuedSender({
       sender: new DatagramSender(slab, sockaddrs, paths.lengths),
+      slab: slab.bytes,
+      spare: SLAB_BYTES,
+      fdOf: path => fds[path]!,
       offload,
       stats,
       log,
-      failed: (path, errno, datagrams) => this.#failed(path, errno, datagrams),
+      clock,
+      failed: (path, errno, datagrams, kind) => this.#failed(path, errno, datagrams, kind),
+      delayed: (path, kind) => failures.sendRetried?.(path, kind),
       mayRetry: fd => failures.takeErrors(fd),
     })
+  }
+
+  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
+  get retryAt(): number {
+    return this.#sender.retryAt
+  }
+
+  /** A member of the ring requests lost messages. */
+  lossReported(): void {
+    this.#sender.lossReported()
+  }
+
+  /** The last flush; it blocks for a short time while datagrams wait. */
+  finish(): void {
+    this.flush()
+    this.#sender.finish()
   }
 
   /** Paths or sockets changed. */
@@ -98,6 +119,8 @@ export class KnetTransmitter implements KnetOutput {
 
   flush(): void {
     const runs = this.#runs
+    const sender = this.#sender
+    sender.beginBatch()
     if (runs.empty) return
     const { starts, lengths, segments, frames } = runs
     const { count } = runs
@@ -107,24 +130,24 @@ export class KnetTransmitter implements KnetOutput {
       const length = lengths[r]!
       const segment = segments[r]!
       const datagrams = frames[r]!
-      this.#kind = this.#kinds[r]!
+      const kind = this.#kinds[r]!
       // A token goes in the same call as the data before it, and last: by then everybody has those.
-      const joined = runs.takesNext(r) ? this.#onlyPath(r + 1, paths) : -1
+      const joined = runs.takesNext(r) && this.#kinds[r + 1] === kind ? this.#onlyPath(r + 1, paths) : -1
       for (let i = 0; i < paths.length; i++) {
-        if (paths[i] !== joined) this.#sendRun(paths[i]!, start, length, segment, datagrams)
+        if (paths[i] !== joined) sender.sendRun(paths[i]!, start, length, segment, datagrams, kind)
       }
-      if (joined >= 0) this.#sendRun(joined, start, length + lengths[++r]!, segment, datagrams + 1)
+      if (joined >= 0) sender.sendRun(joined, start, length + lengths[++r]!, segment, datagrams + 1, kind)
     }
     runs.clear()
   }
 
   probe(length: number, path: number): ProbeResult {
-    const { failures } = this.#options
-    const fd = this.#fdOf(path)
+    const { fds, failures } = this.#options
+    const fd = fds[path]!
     if (fd < 0) return 'failed'
     failures.takeLocalMtu()
     // Behind whatever waits, where it was put together; the next datagram may take its place.
-    const errno = this.#sender.send(fd, path, this.#runs.end, length, 0)
+    const errno = this.#sender.probe(fd, path, this.#runs.end, length)
     if (errno === 0) return 'sent'
     if (errno !== Errno.EMSGSIZE && errno !== Errno.EPERM) return 'failed'
     return failures.takeLocalMtu() || 'too big'
@@ -136,21 +159,11 @@ export class KnetTransmitter implements KnetOutput {
     return next.length === 1 && paths.includes(next[0]!) ? next[0]! : -1
   }
 
-  #sendRun(path: number, start: number, length: number, segment: number, datagrams: number): void {
-    const fd = this.#fdOf(path)
-    if (fd < 0) this.#options.stats.unsentLinkDown += datagrams
-    else this.#sender.sendRun(fd, path, start, length, segment, datagrams)
-  }
-
-  #fdOf(path: number): number {
-    return this.#options.fds[path]!
-  }
-
-  #failed(path: number, errno: number, datagrams: number): void {
+  #failed(path: number, errno: number, datagrams: number, kind: SentKind): void {
     const { stats, clock, failures } = this.#options
     stats.sendFailures += datagrams
     stats.continuousSendFailures++
-    failures.sendFailed(path, errno, this.#kind)
+    failures.sendFailed(path, errno, kind)
     const now = clock()
     if (!this.#failures.ready(now)) return
     this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${sysError(errno, 'sendmsg').message}`)

@@ -9,9 +9,12 @@ import { sockaddrPort } from '../../sys/sockaddr.js'
 export class PlainErrors {
   readonly #book: AddressBook
   readonly #queue = new ErrorQueue()
+  readonly #collects: boolean
   #refusing: number[] = []
 
-  constructor(book: AddressBook) {
+  /** `collects`: false if refusals are only to be cleared from the socket. */
+  constructor(book: AddressBook, collects = true) {
+    this.#collects = collects
     this.#book = book
   }
 
@@ -26,7 +29,7 @@ export class PlainErrors {
     for (let i = 0; i < ERRORS_PER_TURN && queue.next(fd); i++) {
       earlier ||= !queue.local
       const { bytes } = queue.destination
-      if (!queue.isRefusal || sockaddrPort(bytes, 0) !== this.#book.port) continue
+      if (!this.#collects || !queue.isRefusal || sockaddrPort(bytes, 0) !== this.#book.port) continue
       const member = this.#book.bySource(bytes, 0)
       if (member !== undefined) this.#refusing.push(member.nodeId)
     }

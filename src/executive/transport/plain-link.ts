@@ -30,7 +30,7 @@ export interface PlainLinkOptions {
   readonly mayStartDown: boolean
   /** Addresses are learned from join messages. */
   readonly learn: boolean
-  /** The sockets report hosts that refuse datagrams. */
+  /** `errors` collects the hosts that refuse datagrams. */
   readonly keepsErrors: boolean
   /** The interface is there for the first time, or missing where that is allowed. */
   readonly started: (now: number) => void
@@ -43,7 +43,7 @@ export class PlainLink {
   readonly transmitter: Transmitter
   readonly receiver: Receiver
   readonly state: LinkState
-  readonly errors: PlainErrors | undefined
+  readonly errors: PlainErrors
   readonly #config: PlainTransportConfig
   readonly #host: TransportHost
   #sockets: RingSockets | undefined
@@ -58,9 +58,9 @@ export class PlainLink {
     const sockaddrs = new NativeMemory(ADDRESS_PLACES * SOCKADDR_SIZE)
     this.book = new AddressBook(config.port, sockaddrs.bytes)
     this.#fillBook()
-    const errors = keepsErrors ? new PlainErrors(this.book) : undefined
+    const errors = new PlainErrors(this.book, keepsErrors)
     this.errors = errors
-    const mayRetry = (fd: number, errno: number): boolean => errors?.wasEarlier(fd, errno) ?? false
+    const mayRetry = (fd: number, errno: number): boolean => errors.wasEarlier(fd, errno)
     this.transmitter = new Transmitter(this.book, sockaddrs, offload, stats, host.log, host.clock, mayRetry)
     const blockUnlisted = config.transport === 'udpu' && config.blockUnlistedIps
     this.receiver = new Receiver({ host, book: this.book, nodeId, blockUnlisted, learn, stats, refusals, errors })
@@ -134,6 +134,7 @@ export class PlainLink {
   }
 
   close(): void {
+    this.transmitter.finish()
     this.#closeSockets()
   }
 
@@ -143,7 +144,8 @@ export class PlainLink {
     this.#sockets = opened
     this.book.setScope(at.index)
     try {
-      if (this.errors !== undefined) opened.sender.keepErrors()
+      // Without this, the kernel does not report a full transmit queue either.
+      opened.sender.keepErrors()
       this.receiver.use(opened, at.address)
     } catch (error) {
       if (!(error instanceof SysError)) throw error

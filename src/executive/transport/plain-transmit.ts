@@ -1,5 +1,6 @@
 // The way out of the executive: frames wait in a slab and leave as runs, one system call per run and destination, at
-// the end of a turn and before every token. Failed sends are counted; the protocol recovers.
+// the end of a turn and before every token. What the kernel has no room for is sent later. Failed sends are counted; the
+// protocol recovers.
 
 import { RateLimitedLog } from '../../log/rate-limit.js'
 import type { LogSink } from '../../log/types.js'
@@ -8,7 +9,7 @@ import { SendRuns } from '../../net/send-runs.js'
 import type { TransportStats } from '../../net/stats.js'
 import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../sys/datagrams.js'
 import { NativeMemory, sysError } from '../../sys/native.js'
-import { RunSender } from './run-sender.js'
+import { QueuedSender } from './queued-sender.js'
 
 /** Room for a token visit's worth of the largest frames; a fuller slab is sent at once. */
 const SLAB_BYTES = 2 * 1024 * 1024
@@ -19,7 +20,7 @@ export class Transmitter {
   readonly arenas: readonly NativeMemory[]
   readonly #runs: SendRuns
   readonly #slab: NativeMemory
-  readonly #sender: RunSender
+  readonly #sender: QueuedSender
   readonly #stats: TransportStats
   readonly #clock: () => number
   readonly #failures: RateLimitedLog
@@ -37,16 +38,42 @@ export class Transmitter {
     /** See RunSenderOptions. */
     mayRetry: (fd: number, errno: number) => boolean = () => false,
   ) {
-    const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
+    // Behind the runs: a place for a token that does not fit, and the sender's.
+    const slab = new NativeMemory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#slab = slab
-    const sender = new DatagramSender(slab, sockaddrs, book.lengths)
-    const failed = (place: number, errno: number, frames: number) => this.#failed(place, errno, frames)
-    this.#sender = new RunSender({ sender, offload, stats, log, failed, mayRetry })
+    this.#sender = new QueuedSender({
+      sender: new DatagramSender(slab, sockaddrs, book.lengths),
+      slab: slab.bytes,
+      spare: SLAB_BYTES + DATAGRAM_SIZE_MAX,
+      fdOf: () => this.#fd,
+      offload,
+      stats,
+      log,
+      clock,
+      failed: (place, errno, frames) => this.#failed(place, errno, frames),
+      mayRetry,
+    })
     this.#stats = stats
     this.#clock = clock
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
+  }
+
+  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
+  get retryAt(): number {
+    return this.#sender.retryAt
+  }
+
+  /** A member of the ring requests lost messages. */
+  lossReported(): void {
+    this.#sender.lossReported()
+  }
+
+  /** The last flush; it blocks for a short time while datagrams wait. */
+  finish(): void {
+    this.flush()
+    this.#sender.finish()
   }
 
   /** The socket to send from, and to which places; -1 while the link is down. */
@@ -73,6 +100,7 @@ export class Transmitter {
       return
     }
     const runs = this.#runs
+    this.#sender.beginBatch()
     const at = runs.fits(len) ? runs.putBehind(buf, off, len) : this.#putAside(buf, off, len)
     const joined = at < SLAB_BYTES && runs.extendsLast(len) && this.#targets.includes(place)
     for (let t = 0; t < this.#targets.length; t++) {
@@ -80,12 +108,13 @@ export class Transmitter {
       if (!joined || this.#targets[t] !== place) this.#sendRuns(this.#targets[t]!, runs.count, 0)
     }
     if (joined) this.#sendRuns(place, runs.count, len)
-    else this.#sender.sendOne(this.#fd, place, at, len)
+    else this.#sender.sendRun(place, at, len, len, 1, 'data')
     runs.clear()
   }
 
   flush(): void {
     const runs = this.#runs
+    this.#sender.beginBatch()
     if (runs.empty) return
     for (let t = 0; t < this.#targets.length; t++) this.#sendRuns(this.#targets[t]!, runs.count, 0)
     runs.clear()
@@ -102,7 +131,7 @@ export class Transmitter {
     for (let r = 0; r < count; r++) {
       const extra = r === count - 1 ? more : 0
       const datagrams = frames[r]! + (extra === 0 ? 0 : 1)
-      this.#sender.sendRun(this.#fd, place, starts[r]!, lengths[r]! + extra, segments[r]!, datagrams)
+      this.#sender.sendRun(place, starts[r]!, lengths[r]! + extra, segments[r]!, datagrams, 'data')
     }
   }
 

@@ -189,6 +189,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
     return count
   }
 
+  lossReported(): void {
+    for (const link of this.#links) link.transmitter.lossReported()
+  }
+
   receiveRoom(): number {
     return Math.min(...this.#links.map(link => link.receiveRoom))
   }
@@ -212,7 +216,9 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   nextDeadline(): number {
     if (this.#interfaces.changed) return Number.NEGATIVE_INFINITY
-    return Math.min(this.#nextCheck(), this.#rings.nextDeadline())
+    let next = Math.min(this.#nextCheck(), this.#rings.nextDeadline())
+    for (const link of this.#links) next = Math.min(next, link.transmitter.retryAt)
+    return next
   }
 
   #nextCheck(): number {

@@ -1,0 +1,116 @@
+// Datagrams that the kernel had no room for, kept until it has. One token visit over knet is up to 17 frames of 64 KiB
+// for every peer, which is more than the transmit queue of an interface holds. If the rest were dropped, the token
+// would be dropped with it, and the retransmissions would overflow the queue again.
+// In: runs of datagrams, the time. Out: the same runs, offered again. Knows nothing of sockets.
+
+/** The kernel does not signal when an interface has room again, so it is polled. */
+export const RETRY_MS = 1
+/**
+ * A path that takes nothing for this long is blocked. The kernel reports a full queue for some other faults, too: an
+ * interface without carrier, an egress filter, a virtual interface whose peer has a smaller MTU.
+ */
+export const STALL_MS = 250
+/** Bytes that may wait for one path: more than a default window of the largest frames. The excess is dropped. */
+export const PATH_BYTES_MAX = 4 * 1048576
+
+/** Datagrams for one path. */
+export interface WaitingRun {
+  readonly path: number
+  /** The size of each datagram; the last may be shorter. */
+  readonly segment: number
+  /** The datagrams that are still to be sent, back to back. */
+  bytes: Uint8Array
+}
+
+export interface BacklogOutput<Run> {
+  /**
+   * Returns how many bytes from the start of the run were sent or have failed. A datagram for which `isBlocked` is true
+   * has failed if the kernel has no room for it.
+   */
+  send(run: Run): number
+  dropped(run: Run): void
+}
+
+export class SendBacklog<Run extends WaitingRun> {
+  /** When `retry` has work to do; Infinity while nothing waits. */
+  retryAt = Number.POSITIVE_INFINITY
+  readonly #output: BacklogOutput<Run>
+  /** One queue for all paths, because the token must not overtake the messages that it counts. */
+  readonly #ordered: Run[] = []
+  #urgent: { readonly run: Run; readonly expiresAt: number }[] = []
+  readonly #waitingBytes = new Map<number, number>()
+  /** By path: the smallest datagram that has stalled there. */
+  readonly #blockedSizes = new Map<number, number>()
+  #progressAt = 0
+
+  constructor(output: BacklogOutput<Run>) {
+    this.#output = output
+  }
+
+  /** While this is true, further ordered runs have to be added instead of sent. */
+  get hasOrdered(): boolean {
+    return this.#ordered.length > 0
+  }
+
+  /** Such a datagram must not wait: it would delay the other paths, again and again. */
+  isBlocked(path: number, size: number): boolean {
+    return size >= (this.#blockedSizes.get(path) ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** The kernel has taken a datagram of this size. */
+  noteSent(path: number, size: number): void {
+    if (this.#blockedSizes.size > 0 && this.isBlocked(path, size)) this.#blockedSizes.delete(path)
+  }
+
+  /** Keeps a run that must leave behind all that were added before. */
+  addOrdered(now: number, run: Run): void {
+    const waiting = (this.#waitingBytes.get(run.path) ?? 0) + run.bytes.length
+    if (waiting > PATH_BYTES_MAX) {
+      this.#output.dropped(run)
+      return
+    }
+    if (!this.hasOrdered) this.#progressAt = now
+    this.#ordered.push(run)
+    this.#waitingBytes.set(run.path, waiting)
+    this.retryAt = Math.min(this.retryAt, now + RETRY_MS)
+  }
+
+  /** Keeps a heartbeat or probe. It gets the first free room, delays nothing else, and is dropped after STALL_MS. */
+  addUrgent(now: number, run: Run): void {
+    this.#urgent.push({ run, expiresAt: now + STALL_MS })
+    this.retryAt = Math.min(this.retryAt, now + RETRY_MS)
+  }
+
+  /** Sends as much as the kernel takes. */
+  retry(now: number): void {
+    if (now < this.retryAt) return
+    this.#urgent = this.#urgent.filter(({ run, expiresAt }) => {
+      run.bytes = run.bytes.subarray(this.#output.send(run))
+      if (run.bytes.length === 0) return false
+      if (now >= expiresAt) this.#output.dropped(run)
+      return now < expiresAt
+    })
+    this.#retryOrdered(now)
+    this.retryAt = this.hasOrdered || this.#urgent.length > 0 ? now + RETRY_MS : Number.POSITIVE_INFINITY
+  }
+
+  #retryOrdered(now: number): void {
+    // One stall finds all blocked paths, because those of one interface fail together.
+    let isStalled = false
+    let done = 0
+    for (let run = this.#ordered[0]; run !== undefined; run = this.#ordered[done]) {
+      const taken = this.#output.send(run)
+      if (taken > 0) this.#progressAt = now
+      run.bytes = run.bytes.subarray(taken)
+      this.#waitingBytes.set(run.path, this.#waitingBytes.get(run.path)! - taken)
+      if (run.bytes.length === 0) {
+        done++
+        continue
+      }
+      isStalled ||= now - this.#progressAt >= STALL_MS
+      if (!isStalled) break
+      this.#blockedSizes.set(run.path, Math.min(run.segment, run.bytes.length))
+    }
+    this.#ordered.splice(0, done)
+  }
+}
