@@ -2,6 +2,7 @@
 // so every verdict is false. Anyone can run it. --write records the table in docs/failure-detection.md.
 
 import { parseArgs } from 'node:util'
+import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'
 import { Prng } from '../src/sim/prng.js'
 import { defaultTimers } from '../src/sim/scenario.js'
@@ -36,20 +37,22 @@ const overload: Trouble = (prng, host, forMs) => ({
 const pause: Trouble = (prng, host, forMs) => ({ kind: 'pause', host, forMs, inputFirst: prng.chance(0.5) })
 const forge: Trouble = (prng, host, forMs) => ({ kind: 'forge', from: host, to: other(prng, host), everyMs: 5, forMs })
 const reject: Trouble = (prng, host, forMs) => ({ kind: 'reject', host, senders: [other(prng, host)], link: 0, forMs })
+const firewalls = (links: number): Trouble[] => [(prng, _, forMs) => chooseFirewall(prng, NODES, links, forMs)]
 
 const BUSY = [overload, pause]
-const WITH_KEY = { removesSilentHosts: true }
+const NO = { usesDeathNotices: false }
+const YES = { removesDeadDaemons: true }
+const BOTH = { ...YES, removesSilentHosts: true }
 const CASES: readonly (readonly [ring: string, setting: Partial<Setting>, faults: string, troubles: Trouble[]])[] = [
-  ['udpu, timeouts alone', { totem: { removesDeadDaemons: false } }, 'overload, pauses', BUSY],
-  ['udpu', {}, 'overload, pauses', BUSY],
-  ['knet', { links: 1 }, 'overload, pauses', BUSY],
-  ['udpu with the key, two C nodes', { totem: WITH_KEY, passive: [1, 2] }, 'overload, pauses', BUSY],
-  ['knet with the key, two C nodes', { totem: WITH_KEY, passive: [1, 2], links: 1 }, 'overload, pauses', BUSY],
-  ['udpu', {}, 'forged refusals', [forge]],
-  ['knet, two C nodes', { passive: [1, 2], links: 1 }, 'forged refusals', [forge]],
-  ['udpu', {}, 'a firewall rejects', [reject]],
-  ['knet', { links: 1 }, 'a firewall rejects', [reject]],
-  ['two links of knet, two C nodes', { passive: [1, 2], links: 2 }, 'a firewall rejects on one', [reject]],
+  ['udpu, `no`', { totem: NO }, 'firewalls', firewalls(1)],
+  ['udpu, default', {}, 'firewalls', firewalls(1)],
+  ['knet, `no`', { totem: NO, links: 1 }, 'firewalls', firewalls(1)],
+  ['knet, default', { links: 1 }, 'firewalls', firewalls(1)],
+  ['two links of knet, default, two C nodes', { passive: [1, 2], links: 2 }, 'firewalls', firewalls(2)],
+  ['knet, default', { links: 1 }, 'overload, pauses, forged refusals', [...BUSY, forge]],
+  ['udpu, both keys, two C nodes', { totem: BOTH, passive: [1, 2] }, 'overload, pauses', BUSY],
+  ['knet, both keys, two C nodes', { totem: BOTH, passive: [1, 2], links: 1 }, 'overload, pauses', BUSY],
+  ['udpu, `yes`', { totem: YES }, 'forged refusals, a firewall rejects one sender', [forge, reject]],
 ]
 
 function faultsOf(seed: number, troubles: readonly Trouble[]): ScheduledFault[] {

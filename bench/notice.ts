@@ -28,7 +28,7 @@ Measures the time from a fault on one node until all survivors have a ring witho
 
   --nodes LIST      sizes of the rings (3,8,16)
   --rings LIST      c, ours, ours+key, mixed, mixed+key (all)
-                    mixed: odd nodes are ours, even nodes are C
+                    mixed: nodes 3, 5, 7, ... are C; the node that fails is ours
                     +key: our nodes have remove_silent_hosts: yes
   --faults LIST     kill, freeze, cut, power-off (all)
   --transport LIST  knet, udpu (knet)
@@ -49,7 +49,7 @@ interface RingKind {
   readonly ourTotem: string
 }
 
-const alternating = (node: number): Engine => (node % 2 === 1 ? 'ours' : 'c')
+const alternating = (node: number): Engine => (node > VICTIM && node % 2 === 1 ? 'c' : 'ours')
 
 const RINGS = {
   c: { title: 'C', engineOf: () => 'c', ourTotem: '' },

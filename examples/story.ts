@@ -161,7 +161,7 @@ async function story(port: number): Promise<KvNode[]> {
   const formedMs = elapsed()
 
   let since = performance.now()
-  tell('Node 3 is killed (SIGKILL). Its host refuses the packets of the others.')
+  tell('Node 3 is killed (SIGKILL). Its host sends a death notice.')
   const marks = [one.mark, two.mark]
   await three.kill()
   tell('Meanwhile they keep writing: their messages wait for the new ring.')

@@ -9,9 +9,9 @@ import type { SimNodeFactory } from './sim-node.js'
 import { type RunResult, Simulation, type SimulationOptions } from './simulation.js'
 import { wireOfHost } from './wire.js'
 
-export function factoryFor(scenario: Scenario): SimNodeFactory {
+/** `factory`: the engine, which gets the scenario's transport below it. */
+export function factoryFor(scenario: Scenario, factory: SimNodeFactory = engineOf(scenario)): SimNodeFactory {
   const { knet, rings } = scenario
-  const factory = engineOf(scenario)
   if (rings !== undefined) return (config, services) => new RingsNode(rings, factory, config, services)
   return knet === undefined ? factory : (config, services) => new KnetNode(knet, factory, config, services)
 }

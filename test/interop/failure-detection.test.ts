@@ -10,7 +10,8 @@ import { type DaemonKind, ServiceCluster } from '../support/service-cluster.js'
 import { interopSkip, pause, type RingConfig, until } from '../support/testbed.js'
 
 const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
-const TIMERS = '  token: 120000\n  token_retransmit: 100\n  remove_silent_hosts: yes\n'
+const TIMERS = '  token: 120000\n  token_retransmit: 100\n'
+const DETECTORS = '  remove_dead_daemons: yes\n  remove_silent_hosts: yes\n'
 /** Twice the time after which a silent host is gone. */
 const STAYS_MS = 3000
 const KINDS: readonly DaemonKind[] = ['c', 'ours', 'c', 'ours']
@@ -22,6 +23,8 @@ const RINGS: readonly (readonly [name: string, config: Omit<RingConfig, 'totem'>
   ['two links of encrypted knet', { transport: 'knet' }],
 ]
 
+const DEFAULT_KINDS: readonly DaemonKind[] = ['ours', 'ours', 'c', 'ours']
+
 /** Links that come up soon, and that no busy machine takes down. */
 function knetLines(keyFile: string): string {
   const link = (number: number) =>
@@ -29,22 +32,59 @@ function knetLines(keyFile: string): string {
   return cryptoLines('aes256/sha256', writeKey(keyFile, 1)) + link(0) + link(1)
 }
 
+async function formRing(
+  kinds: readonly DaemonKind[],
+  config: Omit<RingConfig, 'totem'>,
+  lines: string,
+  created: (cluster: ServiceCluster) => void,
+) {
+  const isKnet = config.transport === 'knet'
+  const cluster = await ServiceCluster.create(kinds, {}, { links: isKnet ? 2 : 1 })
+  created(cluster)
+  const totem = (node: number) => lines + (isKnet ? knetLines(join(cluster.host(node).directory, 'authkey')) : '')
+  cluster.testbed.configure({ ...config, totem })
+  // Daemons that start at the same moment may wait for consensus.
+  for (const node of cluster.nodes) {
+    cluster.start(node)
+    await cluster.settled(cluster.nodes.slice(0, node))
+  }
+}
+
 for (const [name, config] of RINGS) {
+  describe(`killed daemons with default settings over ${name}`, { skip: interopSkip() }, () => {
+    let cluster: ServiceCluster
+    before(() =>
+      formRing(DEFAULT_KINDS, config, TIMERS, created => {
+        cluster = created
+      }),
+    )
+    after(() => cluster?.down())
+
+    it('are removed on a death notice, unless quorum depends on them', async () => {
+      await cluster.stop(4, 'SIGKILL')
+      await cluster.settled([1, 2, 3])
+      assert.match(cluster.log(1), /its host sent a death notice\. failed=4/)
+      assert.doesNotMatch(cluster.log(3), /bad magic|too short|Invalid packet/)
+      await cluster.stop(2, 'SIGKILL')
+      await until(
+        'the notice of node 2',
+        30_000,
+        () => /node 2 has exited\. It stays a member/.test(cluster.log(1)) || undefined,
+      )
+      assert.doesNotMatch(cluster.log(1), /non-primary/)
+    })
+  })
+
   describe(`a ring of our daemons and C daemons over ${name}`, { skip: interopSkip() }, () => {
     const isKnet = config.transport === 'knet'
     const links = isKnet ? [0, 1] : [0]
     let cluster: ServiceCluster
 
-    before(async () => {
-      cluster = await ServiceCluster.create(KINDS, {}, { links: isKnet ? 2 : 1 })
-      const totem = (node: number) => TIMERS + (isKnet ? knetLines(join(cluster.host(node).directory, 'authkey')) : '')
-      cluster.testbed.configure({ ...config, totem })
-      // Daemons that start at the same moment may wait for consensus.
-      for (const node of cluster.nodes) {
-        cluster.start(node)
-        await cluster.settled(cluster.nodes.slice(0, node))
-      }
-    })
+    before(() =>
+      formRing(KINDS, config, TIMERS + DETECTORS, created => {
+        cluster = created
+      }),
+    )
     after(() => cluster?.down())
 
     const rings = () => cluster.log(2).match(/A new membership/g)?.length

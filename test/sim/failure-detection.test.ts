@@ -1,4 +1,4 @@
-// Evidence instead of timeouts, with the default timers: how soon a failed node is gone, and what does not count as
+// The opt-in detectors, by refusals and by silence, with the default timers: how soon a failed node is gone, and what does not count as
 // evidence. `npm run bench:alarms` runs false evidence for a whole day.
 
 import assert from 'node:assert/strict'
@@ -21,7 +21,8 @@ const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [
 ]
 
 function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
-  const seen = watchCluster(setting, faults, watchMs)
+  const totem = { usesDeathNotices: false, removesDeadDaemons: true, ...setting.totem }
+  const seen = watchCluster({ ...setting, totem }, faults, watchMs)
   assert.deepEqual(seen.result.violations, [], formatFailure(seen.result))
   return seen
 }
@@ -213,6 +214,35 @@ describe('one link of two that is rejected for good', () => {
       const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2], link, forMs: LONG }
       assertUndisturbed(watch({ nodes: 3, links: 2, passive: [1], totem: WITH_KEY }, [reject], 30_000))
     }
+  })
+})
+
+describe('a spare link that is rejected for good', () => {
+  it('is no evidence while the other link is silent', () => {
+    const spare: ScheduledFault = {
+      atMs: -5000,
+      fault: { kind: 'reject', host: 1, senders: [0, 2], link: 1, forMs: LONG },
+    }
+    const pause: Fault = { kind: 'pause', host: 1, forMs: 2900, inputFirst: true }
+    const cable: Fault = { kind: 'link', link: 0, senders: [1], receivers: [0, 2], loss: 1, extraMs: 0, forMs: 2900 }
+    for (const fault of [pause, cable]) {
+      assert.deepEqual(eventsOf(watch({ nodes: 3, links: 2 }, [spare, fault], 12_000), 'failedByEvidence'), [])
+    }
+  })
+})
+
+describe('refusals from a node that quorum depends on', () => {
+  it('leave it a member, so that firewalls on all hosts do not cost the quorum', () => {
+    const all: Fault = {
+      kind: 'firewall',
+      hosts: hosts(3),
+      link: 0,
+      count: 1,
+      incoming: true,
+      outgoing: false,
+      forMs: 1000,
+    }
+    assert.deepEqual(watch({ nodes: 3, quorum: {} }, [all], 10_000).lostQuorum, [])
   })
 })
 

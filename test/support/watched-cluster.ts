@@ -1,13 +1,17 @@
 // A simulated cluster with the daemon's default timers that has formed its ring, meets some faults, and is watched
 // while they last. In: its size and kind, the faults. Out: what the nodes did about them.
 
+import { ClusterNode } from '../../src/node/node.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { QUIET_NETWORK } from '../../src/sim/network.js'
-import { runScenario } from '../../src/sim/run.js'
+import { factoryFor } from '../../src/sim/run.js'
 import { defaultTimers, generateScenario, type Scenario } from '../../src/sim/scenario.js'
-import type { RunResult } from '../../src/sim/simulation.js'
+import type { SimNodeFactory } from '../../src/sim/sim-node.js'
+import { type RunResult, Simulation } from '../../src/sim/simulation.js'
+import { wireOfHost } from '../../src/sim/wire.js'
 import type { TotemEvent } from '../../src/totem/events.js'
 import type { TotemParameters } from '../../src/totem/parameters.js'
+import { type VotequorumConfig, votequorumMap } from './votequorum-map.js'
 
 /** So long between two messages that there are none. */
 export const IDLE = 1e7
@@ -21,6 +25,12 @@ export interface Setting {
   readonly totem?: Partial<TotemParameters>
   /** Hosts that behave like C daemons. */
   readonly passive?: readonly number[]
+  /** Hosts that run a release without death notices, which probes and trusts refusals. */
+  readonly older?: readonly number[]
+  /** Turns votequorum on. */
+  readonly quorum?: Omit<VotequorumConfig, 'nodes'>
+  /** Actions that no fault describes. The times count like those of the faults. */
+  readonly actions?: readonly (readonly [atMs: number, action: (simulation: Simulation, now: number) => void])[]
   /** Mean pause between two messages of a node. */
   readonly gapMs?: number
   readonly loss?: number
@@ -36,6 +46,8 @@ export interface Seen {
   readonly changes: number
   /** The last ring of each node, by node id. */
   readonly rings: ReadonlyMap<number, readonly number[]>
+  /** The nodes that have logged a loss of quorum in that time, ascending. */
+  readonly lostQuorum: readonly number[]
 }
 
 /** The faults begin together, unless they have a time of their own, and are watched for `watchMs`. */
@@ -45,12 +57,16 @@ export function watchCluster(setting: Setting, faults: readonly (Fault | Schedul
   const rings = new Map<number, readonly number[]>()
   const changes = new Map<number, number>()
   let lastChangeMs = 0
-  const result = runScenario(scenario, {
+  const lostQuorum = new Set<number>()
+  const simulation = new Simulation(scenario, {
+    factory: factoryFor(scenario, setting.quorum && withVotes(setting.quorum)),
+    wire: wireOfHost,
     observe: happened => {
       const { time, nodeId } = happened
       const ms = time - beginMs
       if (ms >= watchMs) return
       if (happened.kind === 'totem' && ms >= 0) events.push({ ms, nodeId, event: happened.event })
+      if (happened.kind === 'log' && ms >= 0 && happened.message.includes('non-primary')) lostQuorum.add(nodeId)
       if (happened.kind !== 'configured' || happened.change.kind !== 'regular') return
       rings.set(nodeId, happened.change.members)
       if (ms < 0) return
@@ -58,7 +74,25 @@ export function watchCluster(setting: Setting, faults: readonly (Fault | Schedul
       changes.set(nodeId, (changes.get(nodeId) ?? 0) + 1)
     },
   })
-  return { result, events, lastChangeMs, changes: Math.max(0, ...changes.values()), rings }
+  for (const [atMs, action] of setting.actions ?? []) {
+    simulation.queue.pushAction(beginMs + atMs, now => action(simulation, now))
+  }
+  const result = simulation.run()
+  return {
+    result,
+    events,
+    lastChangeMs,
+    changes: Math.max(0, ...changes.values()),
+    rings,
+    lostQuorum: [...lostQuorum].sort(),
+  }
+}
+
+function withVotes(quorum: Omit<VotequorumConfig, 'nodes'>): SimNodeFactory {
+  return (config, { output, random, observer }) => {
+    const map = votequorumMap(config.nodeId, { nodes: config.memberNodeIds, ...quorum })
+    return new ClusterNode({ config, output, random, observer, map, strict: true })
+  }
 }
 
 type Timed<K> = Extract<TotemEvent, { kind: K }> & { readonly ms: number; readonly nodeId: number }
@@ -83,6 +117,12 @@ function scenarioOf(
     nodeIds: Array.from({ length: nodes }, (_, host) => host + 1),
     totem,
     passive,
+    ...(setting.older && {
+      misconfigured: setting.older.map(host => ({
+        host,
+        totem: { usesDeathNotices: false, removesDeadDaemons: true },
+      })),
+    }),
     startMs: Array.from({ length: nodes }, (_, host) => host / nodes),
     conditions: { ...QUIET_NETWORK, loss },
     ...(links === undefined

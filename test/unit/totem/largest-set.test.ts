@@ -26,6 +26,30 @@ describe('the largest set of nodes that all reach each other', () => {
     )
   })
 
+  it('has the most votes of all subsets, and is the largest of those', () => {
+    const node = fc.integer({ min: 1, max: 8 })
+    const way = fc.record({ from: node, to: node }).filter(({ from, to }) => from !== to)
+    fc.assert(
+      fc.property(
+        fc.array(way, { maxLength: 16 }),
+        fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }),
+        (ways, votes) => {
+          const votesOf = (nodeId: number) => votes[nodeId - 1]!
+          const score = (set: number[]) => set.reduce((sum, nodeId) => sum + 100 * votesOf(nodeId) + 1, 0)
+          const isWhole = (set: number[]) => !ways.some(({ from, to }) => set.includes(from) && set.includes(to))
+          const subsets = upTo(256).map(bits => upTo(8).filter(nodeId => (bits >> (nodeId - 1)) & 1))
+          const found = largestSet(upTo(8), ways, {
+            votesOf,
+            wouldHaveQuorum: () => false,
+            tieBreaker: () => undefined,
+          })
+          assert.ok(isWhole(found))
+          assert.equal(score(found), Math.max(...subsets.filter(isWhole).map(score)))
+        },
+      ),
+    )
+  })
+
   it('is found for 384 nodes in triangles, where a full search would never end', () => {
     const ways = upTo(384).map(from => ({ from, to: from % 3 === 0 ? from - 2 : from + 1 }))
     assert.equal(largestSet(upTo(384), ways).length, 128)

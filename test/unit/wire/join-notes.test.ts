@@ -14,6 +14,7 @@ const NOTES: JoinNotes = {
   evidence: new Map([
     [5, 'silent'],
     [4, 'refused'],
+    [2, 'exited'],
   ]),
   unheard: [2, 4, 5],
   lastRing: [1, 2, 3],
@@ -50,6 +51,13 @@ describe('notes in a join', () => {
   it('take four bytes when they are empty, and still differ from no notes', () => {
     assert.equal(written(EMPTY_NOTES).length, written(undefined).length + 4)
     assert.deepEqual(read(written(EMPTY_NOTES)).notes, EMPTY_NOTES)
+  })
+
+  it('have the hash of the death notice behind the bytes that an older release reads', () => {
+    const notes = { ...NOTES, deathHash: Uint8Array.from({ length: 16 }, (_, i) => i) }
+    assert.deepEqual(read(written(notes)).notes, notes)
+    assert.deepEqual(written(notes).subarray(0, -16), written(NOTES))
+    assert.deepEqual(read(written(notes).subarray(0, -1)).notes, NOTES)
   })
 
   it('stand behind the bytes that a C daemon reads', () => {

@@ -1,0 +1,197 @@
+// Failure detection with default settings: a death notice removes a node early, nothing else does, and neither a
+// notice nor a partial cut costs a quorum that the timeouts would keep.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { SimDeathNotice } from '../../src/sim/death-notice.js'
+import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
+import { formatFailure } from '../../src/sim/trace.js'
+import { eventsOf, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+
+const LONG = 1e6
+const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [
+  ['udpu', {}],
+  ['two links of knet', { links: 2 }],
+]
+
+function watch(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
+  const seen = watchCluster({ quorum: {}, ...setting }, faults, watchMs)
+  assert.deepEqual(seen.result.violations, [], formatFailure(seen.result))
+  return seen
+}
+
+const crash = (host: number, forMs = LONG): Fault => ({ kind: 'crash', host, forMs })
+const removedEarly = (seen: Seen) => [...new Set(eventsOf(seen, 'failedByEvidence').flatMap(({ nodeIds }) => nodeIds))]
+
+function assertRing(seen: Seen, members: number[], withinMs = LONG): void {
+  for (const nodeId of members) assert.deepEqual(seen.rings.get(nodeId), members, `node ${nodeId}`)
+  assert.ok(seen.lastChangeMs <= withinMs, `after ${seen.lastChangeMs} ms`)
+}
+
+for (const [name, network] of NETWORKS) {
+  describe(`a daemon that is killed, over ${name}`, () => {
+    it('is gone within 0.3 s, wherever it is in the ring', () => {
+      for (const host of [0, 1, 2]) {
+        const others = [1, 2, 3].filter(nodeId => nodeId !== host + 1)
+        assertRing(watch({ nodes: 3, seed: host + 1, ...network }, [crash(host)], 1000), others, 300)
+      }
+      assertRing(watch({ nodes: 2, quorum: { quorum: { two_node: 1 } }, ...network }, [crash(0)], 1000), [2], 300)
+    })
+
+    it('is gone as soon with others, and among C daemons', () => {
+      assertRing(watch({ nodes: 7, ...network }, [crash(2), crash(3), crash(4)], 1000), [1, 2, 6, 7], 300)
+      assertRing(watch({ nodes: 5, passive: [0, 3, 4], ...network }, [crash(2)], 1000), [1, 2, 4, 5], 300)
+    })
+
+    it('is gone as soon after each restart', () => {
+      const seen = watch({ nodes: 3, ...network }, [{ atMs: -9000, fault: crash(1, 500) }, crash(1)], 1000)
+      assertRing(seen, [1, 3], 300)
+    })
+
+    it('stays until the timeouts if it is a C daemon, if its host is gone too, or with `no`', () => {
+      const cases: [Partial<Setting>, Fault][] = [
+        [{ passive: [1] }, crash(1)],
+        [{}, { kind: 'poweroff', host: 1, forMs: LONG }],
+        [{ totem: { usesDeathNotices: false } }, crash(1)],
+      ]
+      for (const [setting, fault] of cases)
+        assert.equal(watch({ nodes: 3, ...setting, ...network }, [fault], 2500).changes, 0)
+    })
+
+    it('costs no quorum if it restarts while another node is down', () => {
+      const seen = watch({ nodes: 3, ...network }, [{ atMs: -5000, fault: crash(2) }, crash(1, 1500)], 15_000)
+      assert.deepEqual(eventsOf(seen, 'removalDeferred').length, 1)
+      assertRing(seen, [1, 2])
+      assert.deepEqual(seen.lostQuorum, [])
+    })
+
+    it('costs no quorum if it has the deciding votes, or wins ties', () => {
+      const weighted = watch({ nodes: 3, quorum: { votes: { 2: 3 } }, ...network }, [crash(1, 1500)], 9000)
+      const ties = { nodes: 2, quorum: { quorum: { auto_tie_breaker: 1 } }, ...network }
+      for (const seen of [weighted, watch(ties, [crash(0, 1500)], 9000)])
+        assert.deepEqual([removedEarly(seen), seen.lostQuorum], [[], []])
+      assertRing(watch(ties, [crash(1)], 1000), [1], 300)
+    })
+
+    it('costs no quorum if another node fails at the same time, and one of them returns', () => {
+      const off: Fault = { kind: 'poweroff', host: 2, forMs: LONG }
+      for (const restartMs of [200, 1000, 2500]) {
+        for (const other of [off, crash(2), { atMs: 30, fault: crash(2) }]) {
+          const seen = watch({ nodes: 3, ...network }, [crash(1, restartMs), other], 20_000)
+          assertRing(seen, [1, 2])
+          assert.deepEqual(seen.lostQuorum, [], `${restartMs} ms, ${JSON.stringify(other)}`)
+        }
+      }
+    })
+
+    it('leaves a paused node token plus consensus to return', () => {
+      const pause: Fault = { kind: 'pause', host: 2, forMs: 8000, inputFirst: true }
+      const seen = watch({ nodes: 5, ...network }, [crash(1), pause], 15_000)
+      assertRing(seen, [1, 3, 4, 5])
+      assert.deepEqual(
+        eventsOf(seen, 'silentProcessors').filter(({ nodeId }) => nodeId !== 3),
+        [],
+      )
+    })
+  })
+
+  describe(`a death notice about a running daemon, over ${name}`, () => {
+    const send = (incarnation: number): NonNullable<Setting['actions']> => {
+      const notice = new SimDeathNotice(2, incarnation)
+      notice.setRecipients([1, 3])
+      return [[0, (simulation, now) => simulation.hosts[1]!.sendDeathNotice(now, notice)]]
+    }
+
+    it('is rejected if it has a wrong secret, or that of the run before', () => {
+      const forged = watch({ nodes: 3, actions: send(77), ...network }, [], 2000)
+      const replayed = watch({ nodes: 3, actions: send(1), ...network }, [{ atMs: -9000, fault: crash(1, 100) }], 2000)
+      for (const seen of [forged, replayed]) {
+        assert.equal(seen.changes, 0)
+        assert.notDeepEqual(eventsOf(seen, 'deathNoticeRejected'), [])
+      }
+    })
+  })
+
+  describe(`firewalls that reject for a second, over ${name}`, () => {
+    it('change nothing, on any hosts and in any direction', () => {
+      const totem = { tokenTimeoutMs: 10_000, consensusMs: 12_000 }
+      for (const hosts of [[1], [0, 2], [0, 1, 2]]) {
+        for (const [incoming, outgoing] of [
+          [true, false],
+          [false, true],
+          [true, true],
+        ] as const) {
+          const fault: Fault = { kind: 'firewall', hosts, link: 0, count: 2, incoming, outgoing, forMs: 1000 }
+          assert.equal(watch({ nodes: 3, totem, ...network }, [fault], 25_000).changes, 0, JSON.stringify(fault))
+        }
+      }
+    })
+  })
+}
+
+describe('an idle ring', () => {
+  const packetsInTenSeconds = (setting: Partial<Setting>): number => {
+    const sent: number[] = []
+    const actions = [0, 10_000].map((atMs): NonNullable<Setting['actions']>[number] => [
+      atMs,
+      ({ network }) => sent.push(network.sent),
+    ])
+    watch({ nodes: 4, actions, ...setting }, [], 11_000)
+    return sent[1]! - sent[0]!
+  }
+
+  it('has no more packets than a ring without early removal', () => {
+    assert.ok(packetsInTenSeconds({}) < 1.05 * packetsInTenSeconds({ totem: { usesDeathNotices: false } }))
+  })
+})
+
+describe('a member of an older release', () => {
+  it('gets the probes and answers that keep it from removing a node behind a rejecting firewall', () => {
+    for (const passive of [[], [2, 3]]) {
+      const reject: Fault = { kind: 'reject', host: 1, senders: [0, 2, 3], link: 0, forMs: 1000 }
+      const seen = watch({ nodes: 4, older: [0], passive }, [reject], 10_000)
+      assert.deepEqual([removedEarly(seen), seen.changes], [[], 0])
+    }
+  })
+
+  it('follows the other nodes when they get a notice', () => {
+    assertRing(watch({ nodes: 5, older: [0] }, [crash(2)], 1000), [1, 2, 4, 5], 300)
+  })
+})
+
+describe('a partial cut among nodes with unequal votes', () => {
+  const cuts = (...pairs: [number, number][]): Fault[] =>
+    pairs.flatMap(([a, b]): Fault[] => [
+      { kind: 'cut', from: a - 1, to: b - 1, forMs: LONG },
+      { kind: 'cut', from: b - 1, to: a - 1, forMs: LONG },
+    ])
+  const CASES: readonly (readonly [name: string, setting: Setting, faults: Fault[], wanted: number[]])[] = [
+    ['the node that has a vote', { nodes: 3, quorum: { votes: { 1: 0 } } }, cuts([1, 3]), [2, 3]],
+    ['a smaller set that has quorum', { nodes: 5, quorum: { votes: { 5: 4 } } }, cuts([5, 1], [5, 2], [5, 3]), [4, 5]],
+    ['the quorate set with more votes', { nodes: 5, quorum: { votes: { 5: 2 } } }, cuts([4, 5]), [1, 2, 3, 5]],
+    [
+      'the half that has the tie-breaker',
+      { nodes: 4, quorum: { quorum: { auto_tie_breaker: 1, auto_tie_breaker_node: 'highest' } } },
+      cuts([1, 3], [1, 4], [2, 4]),
+      [3, 4],
+    ],
+  ]
+
+  for (const [name, setting, faults, wanted] of CASES) {
+    it(`keeps ${name}`, () => {
+      for (const [seed, network] of [1, 2, 3].flatMap(seed => NETWORKS.map(([, each]) => [seed, each] as const))) {
+        const seen = watch({ ...setting, seed, ...network }, faults, 60_000)
+        assertRing(seen, wanted, 30_000)
+        assert.deepEqual(
+          seen.lostQuorum.filter(nodeId => wanted.includes(nodeId)),
+          [],
+          `seed ${seed}`,
+        )
+      }
+    })
+  }
+
+  it('goes by size while a node of an older release takes part, because that node does', () => {
+    assertRing(watch({ nodes: 3, older: [1], quorum: { votes: { 1: 0 } } }, cuts([1, 3]), 60_000), [1, 2], 30_000)
+  })
+})
