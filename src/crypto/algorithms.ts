@@ -3,6 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { openSsl } from '../sys/openssl.js'
+import { BuiltInHmac } from './hmac.js'
 import { NodePrimitives } from './node-primitives.js'
 import { OpenSslPrimitives } from './openssl-primitives.js'
 import { type Cipher, type Primitives, UnavailableAlgorithmError } from './primitives.js'
@@ -30,7 +31,7 @@ export function createPrimitives(
   if (digest === undefined) throw new UnavailableAlgorithmError(hash)
   const copy = Buffer.from(key)
   const library = direct === false ? undefined : openSsl()
-  return library === undefined
-    ? new NodePrimitives(cipher, hash, digest, copy)
-    : new OpenSslPrimitives(library, cipher, hash, digest, copy)
+  if (library === undefined) return new NodePrimitives(cipher, hash, digest, copy)
+  const loaded = cipher && { ...cipher, algorithm: library.EVP_get_cipherbyname(cipher.name) }
+  return new OpenSslPrimitives(library, loaded, new BuiltInHmac(library, hash, copy), digest, copy)
 }

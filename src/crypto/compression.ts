@@ -78,6 +78,18 @@ export function createCompression(options: CompressionOptions): PacketCompressio
   return new Compression(options)
 }
 
+/** Why this host cannot compress with this model, if so. Tries a missing library again: it may be installed by now. */
+export function compressionProblem(name: string): string | undefined {
+  const model = MODELS.find(candidate => candidate.name === name)
+  if (model === undefined) return `unknown compression model '${name}'`
+  if (codecs.get(model) === undefined) codecs.delete(model)
+  return codecOf(model) === undefined ? missingLibrary(model) : undefined
+}
+
+function missingLibrary({ name, library, packageName }: Model): string {
+  return `${name} needs ${library}, which cannot be loaded (Debian: ${packageName})`
+}
+
 /** Of this thread, by model; undefined where the library is missing. */
 const codecs = new Map<Model, Codec | undefined>()
 
@@ -155,11 +167,7 @@ class Compression implements PacketCompression {
     return works
   }
 
-  #sayMissing({ name, library, packageName }: Model, consequence: string): void {
-    this.#log(
-      'error',
-      'KNET',
-      `compress: ${name} needs ${library}, which cannot be loaded (Debian: ${packageName}); ${consequence}`,
-    )
+  #sayMissing(model: Model, consequence: string): void {
+    this.#log('error', 'KNET', `compress: ${missingLibrary(model)}; ${consequence}`)
   }
 }

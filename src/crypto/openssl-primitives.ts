@@ -3,28 +3,32 @@
 
 import type { Buffer } from 'node:buffer'
 import { addressOf, NativeMemory } from '../sys/native.js'
-import type { OpenSsl } from '../sys/openssl.js'
-import { type Cipher, type Primitives, UnavailableAlgorithmError } from './primitives.js'
+import type { CipherFunctions } from '../sys/openssl.js'
+import type { Hmac } from './hmac.js'
+import { type Cipher, must, type Primitives, UnavailableAlgorithmError } from './primitives.js'
 import { SALT_BYTES } from './salts.js'
 
-/** What is kept outside V8's heap and has to be given back. */
+export interface LoadedCipher extends Cipher {
+  /** The library's EVP_CIPHER; 0 if it has none. */
+  readonly algorithm: number
+}
+
+/** What is kept outside V8's heap and has to be freed. */
 interface Contexts {
-  readonly library: OpenSsl
-  readonly hmac: number
+  readonly library: CipherFunctions
   readonly encryption: number
   readonly decryption: number
 }
 
 /** Keys that are no longer used are wiped by OpenSSL when their contexts are freed. */
-const abandoned = new FinalizationRegistry<Contexts>(({ library, hmac, encryption, decryption }) => {
-  library.HMAC_CTX_free(hmac)
+const abandoned = new FinalizationRegistry<Contexts>(({ library, encryption, decryption }) => {
   library.EVP_CIPHER_CTX_free(encryption)
   library.EVP_CIPHER_CTX_free(decryption)
 })
 
 export class OpenSslPrimitives implements Primitives {
-  readonly #library: OpenSsl
-  readonly #hmac: number
+  readonly #library: CipherFunctions
+  readonly #hmac: Hmac
   readonly #encryption: number
   readonly #decryption: number
   readonly #digestBytes: number
@@ -34,28 +38,25 @@ export class OpenSslPrimitives implements Primitives {
   readonly #length: number
 
   /** Without a cipher, it only signs. Throws UnavailableAlgorithmError. */
-  constructor(library: OpenSsl, cipher: Cipher | undefined, hash: string, digestBytes: number, key: Buffer) {
+  constructor(
+    library: CipherFunctions,
+    cipher: LoadedCipher | undefined,
+    hmac: Hmac,
+    digestBytes: number,
+    key: Buffer,
+  ) {
     this.#library = library
     this.#digestBytes = digestBytes
     this.#blockBytes = cipher?.blockBytes ?? 0
     this.#scratch = new NativeMemory(digestBytes + 8)
     this.#length = this.#scratch.address + digestBytes
-    this.#hmac = library.HMAC_CTX_new()
+    this.#hmac = hmac
     this.#encryption = library.EVP_CIPHER_CTX_new()
     this.#decryption = library.EVP_CIPHER_CTX_new()
-    abandoned.register(this, {
-      library,
-      hmac: this.#hmac,
-      encryption: this.#encryption,
-      decryption: this.#decryption,
-    })
-    const address = addressOf(key)
-    const digest = library.EVP_get_digestbyname(hash)
-    if (digest === 0 || library.HMAC_Init_ex(this.#hmac, address, key.length, digest, 0) !== 1) {
-      throw new UnavailableAlgorithmError(hash)
-    }
+    abandoned.register(this, { library, encryption: this.#encryption, decryption: this.#decryption })
     if (cipher === undefined) return
-    const algorithm = library.EVP_get_cipherbyname(cipher.name)
+    const address = addressOf(key)
+    const { algorithm } = cipher
     for (const [context, encrypt] of [
       [this.#encryption, 1],
       [this.#decryption, 0],
@@ -95,23 +96,12 @@ export class OpenSslPrimitives implements Primitives {
 
   sign(bytes: Uint8Array, off: number, length: number, at: number): void {
     const begin = addressOf(bytes)
-    this.#digest(begin + off, length, begin + at)
+    this.#hmac.digest(begin + off, length, begin + at)
   }
 
   verify(bytes: Uint8Array, off: number, length: number, at: number): boolean {
     const begin = addressOf(bytes)
-    this.#digest(begin + off, length, this.#scratch.address)
+    this.#hmac.digest(begin + off, length, this.#scratch.address)
     return this.#library.CRYPTO_memcmp(this.#scratch.address, begin + at, this.#digestBytes) === 0
   }
-
-  #digest(from: number, length: number, to: number): void {
-    must(this.#library.HMAC_Init_ex(this.#hmac, 0, 0, 0, 0))
-    must(this.#library.HMAC_Update(this.#hmac, from, length))
-    must(this.#library.HMAC_Final(this.#hmac, to, 0))
-  }
-}
-
-/** Nothing can fail here but memory. To go on would leave the digest of another packet where this one's belongs. */
-function must(result: number): void {
-  if (result !== 1) throw new Error('OpenSSL failed')
 }

@@ -21,12 +21,36 @@ export interface Primitives {
   verify(bytes: Uint8Array, off: number, length: number, at: number): boolean
 }
 
-/** What this machine's OpenSSL does not offer: md5 where only approved algorithms are allowed, for instance. */
+interface Unavailability extends ErrorOptions {
+  /** The message, if the reason is not the OpenSSL of Node.js. */
+  readonly reason?: string
+  readonly help?: string
+}
+
+/** An algorithm that cannot be used on this host: md5 where only approved algorithms are allowed, for instance. */
 export class UnavailableAlgorithmError extends Error {
   readonly code = 'UNAVAILABLE_ALGORITHM'
+  readonly algorithm: string
+  /** How to correct it. */
+  readonly help: string
 
-  constructor(algorithm: string, options?: ErrorOptions) {
-    super(`OpenSSL in this Node.js does not support ${algorithm}`, options)
+  constructor(algorithm: string, options: Unavailability = {}) {
+    super(options.reason ?? `OpenSSL in this Node.js does not support ${algorithm}`, options)
     this.name = 'UnavailableAlgorithmError'
+    this.algorithm = algorithm
+    this.help = options.help ?? 'choose a crypto_cipher and a crypto_hash that openssl.cnf allows, on every node'
   }
+}
+
+export function forbiddenByHost(algorithm: string): UnavailableAlgorithmError {
+  const reason = `this host's OpenSSL policy (openssl.cnf, FIPS mode) does not allow ${algorithm}`
+  return new UnavailableAlgorithmError(algorithm, { reason })
+}
+
+/**
+ * Checks the result of an OpenSSL call that fails only without memory. To continue would leave the digest of another
+ * packet where this one's belongs.
+ */
+export function must(result: number): void {
+  if (result !== 1) throw new Error('OpenSSL failed')
 }

@@ -10,12 +10,13 @@ const POOL_SALTS = 256
 /** Writes a salt at `off`. */
 export type SaltSource = (bytes: Uint8Array, off: number) => void
 
-export function randomSalts(): SaltSource {
+/** `fill`: the random generator. */
+export function randomSalts(fill: (pool: Uint8Array) => void = randomFillSync): SaltSource {
   const pool = new Uint8Array(POOL_SALTS * SALT_BYTES)
   let next = pool.length
   return (bytes, off) => {
     if (next === pool.length) {
-      randomFillSync(pool)
+      fill(pool)
       next = 0
     }
     for (let i = 0; i < SALT_BYTES; i++) bytes[off + i] = pool[next + i]!

@@ -5,6 +5,7 @@
 // The shift register is seventeen variables. A step does not move their values: it is written out with other variables
 // than the step before, and after seventeen steps the first ones have their turn again.
 
+import { UnavailableAlgorithmError } from './primitives.js'
 import { SALT_BYTES } from './salts.js'
 import {
   add,
@@ -164,8 +165,14 @@ function multiples(value: number): number {
   return (product(0xd0) << 24) | (product(0x2b) << 16) | (product(0x43) << 8) | product(0x67)
 }
 
-/** `end`: where the caller's part of the memory ends. */
+/** `end`: where the caller's part of the memory ends. Throws UnavailableAlgorithmError. */
 export function createSober128(end: number): Sober128 {
+  if (!('WebAssembly' in globalThis)) {
+    throw new UnavailableAlgorithmError('SOBER-128', {
+      reason: 'secauth of corosync 1.4 (SOBER-128) needs WebAssembly, which Node.js does not have with --jitless',
+      help: 'run Node.js without --jitless, and the daemon without MemoryDenyWriteExecute',
+    })
+  }
   const functions = instantiate([key(128), key(16), stream()], end) as unknown as Sober128
   // WebAssembly's memory has the lowest byte first on every machine.
   const words = new DataView(functions.memory.buffer)

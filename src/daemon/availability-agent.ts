@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { AGENT_CLOSE_MS } from '../amf/times.js'
 import type { Logger } from '../log/logger.js'
 import type { LogLevel } from '../log/types.js'
+import { inheritedNodeFlags } from '../sys/jit.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.url))
 const PAUSE_MS = 500
@@ -105,7 +106,7 @@ export class AvailabilityAgent {
     const env = { ...process.env, COROSYNC_IPC_PREFIX: ipcPrefix, COROSYNC_AMF_CONFIG_FILE: file }
     const begun = performance.now()
     // A separate session, so that signals of the terminal reach only the daemon.
-    const child = spawn(process.execPath, command, {
+    const child = spawn(process.execPath, [...inheritedNodeFlags(), ...command], {
       cwd: '/',
       env,
       detached: true,

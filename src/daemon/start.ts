@@ -19,12 +19,14 @@ import { readPriority } from '../config/refusals.js'
 import type { LoggingConfiguration, SchedulingConfiguration } from '../config/types.js'
 import { startExecutive } from '../executive/handle.js'
 import { HOST_FILES, resolveHost } from '../executive/host.js'
+import { withHostCrypto } from '../executive/host-crypto.js'
 import { type ExecutiveSetup, executiveSetup } from '../executive/setup.js'
 import type { LogFilterState } from '../log/filter.js'
 import { Logger } from '../log/logger.js'
 import { SYSLOG_SOCKET } from '../log/targets.js'
 import { EngineRecording } from '../recorder/engine-recording.js'
 import { TraceFile } from '../recorder/trace-file.js'
+import { isJitless } from '../sys/jit.js'
 import { native } from '../sys/native.js'
 import { lockFile, setThreadName } from '../sys/thread.js'
 import { openUnixDatagrams } from '../sys/unix-datagram.js'
@@ -41,6 +43,7 @@ import { BUILT_IN_FEATURES, COROSYNC_VERSION, packageVersion } from './version.j
 const DEFAULT_LOCK_FILE = '/var/run/corosync.pid'
 /** The process name that ps, pgrep and top show. */
 const PROCESS_NAME = 'corosync'
+const JITLESS = 'Node.js runs with --jitless: the daemon needs several times more CPU time for each message.'
 
 export interface DaemonStartOptions {
   readonly options: DaemonOptions
@@ -75,7 +78,11 @@ export async function start({
   const loaded = await load(path, environment, here)
   if (!loaded.ok) return refuseFile(loaded, directory, logger)
   const logging = absoluteLogFiles(loaded.configuration.logging, directory)
-  const configuration = { ...loaded.configuration, logging, scheduling: scheduling(loaded.configuration, options) }
+  const configuration = withHostCrypto({
+    ...loaded.configuration,
+    logging,
+    scheduling: scheduling(loaded.configuration, options),
+  })
   const recordFile = options.recordFile === undefined ? undefined : resolve(directory, options.recordFile)
   const obstacle = findObstacle(configuration, options, recordFile)
 
@@ -258,6 +265,7 @@ function banner(logger: Logger): void {
 function announce(configuration: Configuration, logger: Logger): void {
   banner(logger)
   for (const warning of configuration.warnings) logger.log('warning', 'MAIN', warning.message)
+  if (isJitless()) logger.log('warning', 'MAIN', JITLESS)
   for (const { text } of amfProblemLines(configuration.availability)) logger.log('error', 'MAIN', text)
   const { wire, transport, nodeId } = configuration
   logger.log(

@@ -95,7 +95,8 @@ export function ringsParts(wire: WireGeneration, security: LegacySecurity | unde
   }
 }
 
-function datagramSecurity(security: LegacySecurity): DatagramSecurity {
+/** Throws UnavailableAlgorithmError. */
+export function datagramSecurity(security: LegacySecurity): DatagramSecurity {
   if (security.wire === '2.4') return createSecurity2x(security)
   const { accept, cipher, key } = security
   return createSecurity1x({ accept, type: cipher, key })

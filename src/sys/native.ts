@@ -109,9 +109,17 @@ const SIGNATURES: Readonly<Record<Exclude<keyof Native, keyof typeof OPTIONAL>, 
     strerror: ['str', ['int']],
   }
 
+interface LoadOptions {
+  /** RTLD_DEEPBIND: the library calls its own functions, even where Node.js exports others of the same names. */
+  readonly deep?: boolean
+}
+
 /** What a library needs that calls back. */
 export interface CallbackBinding {
-  load(path: string | null): { func(name: string, result: string, parameters: readonly string[]): unknown }
+  load(
+    path: string | null,
+    options?: LoadOptions,
+  ): { func(name: string, result: string, parameters: readonly string[]): unknown }
   struct(name: string, fields: Readonly<Record<string, string>>): unknown
   /** A type of functions, as a C declaration. */
   proto(declaration: string): unknown
@@ -151,8 +159,12 @@ export type Signatures<Functions> = Readonly<Record<keyof Functions, readonly [s
  * The named functions of a library (null: what the process itself has loaded). Throws where it or one of them is
  * missing.
  */
-export function bindFunctions<Functions>(path: string | null, signatures: Signatures<Functions>): Functions {
-  const loaded = library().load(path)
+export function bindFunctions<Functions>(
+  path: string | null,
+  signatures: Signatures<Functions>,
+  options: LoadOptions = {},
+): Functions {
+  const loaded = library().load(path, options)
   const bound: Record<string, unknown> = {}
   for (const [name, [result, parameters]] of Object.entries<readonly [string, readonly string[]]>(signatures)) {
     bound[name] = loaded.func(name, result, parameters)

@@ -12,6 +12,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { BUNDLE_ADVICE, isInPlace } from '../../sys/bundle.js'
+import { inheritedNodeFlags } from '../../sys/jit.js'
 import type { GuardedCommand, GuardMessage, GuardReport } from './guard-messages.js'
 import { signalGroup } from './process-table.js'
 
@@ -65,7 +66,7 @@ function startGuard(): void {
   if (guard !== undefined) return
   const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
   // In a group of its own: what ends this program with its group leaves the guard alone.
-  const child = spawn(process.execPath, [...FLAGS, program, `${process.pid}`], {
+  const child = spawn(process.execPath, [...inheritedNodeFlags(), ...FLAGS, program, `${process.pid}`], {
     cwd: '/',
     env: {},
     stdio: ['pipe', 'inherit', 'inherit', 'pipe'],

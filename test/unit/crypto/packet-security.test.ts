@@ -44,6 +44,17 @@ it('calls OpenSSL directly here', () => {
   assert.ok(openSsl())
 })
 
+it("makes the same packets with the host's OpenSSL as with that of Node.js", () => {
+  const salts = (bytes: Uint8Array, off: number) => bytes.fill(7, off, off + 16)
+  for (const algorithms of COMBINATIONS) {
+    const [host, own] = ['openssl', 'nss'].map(model => create({ ...algorithms, model, salts }))
+    for (const text of [plaintext(1), plaintext(1446)]) {
+      assert.deepEqual(sealed(host!, text), sealed(own!, text))
+      assert.deepEqual(openedText(own!, sealed(host!, text)), text)
+    }
+  }
+})
+
 for (const direct of [true, false]) {
   describe(direct ? 'packet security by OpenSSL' : 'packet security by node:crypto', () => {
     for (const { name, packets, ...algorithms } of sealedCaptures()) {
