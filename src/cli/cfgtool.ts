@@ -1,6 +1,7 @@
 // corosync-cfgtool: shows links and nodes, reloads the configuration, stops nodes. Its options, words and exit
 // codes are those of the C program (spec: tools 3), and `--json` prints the state for programs (docs/observing.md).
 
+import { RELOAD_ERROR_KEY } from '../services/cfg/reload.js'
 import { readClusterState, type StateWishes, showState, wireOf } from './cfgtool-state.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
@@ -113,6 +114,8 @@ async function act(action: string, daemon: DaemonClient, terminal: Terminal, wis
   if (action === 'r') terminal.out('Re-enabling all failed rings.')
   try {
     await daemon.cfg.connect()
+    // Before the reload, which may take this user's access away.
+    if (action === 'R') await daemon.map.connect()
   } catch (error) {
     const { number, name } = errorOf(error)
     const said = action === 'R' || action === 'L' ? name : number
@@ -168,16 +171,26 @@ async function reenable({ cfg }: DaemonClient, terminal: Terminal): Promise<numb
   }
 }
 
-async function reload({ cfg }: DaemonClient, terminal: Terminal): Promise<number> {
+/** A C daemon may acknowledge a reload that it has applied only in part: the map then has the reason. */
+async function reload({ cfg, map }: DaemonClient, terminal: Terminal): Promise<number> {
+  let status = 0
   try {
     await cfg.reload()
-    terminal.out('Done')
-    return 0
   } catch (error) {
     const { number, name } = errorOf(error)
     terminal.err(`Could not reload configuration. Error ${name}`)
-    return number
+    // With other errors no reload took place, and a reason in the map is that of an earlier one.
+    if (name !== 'CS_ERR_INVALID_PARAM') return number
+    status = number
   }
+  const reason = await map.get(RELOAD_ERROR_KEY)
+  if (reason?.type === 'str') {
+    terminal.out(`ERROR from reload: ${reason.value} - see syslog for more information`)
+    terminal.err('Errors in applying config, corosync.conf might not match the running system')
+    return 1
+  }
+  if (status === 0) terminal.out('Done')
+  return status
 }
 
 async function reopen({ cfg }: DaemonClient, terminal: Terminal): Promise<number> {

@@ -2,6 +2,7 @@
 // start, and the other keys are checked together with those. In: the file, the configuration at the start. Out: the
 // values of the file and the derived ones, or why the file is not usable. Applies nothing.
 
+import { isDeepStrictEqual } from 'node:util'
 import { unchangeableKeys } from './keys.js'
 import { type LoadOptions, loadConfiguration } from './load.js'
 import { ConfigMap, type MapValue, sameValue } from './map.js'
@@ -64,6 +65,9 @@ function obstacleTo(configuration: Configuration, start: Configuration): string 
   }
   if (configuration.nodeId !== start.nodeId) {
     return `the nodeid of this node changed from ${start.nodeId} to ${configuration.nodeId}: restart the daemon`
+  }
+  if (!isDeepStrictEqual(configuration.legacyWire?.security, start.legacyWire?.security)) {
+    return `on a ring of corosync ${start.wire}, the encryption settings and the key cannot change at run time: restart the daemon`
   }
   return configuration.refusals[0]?.message
 }

@@ -9,10 +9,13 @@ import { NO_LOCAL_NODE } from '../config/settings.js'
 import { tuneLogging } from '../config/tuning.js'
 import type { Configuration, LoggingConfiguration, SubsystemLogging } from '../config/types.js'
 import { HOST_FILES, resolveHost } from '../executive/host.js'
+import { withHostCrypto } from '../executive/host-crypto.js'
 import type { LogFilterState } from '../log/filter.js'
 import type { Logger } from '../log/logger.js'
 import { LogFileError } from '../log/targets.js'
 import type { ConfigurationRead, MapEntry } from '../services/cfg/types.js'
+import { LiveMap } from '../services/cmap/live-map.js'
+import { readFeatures, readSettings } from '../services/votequorum/settings.js'
 
 export interface LiveConfigurationOptions {
   /** The configuration at the start. */
@@ -52,8 +55,10 @@ export class LiveConfiguration {
       if (!readable) return { kind: 'unreadable', problem }
       return { kind: 'invalid', problem, unlisted: problem.includes(NO_LOCAL_NODE) }
     }
+    const votes = votesProblem(reread.configuration)
+    if (votes !== undefined) return { kind: 'invalid', problem: `Configuration is not valid: ${votes}` }
     // The knet transport logs these warnings when it applies the values.
-    const { warnings } = reread.configuration
+    const { warnings } = withHostCrypto(reread.configuration)
     this.#warn(warnings.flatMap(({ key, message }) => (key?.startsWith('totem.knet_') ? [] : [message])))
     return {
       kind: 'valid',
@@ -103,6 +108,16 @@ export class LiveConfiguration {
       return false
     }
   }
+}
+
+/** Why the running votequorum service would keep its old settings, if so. */
+function votesProblem({ quorumProvider, map }: Configuration): string | undefined {
+  if (quorumProvider !== 'corosync_votequorum') return undefined
+  const live = new LiveMap(map)
+  const log = (): void => {}
+  const features = readFeatures(live, log)
+  const result = readSettings(live, { features, running: true, trackingBarrier: 0, deviceRegistered: false, log })
+  return result.ok ? undefined : result.error
 }
 
 /** Makes the names of log files absolute: they are relative to the directory where the daemon was started. */

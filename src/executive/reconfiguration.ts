@@ -3,10 +3,7 @@
 // of the main thread. Out: other members, timers and log settings; questions to the main thread. Never waits for an
 // answer.
 
-import { linkKey } from '../config/links.js'
-import type { MapValue } from '../config/map.js'
 import { type TuningFacts, tune } from '../config/tuning.js'
-import { UnavailableAlgorithmError } from '../crypto/primitives.js'
 import type { LogSink } from '../log/types.js'
 import type { TransportMember } from '../net/transport.js'
 import { EXPLAIN_FILE_TOTEM } from '../observe/keys.js'
@@ -18,6 +15,7 @@ import type { StatsMap } from '../services/cmap/stats-map.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
 import type { LoopWorker } from './loop.js'
+import { cryptoObstacle, knetObstacle, listedLinks, mapOf, protocolOf } from './reload-obstacles.js'
 import type { RingView } from './transport/plain-status.js'
 import type { RingTransport } from './transport/transport.js'
 
@@ -25,7 +23,7 @@ const TOTEM_PREFIX = 'totem.'
 const LOGGING_PREFIX = 'logging.'
 /** The C daemon's reason why a link cannot change. */
 const RECREATE =
-  'To reconfigure an interface it must be deleted and recreated. A working interface needs to be available to corosync at all times'
+  'Cannot configure new interface definitions: To reconfigure an interface it must be deleted and recreated. A working interface needs to be available to corosync at all times'
 
 /**
  * How long those that are no longer listed are still heard, in ms, while this node has something to say about it: with
@@ -148,15 +146,24 @@ export class Reconfiguration implements CfgHost, LoopWorker {
     this.#options.main.reopenLogFiles()
   }
 
-  /** A node keeps the address of a link as long as it has that link, and the link its protocol. */
   refuses(configuration: ValidConfiguration): string | undefined {
+    const { map, facts } = this.#options
+    const { crypto } = configuration
+    return (
+      this.#changedLink(configuration) ??
+      knetObstacle(map, configuration, facts) ??
+      (crypto === undefined || sameKeys(crypto, this.#keys) ? undefined : cryptoObstacle(crypto))
+    )
+  }
+
+  /** A node keeps the address of a link as long as it has that link, and the link its protocol. */
+  #changedLink(configuration: ValidConfiguration): string | undefined {
     const { log, map, facts } = this.#options
     let refused: string | undefined
-    const file = new Map(configuration.file.map(({ key, value }) => [key, value]))
-    const links = linksOf(file.keys())
-    for (const link of facts.transport === 'knet' ? linksOf(map.keys('nodelist.')) : []) {
-      const key = linkKey(link, 'knet_transport')
-      if (!links.includes(link) || protocolOf(map.get(key)) === protocolOf(file.get(key))) continue
+    const next = mapOf(configuration)
+    const links = listedLinks(next)
+    for (const link of facts.transport === 'knet' ? listedLinks(map) : []) {
+      if (!links.includes(link) || protocolOf(map, link) === protocolOf(next, link)) continue
       log('error', 'TOTEM', `New config has different knet transport for link ${link}. Internal value was NOT changed.`)
       refused = RECREATE
     }
@@ -198,13 +205,7 @@ export class Reconfiguration implements CfgHost, LoopWorker {
   loadCrypto({ crypto }: ValidConfiguration): boolean {
     const { transport, log } = this.#options
     if (sameKeys(crypto, this.#keys)) return false
-    try {
-      transport.loadSecurity(crypto)
-    } catch (error) {
-      if (!(error instanceof UnavailableAlgorithmError)) throw error
-      log('error', 'TOTEM', `Cannot use the new encryption settings: ${error.message}. The old ones remain in use.`)
-      return false
-    }
+    transport.loadSecurity(crypto)
     this.#keys = crypto
     this.#keysIndex = 3 - this.#keysIndex
     const { model, cipher, hash } = crypto ?? CLEAR
@@ -302,16 +303,6 @@ export class Reconfiguration implements CfgHost, LoopWorker {
 
 /** What the log calls packets without keys. */
 const CLEAR = { model: 'nss', cipher: 'none', hash: 'none' } as const
-
-/** Numbers of the links that nodes have, by the keys of their addresses. */
-function linksOf(keys: Iterable<string>): number[] {
-  const links = [...keys].map(key => /^nodelist\.node\.\d+\.ring(\d)_addr$/.exec(key)?.[1])
-  return [...new Set(links)].flatMap(link => (link === undefined ? [] : [Number(link)]))
-}
-
-function protocolOf(value: MapValue | undefined): string {
-  return value?.type === 'str' ? value.value : 'udp'
-}
 
 function sameKeys(a: PacketKeys | undefined, b: PacketKeys | undefined): boolean {
   if (a === undefined || b === undefined) return a === b

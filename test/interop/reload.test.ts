@@ -4,11 +4,13 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { EditedRing, token, withoutNode } from '../support/edited-ring.js'
 import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
 import { interopSkip, until } from '../support/testbed.js'
 
 const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'], ['c', 'ours', 'c'])
+const CFGTOOL = fileURLToPath(new URL('../../../bin/corosync-cfgtool', import.meta.url))
 const SETTLE_MS = 20_000
 const TOKEN_MS = 1000
 
@@ -160,6 +162,20 @@ for (const kinds of RINGS) {
       restore()
       assert.equal(await ring.reload(1), 0)
       await ring.expect('config.reload_status', '1', [1])
+    })
+
+    it('is reported by our tool if the daemon leaves a reason in its map', async () => {
+      const ourTool = () => ring.cluster.host(1).run(process.execPath, [CFGTOOL, '-R'])
+      // Debian's daemon is older than this key: it keeps what a client writes, as if it had failed in part.
+      const reason = ['config.reload_error_message', 'str', 'Failed to set knet ping timers']
+      if (ours.includes(1)) ring.edit(text => token(text, 'long'), [1])
+      else await ring.cluster.host(1).run('corosync-cmapctl', ['-s', ...reason])
+      const { code, stdout } = await ourTool()
+      assert.match(stdout, /^ERROR from reload: (Failed to set knet ping timers|Unable to reload config file)/m)
+      assert.equal(code, 1)
+      restore()
+      if (!ours.includes(1)) await ring.cluster.host(1).run('corosync-cmapctl', ['-d', reason[0]!])
+      assert.equal((await ourTool()).code, 0)
     })
 
     it('again and again from everywhere at once is answered every time', async () => {

@@ -31,6 +31,9 @@ export const RELOAD: ToolSetup = {
     mask: text =>
       text
         .replace(/\/\S*corosync\.conf:\d+/g, 'corosync.conf:#')
+        // The recorded release does not have this key; the tests of reloads check its text.
+        .replace(/^.*config\.reload_error_message.*\n/gm, '')
+        .replace(/^(ERROR from reload: ).*( - see syslog)/gm, '$1#$2')
         // With a node that is there and no longer listed they fall, and rise again when the ring has turned once, if it
         // still does.
         .replace(/^(Expected votes|Highest expected):( +)[23]$/gm, '$1:$2#'),
@@ -39,7 +42,14 @@ export const RELOAD: ToolSetup = {
       {
         // Answered when the node itself is done; others are asked after this.
         command: 'corosync-cfgtool -R',
-        verdict: {},
+        verdict: (block, run) =>
+          run.ours && isOurs(run) && block.exit !== '0'
+            ? {
+                exit: '1',
+                stdout: `${block.stdout}ERROR from reload: # - see syslog for more information\n`,
+                stderr: `${block.stderr}Errors in applying config, corosync.conf might not match the running system\n`,
+              }
+            : {},
         run: async (run, block) => {
           const done = await run.command(block.node, commandWords(block.command))
           if (block.node !== 1) await pause(REACH_MS)

@@ -2,8 +2,8 @@
 // 13). In: the new values of this node's file. Out: changes of the map, log lines, a result. Must not know: the origin
 // of the request, how files are read.
 //
-// Unlike in the C daemon, an invalid file changes nothing, not even the keys that it lacks, and the in-progress flag is
-// always cleared.
+// Unlike in the C daemon, a reload that fails changes nothing, not even the keys that the file lacks. It always leaves
+// its reason in the map, and the in-progress flag is always cleared.
 
 import { isSecret, unchangeableKeys } from '../../config/keys.js'
 import { type MapValue, sameValue } from '../../config/map.js'
@@ -15,6 +15,10 @@ import type { CfgHost, ConfigurationRead, ValidConfiguration } from './types.js'
 export const RELOAD_TOTEM_KEY = 'config.totemconfig_reload_in_progress'
 export const RELOAD_KEY = 'config.reload_in_progress'
 export const RELOAD_STATUS_KEY = 'config.reload_status'
+/** Why the last reload failed on this node; absent after one that succeeded. */
+export const RELOAD_ERROR_KEY = 'config.reload_error_message'
+/** Maximum length of that reason, in characters: it may quote the file, and map values are limited. */
+export const RELOAD_ERROR_MAX = 1024
 
 /** Keys that start like this belong to the file: those that it lacks go. In the order in which they are looked at. */
 const OWNED_PREFIXES = ['logging.', 'totem.', 'nodelist.', 'quorum.', 'uidgid.config.', 'nozzle.']
@@ -39,9 +43,9 @@ export function beginReload(map: LiveMap): void {
 
 /** The result is OK or INVALID_PARAM, and the map has settled when this returns. */
 export function finishReload(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
-  const { map, log } = options
+  const { map } = options
   if (read.kind === 'unreadable') {
-    log('error', 'CFG', `Unable to reload config file: ${read.problem}`)
+    fail(`Unable to reload config file: ${read.problem}`, options)
     map.set(RELOAD_TOTEM_KEY, u8(0))
     return CsError.INVALID_PARAM
   }
@@ -54,16 +58,20 @@ export function finishReload(read: ConfigurationRead, options: ReloadOptions): C
   return result
 }
 
-function accept(read: ConfigurationRead, { map, log, host }: ReloadOptions): CsErrorCode {
-  if (read.kind !== 'valid') {
-    if (read.kind === 'invalid') log('error', 'CFG', read.problem)
-    return CsError.INVALID_PARAM
-  }
+function fail(reason: string, { map, log }: ReloadOptions): CsErrorCode {
+  log('error', 'CFG', reason)
+  // Tools print the value as it is, on one line.
+  map.set(RELOAD_ERROR_KEY, { type: 'str', value: reason.slice(0, RELOAD_ERROR_MAX).replace(/\p{Cc}/gu, ' ') })
+  return CsError.INVALID_PARAM
+}
+
+function accept(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
+  const { map, log, host } = options
+  if (read.kind !== 'valid') return fail(read.problem, options)
   const refused = host.refuses(read)
-  if (refused !== undefined) {
-    log('error', 'CFG', `Cannot configure new interface definitions: ${refused}`)
-    return CsError.INVALID_PARAM
-  }
+  if (refused !== undefined) return fail(refused, options)
+  // Not when the reload begins: the tool that requested the previous one may not have read the reason yet.
+  map.delete(RELOAD_ERROR_KEY)
   const file = new Map(read.file.map(entry => [entry.key, entry.value]))
   const kept = new Set<string>()
   for (const key of unchangeableKeys()) {

@@ -80,7 +80,10 @@ export interface CfgHost {
   shutdown(reason: string): void
   /** Read the configuration file; `configurationRead` of the service follows. Asked one at a time. */
   readConfiguration(): void
-  /** Why the configuration cannot take the place of the one in force; undefined when it can. Changes nothing. */
+  /**
+   * Why the configuration cannot replace the one in force, as the text of a log line. Undefined if it can: `apply` and
+   * `loadCrypto` then succeed. Changes nothing.
+   */
   refuses(configuration: ValidConfiguration): string | undefined
   /** Puts the nodes of an accepted configuration into force. The map has settled; timers follow from it. */
   apply(configuration: ValidConfiguration): void

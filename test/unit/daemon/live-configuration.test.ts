@@ -85,6 +85,34 @@ describe('the file of a running daemon', () => {
   })
 })
 
+describe('a file of an old generation that is read again', () => {
+  const old = (totem: string, quorum: string) =>
+    `totem {\nversion: 2\nwire: 2.4\ntransport: udpu\n${totem}\n` +
+    'interface {\nringnumber: 0\nbindnetaddr: 127.0.0.1\nmember {\nmemberaddr: 127.0.0.1\n}\n}\n}\n' +
+    `quorum {\nprovider: corosync_votequorum\n${quorum}\n}\n`
+  const read = (file: string) => {
+    const path = join(folder, 'corosync.conf')
+    writeFileSync(path, file)
+    const start = configured(old('secauth: off', 'expected_votes: 3'))
+    return new LiveConfiguration({ start, path, directory: folder, environment: {}, logger }).read()
+  }
+
+  it('may change its votes, but not lose them', async () => {
+    assert.equal((await read(old('secauth: off', 'expected_votes: 4'))).kind, 'valid')
+    const without = await read(old('secauth: off', ''))
+    assert.ok(without.kind === 'invalid')
+    assert.match(without.problem, /nodelist or quorum\.expected_votes must be configured/)
+  })
+
+  it('may not change its encryption', async () => {
+    const key = join(folder, 'key')
+    writeFileSync(key, new Uint8Array(128))
+    const encrypted = await read(old(`secauth: on\nkeyfile: ${key}`, 'expected_votes: 3'))
+    assert.ok(encrypted.kind === 'invalid')
+    assert.match(encrypted.problem, /ring of corosync 2\.4, the encryption settings and the key cannot change/)
+  })
+})
+
 describe('a new key of packets', () => {
   it('that others can read or guess is named once', async () => {
     const start = configured(text().replace('transport: udpu', 'transport: knet'))

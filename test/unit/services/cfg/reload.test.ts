@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { MapValue } from '../../../../src/config/map.js'
-import { CHANGES_TOLD_MAX } from '../../../../src/services/cfg/reload.js'
+import { CHANGES_TOLD_MAX, RELOAD_ERROR_KEY, RELOAD_ERROR_MAX } from '../../../../src/services/cfg/reload.js'
 import { RELOADS_WAITING_MAX } from '../../../../src/services/cfg/service.js'
 import type { ConfigurationRead, MapEntry, ValidConfiguration } from '../../../../src/services/cfg/types.js'
 import { CsError } from '../../../../src/services/errors.js'
@@ -278,15 +278,17 @@ describe('what a reload does to the map', () => {
     const { seen, node } = reload(UNREADABLE)
     assert.deepEqual(seen, [
       'add config.totemconfig_reload_in_progress = 1',
+      'add config.reload_error_message = Unable to reload config file: parser error: x:4: something',
       'modify config.totemconfig_reload_in_progress = 0',
     ])
     assert.ok(node.logged.includes('error CFG Unable to reload config file: parser error: x:4: something'))
     assert.ok(!node.asked.includes('apply'))
   })
 
-  const REJECTED = [
+  const rejected = (reason: string) => [
     'add config.totemconfig_reload_in_progress = 1',
     'add config.reload_in_progress = 1',
+    `add config.reload_error_message = ${reason}`,
     'add config.reload_status = 7',
     'modify config.totemconfig_reload_in_progress = 0',
     'modify config.reload_in_progress = 0',
@@ -294,7 +296,7 @@ describe('what a reload does to the map', () => {
 
   it('is nothing but a status when the file is not valid', () => {
     const { seen, node } = reload({ kind: 'invalid', problem: 'Configuration is not valid: too much.' })
-    assert.deepEqual(seen, REJECTED)
+    assert.deepEqual(seen, rejected('Configuration is not valid: too much.'))
     assert.ok(node.logged.includes('error CFG Configuration is not valid: too much.'))
     assert.ok(!node.asked.includes('apply'))
   })
@@ -305,10 +307,23 @@ describe('what a reload does to the map', () => {
     scene.node.refusal = 'they are in use'
     scene.order()
     scene.node.cfg.configurationRead(valid(FILE, DERIVED))
-    assert.deepEqual(seen, REJECTED)
-    const line = 'error CFG Cannot configure new interface definitions: they are in use'
+    assert.deepEqual(seen, rejected('they are in use'))
+    const line = 'error CFG they are in use'
     assert.ok(scene.node.logged.includes(line))
     assert.ok(!scene.node.asked.includes('apply'))
+  })
+
+  it('keeps the reason of a failure until a reload has succeeded', () => {
+    const { scene, node } = reload(UNREADABLE)
+    scene.order()
+    assert.ok(node.map.has(RELOAD_ERROR_KEY))
+    node.cfg.configurationRead(valid(FILE, DERIVED))
+    assert.ok(!node.map.has(RELOAD_ERROR_KEY))
+  })
+
+  it('has a reason of one bounded line, whatever the file contains', () => {
+    const { node } = reload({ kind: 'invalid', problem: `a\0b\n${'x'.repeat(100_000)}` })
+    assert.equal(node.map.getString(RELOAD_ERROR_KEY), 'a b '.padEnd(RELOAD_ERROR_MAX, 'x'))
   })
 
   it('leaves keys that cannot change as they are, and says so', () => {
