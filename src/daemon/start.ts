@@ -67,7 +67,7 @@ export async function start({
   })
   process.on('exit', () => logger.close())
   // The daemon changes to the state directory; names on the command line and of log files are relative to this one.
-  const path = mainFilePath(options.configFile, environment)
+  const path = mainFilePath(options.configFile, environment, HOST_FILES.read)
   const here = currentDirectory()
   const lost = [path, options.lockFile, options.recordFile].find(name => name !== undefined && !isAbsolute(name))
   if (here.error !== undefined && lost !== undefined) {
