@@ -33,13 +33,19 @@ export function ringsTransportConfig(
     rings: links.map((link, ring) => ({
       ...common,
       // Member lists of 1.4 name addresses, of which only the nodes themselves know to whom they belong.
-      members: configuration.legacy
-        ? othersOf(memberAddresses[ring] ?? [], link)
-        : members.map(({ nodeId: id, addresses }) => ({ nodeId: id, addresses: [addresses[link.number] ?? ''] })),
+      members: configuration.legacy ? othersOf(memberAddresses[ring] ?? [], link) : listedOn(members, link),
       ...ringConfig(configuration, link),
     })),
     redundancy,
   }
+}
+
+/** The nodelist may have no addresses for a multicast ring. */
+function listedOn(members: Configuration['members'], { number }: LinkConfiguration): CommonConfig['members'] {
+  return members.flatMap(({ nodeId, addresses }) => {
+    const address = addresses[number]
+    return address ? [{ nodeId, addresses: [address] }] : []
+  })
 }
 
 function ringConfig(
