@@ -12,6 +12,8 @@ export interface LogFilterState {
   readonly ranks: Readonly<Record<string, number>>
   /** The flight recorder keeps what no destination takes. */
   readonly recorded?: boolean
+  /** Lines show the file or the function that wrote them. */
+  readonly showsOrigin?: boolean
 }
 
 export class LogFilter {
@@ -24,11 +26,21 @@ export class LogFilter {
   static of(settings: LoggingConfiguration): LogFilter {
     const ranks: Record<string, number> = {}
     for (const [name, rule] of settings.subsystems) ranks[name] = mostVerbose(settings, rule)
-    return new LogFilter({ otherwise: mostVerbose(settings, settings.global), ranks, recorded: settings.blackbox })
+    return new LogFilter({
+      otherwise: mostVerbose(settings, settings.global),
+      ranks,
+      recorded: settings.blackbox,
+      ...(settings.fileLine || settings.functionName ? { showsOrigin: true } : {}),
+    })
   }
 
   get recorded(): boolean {
     return this.state.recorded === true
+  }
+
+  /** Whether the line needs its callers, which are expensive to find. */
+  needsCallers(level: LogLevel, subsystem: string): boolean {
+    return this.state.showsOrigin === true && this.enabled(level, subsystem)
   }
 
   /** Whether a destination takes it. */

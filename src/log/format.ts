@@ -5,6 +5,7 @@
 // Times are local. Lines come without their newline. Knows no destinations.
 
 import type { LoggingConfiguration } from '../config/types.js'
+import { originOf } from './call-site.js'
 import type { LogRecord } from './record.js'
 import { facilityNumber, levelRank } from './settings.js'
 import type { LogLevel, Subsystem } from './types.js'
@@ -25,10 +26,7 @@ export interface Speaker {
   readonly host: string
 }
 
-/**
- * The folder of src/ that a subsystem's lines come from. The engine prints C files, functions and lines there; a record
- * carries none, so `fileline` and `function_name` both give this name, once.
- */
+/** The folder of src/ that a subsystem's lines come from. The flight recorder stores it in place of a function. */
 const SOURCES: Readonly<Record<Subsystem, string>> = {
   MAIN: 'daemon',
   TOTEM: 'totem',
@@ -76,9 +74,19 @@ export function printable(message: string): string {
   return text.replace(CONTROL, character => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
-/** `[MAIN  ] text`, with the source's name between the two when it is asked for. */
+/** `file.js:123 `, `function ` or `file.js:function:123 `, as the settings ask (spec: config 16.1). */
+function originText({ callers }: LogRecord, { fileLine, functionName }: LineStyle): string {
+  const origin = callers !== undefined && (fileLine || functionName) ? originOf(callers) : undefined
+  if (origin === undefined) return ''
+  // Accessors are named `get x`, and the origin is one word.
+  const name = origin.name.replaceAll(' ', '_')
+  if (!fileLine) return `${name} `
+  return functionName ? `${origin.file}:${name}:${origin.line} ` : `${origin.file}:${origin.line} `
+}
+
+/** `[MAIN  ] text`, with the origin between the two when it is asked for. */
 function tagged(record: LogRecord, style: LineStyle): string {
-  const source = style.fileLine || style.functionName ? `${SOURCES[record.subsystem]} ` : ''
+  const source = originText(record, style)
   return `[${record.subsystem.slice(0, SUBSYSTEM_WIDTH).padEnd(SUBSYSTEM_WIDTH)}] ${source}${printable(record.message)}`
 }
 

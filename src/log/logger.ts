@@ -3,6 +3,7 @@
 // In: settings, records. Out: terminal, files, syslog, and the flight recorder, which takes them all.
 
 import type { LoggingConfiguration } from '../config/types.js'
+import { captureCallers } from './call-site.js'
 import { LogFilter } from './filter.js'
 import { FlightRecorder } from './flight-recorder.js'
 import { fileLine, type Speaker, syslogEnvelope, syslogLine, terminalLine } from './format.js'
@@ -62,7 +63,8 @@ export class Logger {
   /** Says something now. */
   readonly log: LogSink = (level, subsystem, message) => {
     if (!this.#filter.recorded && !this.#filter.enabled(level, subsystem)) return
-    this.record({ timeMs: this.#env.now(), level, subsystem, message })
+    const record = { timeMs: this.#env.now(), level, subsystem, message }
+    this.record(this.#filter.needsCallers(level, subsystem) ? { ...record, callers: captureCallers(this.log) } : record)
   }
 
   /** Writes down something that was said, here or in another thread. */

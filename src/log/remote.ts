@@ -2,6 +2,7 @@
 // Lines wait in the message port while the main thread is busy; at most LINES_WAITING_MAX, the rest are counted and
 // reported with the next line that finds room. `waiting` is one shared word: this side adds, the main thread subtracts.
 
+import { captureCallers } from './call-site.js'
 import type { LogFilter } from './filter.js'
 import type { LogRecord } from './record.js'
 import type { LogLevel, Subsystem } from './types.js'
@@ -51,6 +52,7 @@ export class RemoteLog {
 
   #send(level: LogLevel, subsystem: Subsystem, message: string): void {
     Atomics.add(this.#waiting, 0, 1)
-    this.#post({ timeMs: this.#now(), level, subsystem, message })
+    const record = { timeMs: this.#now(), level, subsystem, message }
+    this.#post(this.#filter.needsCallers(level, subsystem) ? { ...record, callers: captureCallers(this.log) } : record)
   }
 }

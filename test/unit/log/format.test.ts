@@ -43,12 +43,14 @@ describe('a line for the terminal', () => {
     const early = new Date(2025, 0, 2, 3, 4, 5, 6).getTime()
     assert.equal(terminalLine(record({ timeMs: early, message: 'x' }), style), 'Jan 02 03:04:05.006 notice  [MAIN  ] x')
   })
-  it('names the folder of the source with fileline or function_name', () => {
-    const line = 'Nov 20 11:37:15.541 notice  [SYNC  ] sync text'
-    const sync = record({ subsystem: 'SYNC', message: 'text' })
-    assert.equal(terminalLine(sync, { ...style, fileLine: true }), line)
-    assert.equal(terminalLine(sync, { ...style, functionName: true }), line)
-    assert.equal(terminalLine(sync, { ...style, fileLine: true, functionName: true }), line)
+  it('names the file and line with fileline, and the function with function_name', () => {
+    const callers = [{ file: 'file:///opt/dist/src/sync/sync.js', line: 123, column: 9, name: 'enterBarrier' }]
+    const line = (more: Partial<LineStyle>) =>
+      terminalLine(record({ subsystem: 'SYNC', message: 'text', callers }), { ...style, timestamp: 'off', ...more })
+    assert.equal(line({}), 'notice  [SYNC  ] text')
+    assert.equal(line({ fileLine: true }), 'notice  [SYNC  ] sync.js:123 text')
+    assert.equal(line({ functionName: true }), 'notice  [SYNC  ] enterBarrier text')
+    assert.equal(line({ fileLine: true, functionName: true }), 'notice  [SYNC  ] sync.js:enterBarrier:123 text')
   })
   it('drops one newline at the end of the text', () => {
     assert.equal(terminalLine(record({ message: 'x\n' }), { ...style, timestamp: 'off' }), 'notice  [MAIN  ] x')
