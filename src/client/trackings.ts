@@ -34,13 +34,15 @@ export class Trackings<Event> {
       this.#streams.delete(stream)
       link.close()
     })
+    // Before the calls: a service that never answers must not keep the connection open after `close`.
+    this.#streams.add(stream)
     try {
       await begin(link)
     } catch (error) {
+      this.#streams.delete(stream)
       link.close()
       throw error
     }
-    this.#streams.add(stream)
     return stream
   }
 
