@@ -1,14 +1,17 @@
 // What the log says of packets that an endpoint does not take. A flood of them costs a bounded number of lines.
 
+import { GenerationLog } from '../log/generation-log.js'
 import { RateLimitedLog, SenderLog } from '../log/rate-limit.js'
 import type { LogSink } from '../log/types.js'
 
 export class DropLog {
+  readonly generations: GenerationLog
   readonly #rejections: SenderLog
   readonly #strangers: SenderLog
   readonly #oddities: RateLimitedLog
 
   constructor(log: LogSink) {
+    this.generations = new GenerationLog(log, '3')
     this.#rejections = new SenderLog(log, 'warning', 'KNET')
     this.#strangers = new SenderLog(log, 'warning', 'KNET')
     this.#oddities = new RateLimitedLog(log, 'debug', 'KNET')

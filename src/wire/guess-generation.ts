@@ -2,7 +2,7 @@
 // 18.1). Rings of several generations on one network ignore each other, and the log can then name both.
 
 /** Hash, salt and type byte of a packet of 1.x with security, around one byte: the shortest of those without a mark. */
-const SEALED_MIN = 37
+export const SEALED_MIN = 37
 /** Data, news of a host, ping, pong, probe and the answer to it. */
 const KNET_TYPES: readonly number[] = [0x00, 0x01, 0x81, 0x82, 0x83, 0x84]
 /** Version, type, source, highest version and a zero. */

@@ -42,7 +42,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'config/keys',
     'config/exit-codes',
   ],
-  node: ['services', 'totem', 'wire', 'log/types'],
+  node: ['services', 'totem', 'wire', 'log/generation-log', 'log/types'],
   // From above the node only what is as pure as it is and runs on it in every program: the library's replicas, and the
   // executive's side of a channel.
   sim: [
@@ -71,7 +71,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   log: ['wire', 'config/types', 'config/errors'],
   config: ['amf', 'totem', 'wire', 'log/types'],
   crypto: ['log/types', 'knet', 'sys'],
-  knet: ['wire', 'log/types', 'log/rate-limit'],
+  knet: ['wire', 'log/types', 'log/generation-log', 'log/rate-limit'],
   rrp: ['totem/sequence'],
   net: ['wire', 'log', 'config', 'knet', 'sys'],
   ipc: ['wire', 'log', 'sys'],

@@ -4,6 +4,7 @@
 
 import type { DatagramSecurity } from '../../crypto/datagram-security.js'
 import type { Refusals } from '../../knet/refusals.js'
+import { GenerationLog } from '../../log/generation-log.js'
 import type { LogSink } from '../../log/types.js'
 import type { StatsMap } from '../../services/cmap/stats-map.js'
 import { copyBytes } from '../../wire/copy.js'
@@ -32,6 +33,7 @@ export class RingEnvelope {
   length = 0
   /** Where `open` has found the message. */
   readonly opened = { off: 0, length: 0 }
+  readonly #generations: GenerationLog
   readonly #options: RingEnvelopeOptions
   readonly #sealed = new Uint8Array(FRAME_SIZE_MAX + ENVELOPE_MAX)
   /** Datagrams that were refused, by the generation that probably sent them. */
@@ -42,6 +44,7 @@ export class RingEnvelope {
 
   constructor(options: RingEnvelopeOptions) {
     this.#options = options
+    this.#generations = new GenerationLog(options.log, options.wire)
   }
 
   /** The packet is valid until the next call, and where there is no security only as long as `buf`. */
@@ -103,6 +106,7 @@ export class RingEnvelope {
     const keyed = security !== undefined && (wire === '2.4' ? guess === wire : guess.startsWith('1.4 '))
     const cause = keyed ? 'key' : security !== undefined && guess === wire ? 'unsealed' : 'version'
     refusals.note(now, cause, from, 0)
+    this.#generations.unreadable(now, buf, off, len, from)
     if (!this.#mayName(now, from)) return
     if (keyed) log('warning', 'TOTEM', `Received message has invalid digest... ignoring. from=${from}`)
     else log('warning', 'TOTEM', `message from ${from} is of generation ${guess}, this ring speaks ${wire}; ignoring`)
