@@ -4,6 +4,7 @@
 
 import { readFileSync } from 'node:fs'
 import { ConfigurationMap } from '../client/cmap.js'
+import { daemonAccess, daemonOptions } from '../client/daemon-access.js'
 import { ClusterError } from '../client/errors.js'
 import { Quorum } from '../client/quorum.js'
 import { VoteQuorum } from '../client/votequorum.js'
@@ -21,6 +22,7 @@ import {
   membershipEvidence,
   membershipSentence,
 } from '../observe/explain-membership.js'
+import { explainMtu, type MtuReport } from '../observe/explain-mtu.js'
 import { type Explanation, explainQuorum, type QuorumFacts, quorumData } from '../observe/explain-quorum.js'
 import { explainRings } from '../observe/explain-rings.js'
 import { explainTimers, type TimerFacts, timerData } from '../observe/explain-timers.js'
@@ -28,6 +30,7 @@ import {
   EXPLAIN_FILE_TOTEM,
   EXPLAIN_FORMING,
   EXPLAIN_MEMBERSHIP,
+  EXPLAIN_MTU,
   EXPLAIN_REFUSALS,
   EXPLAIN_ROTATION,
 } from '../observe/keys.js'
@@ -142,7 +145,7 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
     terminal,
     daemon,
     stats,
-    quorum: new Quorum(daemon.access),
+    quorum: new Quorum(daemonAccess(daemonOptions({ timeoutMs: PATIENCE_MS }))),
     votes: new VoteQuorum(daemon.access),
     nodes: once(() => listedNodes(daemon)),
     records: once(() => recordsOf(stats)),
@@ -192,7 +195,10 @@ async function answerTo(session: Session, operands: readonly string[], choices: 
     case 'why-not-joining': {
       const nodeId = about === undefined ? undefined : wholeNumber(about, 1, NODE_ID_MAX)
       if (about !== undefined && nodeId === undefined) throw new Failure(`${PROGRAM}: '${about}' is not a node id`)
-      return explainAbsences(session, nodeId, await presentNodes(session))
+      const mtu = await explainLargePackets(session)
+      // The quorum service does not answer while large packets stall the ring.
+      const present = mtu.length === 0 ? await presentNodes(session) : await lastMembers(session)
+      return joined(...mtu, await explainAbsences(session, nodeId, present))
     }
     default:
       throw new Failure(`${PROGRAM}: unknown topic '${what}'\n${USAGE}`)
@@ -249,18 +255,27 @@ async function readJson<T>(stats: ConfigurationMap, key: string): Promise<T | un
 
 /** With what has not become a change: a ring that does not come about, links that fail, nodes that cannot join. */
 async function explainMembership(session: Session, count: number): Promise<Answer> {
-  const forming = await explainForming(session)
+  const stalls = [...(await explainLargePackets(session)), ...(await explainForming(session))]
   const records = await session.records()
+  if (records.length === 0 && stalls.length > 0) return joined(...stalls)
   if (records.length === 0) throw new Failure(`${PROGRAM}: this daemon keeps no record of membership changes`)
   // The quorum service would not say them while another ring forms.
   const { after, localNodeId } = records[0]!
   const { members } = after
   const others = members.filter(nodeId => nodeId !== localNodeId)
-  const links = [...(await explainFaultyRings(session)), ...(await explainTroubledLinks(session, others))]
+  // The service that knows the rings does not answer during a stall.
+  const rings = stalls.length === 0 ? await explainFaultyRings(session) : []
+  const links = [...rings, ...(await explainTroubledLinks(session, others))]
   const absences = await explainAbsences(session, undefined, members)
   const { absent, strangers = [] } = absences.json
   const trouble = [...links, ...(absent.length + strangers.length === 0 ? [] : [absences])]
-  return joined(...forming, explainRecords(records.slice(0, count)), ...trouble)
+  return joined(...stalls, explainRecords(records.slice(0, count)), ...trouble)
+}
+
+async function explainLargePackets({ stats }: Session): Promise<Answer[]> {
+  const report = await readJson<MtuReport>(stats, EXPLAIN_MTU)
+  const explanation = report && explainMtu(report)
+  return explanation === undefined ? [] : [explained('mtu', explanation, report)]
 }
 
 /** Only old generations have redundant rings. */
@@ -333,12 +348,15 @@ function explainRecords(records: readonly MembershipRecord[]): Answer {
 /** Services other than the map let programs wait while a ring forms, and some never do. */
 async function promptly<T>(answer: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
+  const said = 'Quorum is unknown while a new ring forms: corosync-explain membership says why it forms.'
   const late = new Promise<never>((_, reject) => {
-    const said = 'Quorum is unknown while a new ring forms: corosync-explain membership says why it forms.'
     timer = setTimeout(() => reject(new Failure(said)), PATIENCE_MS)
   })
   try {
     return await Promise.race([answer, late])
+  } catch (error) {
+    // A daemon that has never synchronised refuses the connection.
+    throw errorOf(error).name === 'CS_ERR_TRY_AGAIN' ? new Failure(said) : error
   } finally {
     clearTimeout(timer)
   }
@@ -348,13 +366,22 @@ async function presentNodes({ quorum }: Session): Promise<readonly number[]> {
   return (await promptly(currentMembership(quorum)))?.members ?? []
 }
 
+/** Of the last ring that formed; only this node if none has. */
+async function lastMembers({ records, daemon }: Session): Promise<readonly number[]> {
+  const [latest] = await records()
+  if (latest !== undefined) return latest.after.members
+  const place = await daemon.map.get('nodelist.local_node_pos')
+  const own = await daemon.map.get(`nodelist.node.${place?.value}.nodeid`)
+  return own?.type === 'u32' ? [own.value] : []
+}
+
 async function explainVotes(session: Session): Promise<Answer> {
   const { daemon, quorum, votes } = session
   const [given, present, listed, quorate] = await Promise.all([
     daemon.map.get('quorum.provider'),
     presentNodes(session),
     session.nodes(),
-    quorum.isQuorate(),
+    promptly(quorum.isQuorate()),
   ])
   const provider = given?.type === 'str' ? given.value : ''
   const info = provider === 'corosync_votequorum' ? await votes.info() : undefined
@@ -524,6 +551,7 @@ async function explainAbsences(
   )
   const answers = await Promise.all(missing.map(node => hostAnswers(node.addresses)))
   const records = await session.records()
+  const mtu = await readJson<MtuReport>(session.stats, EXPLAIN_MTU)
   const explanations = missing.map((node, i) => {
     const went = records.find(({ left }) => left.includes(node.nodeId))
     const facts: JoiningFacts = {
@@ -533,6 +561,7 @@ async function explainAbsences(
       transport,
       links: links.get(node.nodeId) ?? [],
       hostAnswers: answers[i] === true,
+      mtu,
       ...(went && {
         departure: departureOf(went, node.nodeId),
         refusedBy: refusalOf(went, node.nodeId),

@@ -5,10 +5,12 @@
 import { transportInForce } from '../config/transport-in-force.js'
 import type { LogSink } from '../log/types.js'
 import { explainAbsence } from '../observe/explain-joining.js'
+import type { MtuReport } from '../observe/explain-mtu.js'
 import type { Refusal } from '../observe/membership-record.js'
 import { refusalsOf } from '../observe/refused-packets.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { LostHost } from './explanations.js'
+import { listedNames } from './listed-names.js'
 import type { LoopWorker } from './loop.js'
 import type { RingTransport } from './transport/transport.js'
 
@@ -25,6 +27,7 @@ export interface AbsencesOptions {
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf'>
   readonly map: Pick<LiveMap, 'get' | 'getString' | 'keys'>
   readonly members: () => readonly number[]
+  readonly mtu?: () => MtuReport
   readonly log: LogSink
   /** Whether these hosts answer is for the main thread to find out, which says it to `hostsAnswered`. */
   readonly hostsWanted: (hosts: readonly LostHost[]) => void
@@ -103,6 +106,9 @@ export class Absences implements LoopWorker {
 
   #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
     const { transport, map, log } = this.#options
+    const mtu = this.#options.mtu?.()
+    // It may be part of the ring that is forming. The MTU watch reports a stall that lasts.
+    if (mtu?.stall !== undefined && refusals.length === 0 && !mtu.paths.some(path => path.nodeId === nodeId)) return
     const links = transport.readings().filter(link => link.nodeId === nodeId)
     const { summary } = explainAbsence({
       nodeId,
@@ -112,6 +118,7 @@ export class Absences implements LoopWorker {
       refusals,
       transport: transportInForce(map.getString('totem.transport'), map.getString('runtime.totem.wire')),
       hostAnswers: true,
+      mtu,
     })
     const told = this.#absent.get(nodeId)?.told
     if (told === undefined || told.has(summary)) return
@@ -153,14 +160,8 @@ export class Absences implements LoopWorker {
 
   /** The names of the other nodes of the nodelist, '' for none. */
   #listed(): ReadonlyMap<number, string> {
-    const { map, nodeId: own } = this.#options
-    const names = new Map<number, string>()
-    for (const key of map.keys('nodelist.node.')) {
-      const value = key.endsWith('.nodeid') ? map.get(key) : undefined
-      if (value?.type !== 'u32' || value.value === own) continue
-      const name = map.get(key.replace(/nodeid$/, 'name'))
-      names.set(value.value, name?.type === 'str' ? name.value : '')
-    }
+    const names = listedNames(this.#options.map)
+    names.delete(this.#options.nodeId)
     return names
   }
 }

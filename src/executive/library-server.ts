@@ -34,6 +34,9 @@ export class LibraryServerError extends Error {
   }
 }
 
+/** If the first synchronisation takes longer, clients may connect to the map, where corosync-explain finds the cause. */
+const FIRST_SYNC_MS = 5000
+
 /** Lets programs of this host in to the services of the node. Throws LibraryServerError without its sockets. */
 export function servePrograms(setup: IpcSetup, node: ClusterNode, loop: RingLoop, log: LogSink): LibraryServer {
   return new LibraryServer({
@@ -99,10 +102,13 @@ export class LibraryServer implements IpcOwner {
   readonly #counted: ProgramStats
   /** From the end of the first synchronisation on programs are let in. */
   #ready = false
+  /** When the first synchronisation counts as stuck. */
+  readonly #stuckAt: number
   #leaving = false
 
   constructor(options: LibraryServerOptions) {
     this.#options = options
+    this.#stuckAt = options.clock() + FIRST_SYNC_MS
     this.#denials = new LogBudget((level, message) => options.log(level, 'MAIN', message))
     this.#gate = new LibraryGate(options.port)
     this.#server = options.createServer(this)
@@ -159,7 +165,8 @@ export class LibraryServer implements IpcOwner {
   }
 
   admit(service: string, program: Credentials): number {
-    if (!this.#ready) return -Errno.EAGAIN
+    const explainsStall = service === 'cmap' && !this.#leaving && this.#options.clock() >= this.#stuckAt
+    if (!this.#ready && !explainsStall) return -Errno.EAGAIN
     if (!this.#libraries.has(service)) return -Errno.ENOSYS
     const { uid, gid } = program
     if (uid === 0 || gid === 0) return 0

@@ -14,6 +14,8 @@ const TRIES = 3
 /** The least that a probe waits for its answer, and how often the measured latency. */
 const WAIT_MIN_MS = 100
 const WAIT_LATENCIES = 8
+/** Sizes without an answer, in measurements that agree, after which the path counts as a black hole. */
+const BLACK_HOLE_SIZES = 2
 
 export class MtuDiscovery {
   /** Idle, about to send a probe of `size`, waiting for its answer, or done: `size` is the result. */
@@ -22,6 +24,13 @@ export class MtuDiscovery {
   deadline = Number.POSITIVE_INFINITY
   /** When the first probe of this size left. */
   askedAt = 0
+  /** For explanations: the path drops packets above this size without an ICMP error. 0 if it is not known to. */
+  blackHoleMtu = 0
+  /** Of this measurement: sizes that were never answered, and whether a size was answered only when repeated. */
+  #unansweredSizes = 0
+  #sawLoss = false
+  /** The last result without such loss, and the unanswered sizes of all measurements in a row that had it. */
+  #evidence = { mtu: 0, sizes: 0 }
   #good = 0
   #bad = 0
   #tries = 0
@@ -69,6 +78,7 @@ export class MtuDiscovery {
   answered(size: number): void {
     if (this.state !== 'waiting' || size !== this.size) return
     this.#good = size
+    if (this.#tries > 1) this.#sawLoss = true
     if (this.#confirming) this.#finish()
     else this.#next()
   }
@@ -76,12 +86,17 @@ export class MtuDiscovery {
   /** No answer in time. A peer that has not answered pings either since `askedAt` says nothing about sizes. */
   expired(pingsAnswered: boolean): void {
     if (this.#tries < TRIES || !pingsAnswered) this.state = 'probe'
-    else this.#tooLarge()
+    else {
+      this.#unansweredSizes++
+      this.#tooLarge()
+    }
   }
 
   #begin(good: number, round: (size: number) => number, confirming: boolean): void {
     this.#good = good
     this.#bad = MTU_MAX + 1
+    this.#unansweredSizes = 0
+    this.#sawLoss = false
     this.#round = round
     this.#confirming = confirming
   }
@@ -106,6 +121,14 @@ export class MtuDiscovery {
     this.stop()
     this.state = 'done'
     this.size = this.#good
+    if (!this.#confirming) this.#judgeBlackHole()
+  }
+
+  #judgeBlackHole(): void {
+    if (this.#unansweredSizes > 0 && this.#sawLoss) return
+    const earlier = this.#unansweredSizes > 0 && this.#evidence.mtu === this.size ? this.#evidence.sizes : 0
+    this.#evidence = { mtu: this.size, sizes: earlier + this.#unansweredSizes }
+    this.blackHoleMtu = this.#evidence.sizes >= BLACK_HOLE_SIZES ? this.size : 0
   }
 
   #try(size: number): void {

@@ -2,6 +2,7 @@
 // from the network up. In: links, rejected datagrams, the nodelist. Out: a sentence and evidence for each missing node.
 
 import type { Departure } from './departure.js'
+import { MTU_MIN, type MtuReport } from './explain-mtu.js'
 import type { Explanation } from './explain-quorum.js'
 import type { Refusal } from './membership-record.js'
 import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
@@ -32,6 +33,8 @@ export interface JoiningFacts {
   readonly refusedBy?: number | undefined
   /** The pairs of nodes that were cut then, in words. */
   readonly cuts?: readonly string[]
+  /** Undefined if the daemon does not report it. */
+  readonly mtu?: MtuReport | undefined
 }
 
 export function explainAbsence(facts: JoiningFacts): Explanation {
@@ -49,10 +52,12 @@ export function explainAbsence(facts: JoiningFacts): Explanation {
 }
 
 function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
-  const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy, cuts } = facts
+  const { nodeId, links, addresses, transport, hostAnswers, departure, refusedBy, cuts, mtu } = facts
   if (addresses.every(address => address === '')) return 'has no address in the nodelist'
   const refused = refusalReason(nodeId, own)
   if (refused !== undefined) return refused
+  const tooSmall = mtu === undefined ? undefined : mtuReason(facts, mtu)
+  if (tooSmall !== undefined) return tooSmall
   if (departure === 'parted' && cuts !== undefined) return `was lost to a cut in the network: ${cuts.join('; ')}`
   if (links.some(link => link.connected)) {
     if (departure === 'refused')
@@ -68,8 +73,23 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     return `${went}, and has sent nothing since${hostAnswers ? '' : '; its host does not answer either'}`
   }
   const port = transport === 'knet' ? 'the UDP port of the link (5405 and up)' : 'UDP port 5405'
+  if (hostAnswers && mtu?.stall !== undefined) {
+    return 'cannot join, because the ring keeps retransmitting messages that do not arrive'
+  }
+  if (hostAnswers && departure === 'unreceived') {
+    return 'was lost because its messages did not arrive here, although the token did: compare the MTU of the network with totem.netmtu'
+  }
   if (hostAnswers) {
     return `sends nothing, but its host answers: its daemon is not running, is frozen or does not list this node, or a firewall blocks ${port}`
   }
   return 'sends nothing, and its host does not answer: the host is down, or the network is cut'
+}
+
+/** A path that knet has adapted to keeps no node out, and the MTU does not explain a daemon that has stopped. */
+function mtuReason({ nodeId, departure }: JoiningFacts, report: MtuReport): string | undefined {
+  const sizes = report.paths.filter(path => path.nodeId === nodeId).map(({ mtu }) => mtu)
+  const mtu = Math.min(...sizes)
+  if (sizes.length === 0 || departure === 'left' || departure === 'ended') return undefined
+  if (report.adapts && mtu >= MTU_MIN) return undefined
+  return `is reached by small packets, but not by large ones: the path MTU is ${mtu} bytes; see ${report.key}`
 }

@@ -10,5 +10,7 @@ export const EXPLAIN_ROTATION = 'stats.explain.token_rotation'
  * The numbers of the totem section in the configuration file when it was last loaded, by name.
  */
 export const EXPLAIN_FILE_TOTEM = 'stats.explain.file_totem'
+/** An MtuReport. */
+export const EXPLAIN_MTU = 'stats.explain.mtu'
 /** A FormingRing, or null if no ring is forming. */
 export const EXPLAIN_FORMING = 'stats.explain.forming'

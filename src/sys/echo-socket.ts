@@ -14,8 +14,9 @@ const ICMP = {
   4: { domain: Socket.AF_INET, protocol: 1, request: 8, reply: 0 },
   6: { domain: Socket.AF_INET6, protocol: 58, request: 128, reply: 129 },
 } as const
-/** Holds a reply behind the longest header of IPv4. */
-const SLOT_BYTES = 128
+/** The longest header of IPv4, which a raw socket shows in front of a reply. */
+const IP_HEADER_MAX = 60
+const DATA_BYTES_DEFAULT = 32
 const BATCH_MESSAGES = 32
 
 export class EchoSocket {
@@ -23,24 +24,28 @@ export class EchoSocket {
   readonly #family: 4 | 6
   /** A raw socket of IPv4 shows the IP header, too. */
   readonly #showsIpHeader: boolean
-  readonly #request = new NativeMemory(SLOT_BYTES)
+  readonly #request: NativeMemory
   readonly #address = new NativeMemory(SOCKADDR_SIZE)
   readonly #addressLength = new Uint8Array(1)
-  readonly #sender = new DatagramSender(this.#request, this.#address, this.#addressLength)
-  readonly #batch = new ReceiveBatch(BATCH_MESSAGES, SLOT_BYTES)
+  readonly #sender: DatagramSender
+  readonly #batch: ReceiveBatch
 
   /** Throws SysError if this process may not send echo requests. */
-  constructor(family: 4 | 6) {
+  constructor(family: 4 | 6, dataBytesMax = DATA_BYTES_DEFAULT) {
     const { domain, protocol } = ICMP[family]
     const open = (type: number): number => native().socket(domain, type | Socket.NONBLOCK | Socket.CLOEXEC, protocol)
     const unprivileged = open(Socket.DGRAM)
     this.fd = closeWithThread(unprivileged >= 0 ? unprivileged : checkResult(open(Socket.RAW), 'socket'))
     this.#family = family
     this.#showsIpHeader = unprivileged < 0 && family === 4
+    const slotBytes = IP_HEADER_MAX + ICMP_HEADER + dataBytesMax
+    this.#request = new NativeMemory(slotBytes)
+    this.#sender = new DatagramSender(this.#request, this.#address, this.#addressLength)
+    this.#batch = new ReceiveBatch(BATCH_MESSAGES, slotBytes)
   }
 
   /**
-   * `scope`: the interface index for a link-local address. `data`: an even number of bytes, 32 at most. A request that
+   * `scope`: the interface index for a link-local address. `data`: at most `dataBytesMax` bytes. A request that
    * cannot be sent is one that is not answered.
    */
   send(address: Uint8Array, scope: number, data: Uint8Array): void {
@@ -49,6 +54,8 @@ export class EchoSocket {
     bytes.fill(0, 0, ICMP_HEADER)
     bytes[0] = ICMP[this.#family].request
     bytes.set(data, ICMP_HEADER)
+    // The checksum pads an odd length with a zero.
+    bytes[length] = 0
     // The kernel computes that of IPv6.
     if (this.#family === 4) view.setUint16(CHECKSUM, checksum(view, length))
     this.#addressLength[0] = encodeSockaddr(this.#address.bytes, 0, address, 0, scope)

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Absences, PATIENCE_MS } from '../../../src/executive/absences.js'
 import type { ListedRefusal, MeasuredLink } from '../../../src/executive/transport/transport.js'
+import type { MtuReport } from '../../../src/observe/explain-mtu.js'
 import { LiveMap } from '../../../src/services/cmap/live-map.js'
 
 const LATER = 4 * PATIENCE_MS
@@ -18,6 +19,7 @@ class Scene {
   /** Pings that every absent node sends between two looks. */
   pings = 0
   answering: readonly number[] = []
+  mtu: MtuReport = { key: 'totem.netmtu', adapts: false, paths: [] }
   now = 0
   readonly #absences: Absences
 
@@ -32,6 +34,7 @@ class Scene {
       nodeId: 1,
       map,
       members: () => this.members,
+      mtu: () => this.mtu,
       log: (level, subsystem, text) => this.lines.push(`${level} ${subsystem} ${text}`),
       hostsWanted: hosts => this.asked.push(...hosts.map(({ nodeId }) => nodeId)),
       transport: {

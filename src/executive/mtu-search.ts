@@ -1,0 +1,72 @@
+// Tells a path that drops large packets from one that loses packets at random, and finds its MTU. Each round sends a
+// pair of probes: one of the size in question, then one of a size that is known to pass. A size counts as too large
+// only after its companions were answered many times. In: answers. Out: the next pair, finally a result. No I/O.
+
+/** IP size of the first companion: every path carries it. */
+export const SMALL_PROBE_BYTES = 96
+/** Answered companions that prove a size too large. At any rate of random loss, chance explains that 1 time in 2^16. */
+const PROOF_ANSWERS = 16
+/** The same between the first size and the last, where a mistake is corrected by the final proof. */
+const STEP_ANSWERS = 2
+/** The search gives up after this many rounds in a row without any answer. */
+const SILENT_ROUNDS_MAX = 30
+
+/** `mtu`: the largest IP packet that passes, if that is less than the size in question. */
+export type MtuResult = { readonly mtu: number } | 'passes' | 'unanswered'
+
+export interface ProbePair {
+  readonly bytes: number
+  readonly companionBytes: number
+}
+
+export class MtuSearch {
+  /** Undefined while the search runs. */
+  result: MtuResult | undefined
+  readonly #fullBytes: number
+  #good = SMALL_PROBE_BYTES
+  #bad: number
+  #size: number
+  #needed = PROOF_ANSWERS
+  #answers = 0
+  #silentRounds = 0
+
+  /** `fullBytes`: the IP size that the path should carry. */
+  constructor(fullBytes: number) {
+    this.#fullBytes = fullBytes
+    this.#bad = fullBytes
+    this.#size = fullBytes
+  }
+
+  /** Undefined once there is a result. */
+  nextRound(): ProbePair | undefined {
+    if (this.#silentRounds++ >= SILENT_ROUNDS_MAX) this.result ??= 'unanswered'
+    return this.result === undefined ? { bytes: this.#size, companionBytes: this.#good } : undefined
+  }
+
+  /** A probe of `bytes` was answered. It was sent in a round for the size `roundBytes`. */
+  answered(roundBytes: number, bytes: number): void {
+    if (this.result !== undefined) return
+    this.#silentRounds = 0
+    if (bytes === this.#fullBytes) this.result = 'passes'
+    else if (bytes > this.#good) {
+      this.#good = bytes
+      if (bytes >= this.#bad) this.#bad = this.#fullBytes
+      this.#narrow()
+    } else if (roundBytes === this.#size && ++this.#answers >= this.#needed) this.#tooLarge()
+  }
+
+  #tooLarge(): void {
+    if (this.#size === this.#good + 1 && this.#needed === PROOF_ANSWERS) {
+      this.result = { mtu: this.#good }
+      return
+    }
+    this.#bad = this.#size
+    this.#narrow()
+  }
+
+  #narrow(): void {
+    this.#size = Math.ceil((this.#good + this.#bad) / 2)
+    this.#needed = this.#size === this.#bad ? PROOF_ANSWERS : STEP_ANSWERS
+    this.#answers = 0
+  }
+}

@@ -1,0 +1,63 @@
+// Explains a network that carries small packets and silently drops large ones (an MTU black hole). In: what the MTU
+// watch has found. Out: a sentence that names the key to change, and a line for each path.
+
+import type { Explanation } from './explain-quorum.js'
+
+/** The path to one address of a node, on which large packets are dropped. */
+export interface MtuPath {
+  readonly nodeId: number
+  readonly address: string
+  /** The largest IP packet that arrives, in bytes. */
+  readonly mtu: number
+}
+
+export interface MtuReport {
+  /** The key that limits the size of packets. */
+  readonly key: 'totem.netmtu' | 'totem.knet_mtu'
+  /** knet measures the paths itself, and already sends smaller packets. */
+  readonly adapts: boolean
+  readonly paths: readonly MtuPath[]
+  /** The largest value of `key` that fits all `paths`; absent if there are none. */
+  readonly fits?: number
+  /**
+   * The same messages are requested again and again, although the token is not lost. `lasting`: for too long to be
+   * chance. Absent while messages are delivered.
+   */
+  readonly stall?: 'recent' | 'lasting'
+  /** Echo requests of the size of the ring's packets were answered during the stall. */
+  readonly echoPasses?: true
+}
+
+/** The smallest value that totem.netmtu takes. knet carries no data on a smaller path either. */
+export const MTU_MIN = 576
+/** The sentence names this many nodes, to fit a log line; the details have all. */
+const NODES_NAMED = 8
+
+/** Undefined if nothing points to the MTU. */
+export function explainMtu(report: MtuReport): Explanation | undefined {
+  const { paths, key, stall, echoPasses } = report
+  if (paths.length > 0) {
+    const details = paths.map(({ nodeId, address, mtu }) => `path MTU to node ${nodeId} (${address}): ${mtu} bytes`)
+    const ids = [...new Set(paths.map(({ nodeId }) => nodeId))]
+    const more = ids.length > NODES_NAMED ? ` and ${ids.length - NODES_NAMED} more` : ''
+    const who = `${ids.length === 1 ? 'node' : 'nodes'} ${ids.slice(0, NODES_NAMED).join(', ')}${more}`
+    const mtu = Math.min(...paths.map(path => path.mtu))
+    const fault = `Small packets reach ${who}, but large ones do not: the path MTU is ${mtu} bytes.`
+    return { summary: `${fault} ${remedy(report)}`, details }
+  }
+  if (stall !== 'lasting' || report.adapts) return undefined
+  const cause = echoPasses
+    ? `Large ICMP packets pass, so look for a firewall rule, a multicast route or an MTU below ${key} that affects only UDP.`
+    : `The network probably drops large packets: compare its MTU with ${key}. ICMP echo is unavailable, so the MTU was not measured.`
+  return {
+    summary: `The token arrives, but some messages never do, however often they are sent. ${cause}`,
+    details: [],
+  }
+}
+
+function remedy({ key, adapts, fits = 0 }: MtuReport): string {
+  if (fits < MTU_MIN) return `No value of ${key} is small enough: repair the network.`
+  if (adapts) return `knet now sends smaller packets. Repair the network, or set ${key} to ${fits} on all nodes.`
+  const applied = key === 'totem.netmtu' ? 'and restart them' : 'or remove it so that knet measures the MTU'
+  return `Repair the network, or set ${key} to ${fits} on all nodes ${applied}.`
+}
