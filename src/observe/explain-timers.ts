@@ -68,7 +68,7 @@ export function explainTimers(facts: TimerFacts): Explanation {
   if (latencyMs > 0) details.push(`the slowest link has a round trip of ${latencyMs.toFixed(2)} ms`)
   if (facts.removesEarly?.deadDaemons) {
     details.push(
-      'a dead daemon is removed within 0.3 s if its host reports that and quorum is kept (totem.remove_dead_daemons)',
+      'a dead daemon does not wait for these timers: it is removed within 0.3 s, unless quorum depends on it (totem.remove_dead_daemons)',
     )
   }
   if (facts.removesEarly?.silentHosts) {

@@ -91,7 +91,7 @@ const TOTEM_READERS = {
   netMtu: whole(SMALLEST_MTU, LARGEST_MTU),
 }
 
-const readTotem = object<TotemParameters>(TOTEM_READERS, { ...SHORT_TIMERS, usesDeathNotices: undefined })
+const readTotem = object<TotemParameters>(TOTEM_READERS, SHORT_TIMERS)
 
 /** Any of them. */
 const readSomeTotem = object<Partial<TotemParameters>>(

@@ -181,7 +181,7 @@ function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFau
 
 /** First with all times in proportion, then the timers alone. */
 function* shortTimers(scenario: Scenario): Steps {
-  const { usesDeathNotices = false, removesDeadDaemons, removesSilentHosts } = scenario.totem
+  const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = scenario.totem
   const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts }
   if (JSON.stringify(scenario.totem) === JSON.stringify(short)) return scenario
   const share = SHORT_TIMERS.tokenTimeoutMs / scenario.totem.tokenTimeoutMs
@@ -237,6 +237,7 @@ function* simplerHosts(scenario: Scenario): Steps {
     without('passive'),
     current => ({ ...current, totem: { ...current.totem, removesSilentHosts: false } }),
     current => ({ ...current, totem: { ...current.totem, removesDeadDaemons: false } }),
+    current => ({ ...current, totem: { ...current.totem, usesDeathNotices: false } }),
     current => ({ ...current, firstSeq: 0 }),
     allEqual,
     ...hosts.map(host => (current: Scenario) => ({ ...current, bigEndian: current.bigEndian.with(host, false) })),

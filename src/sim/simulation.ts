@@ -128,7 +128,7 @@ export class Simulation implements FaultTarget, HostEvents {
       scenario.conditions,
       linksOf(scenario),
     )
-    this.network.limitsRefusals = scenario.totem.removesDeadDaemons || scenario.totem.usesDeathNotices === true
+    this.network.limitsRefusals = scenario.totem.removesDeadDaemons || scenario.totem.usesDeathNotices
     this.network.refuses = scenario.knet !== undefined || this.network.limitsRefusals
     this.#notice = new NoticeBound(scenario, this.network)
     this.groups = new GroupChecker(this.checker.model)

@@ -285,7 +285,7 @@ export class FailureDetector {
   }
 
   get #cooperates(): boolean {
-    return this.#isEnabled || this.#environment.timers.parameters.usesDeathNotices === true
+    return this.#isEnabled || this.#environment.timers.parameters.usesDeathNotices
   }
 
   /** Undefined if this node does not watch others. */

@@ -34,8 +34,8 @@ export interface TotemParameters {
   /** Token visits during which a message may be missing before it is requested. */
   readonly missCountConst: number
   readonly cancelTokenHoldOnRetransmit: boolean
-  /** Death notices are sent and accepted (see death-notices.ts). Off if absent. */
-  readonly usesDeathNotices?: boolean
+  /** Death notices are sent and accepted (see death-notices.ts). */
+  readonly usesDeathNotices: boolean
   /** A node whose host refuses datagrams is declared failed at once (see failure-detector.ts). */
   readonly removesDeadDaemons: boolean
   /** The same for a node whose host answers nothing for a second. */
@@ -63,6 +63,7 @@ export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
   windowOffer: 0,
   missCountConst: 5,
   cancelTokenHoldOnRetransmit: false,
+  usesDeathNotices: false,
   removesDeadDaemons: false,
   removesSilentHosts: false,
   netMtu: 1500,

@@ -45,7 +45,7 @@ export class NoticeBound {
     if (fault.kind !== 'crash' && fault.kind !== 'poweroff') return undefined
     if (!wasCalm || misconfigured !== undefined || !ring?.includes(fault.host)) return undefined
     const watchers = ring.filter(host => host !== fault.host && !passive.includes(host))
-    const sendsNotice = totem.usesDeathNotices === true && !passive.includes(fault.host)
+    const sendsNotice = totem.usesDeathNotices && !passive.includes(fault.host)
     const isNoticed =
       fault.kind === 'poweroff'
         ? totem.removesSilentHosts
