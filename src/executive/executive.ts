@@ -24,6 +24,8 @@ import { LocalMembers } from './local-members.js'
 import { LocalPrograms } from './local-programs.js'
 import { RingLoop } from './loop.js'
 import type { MainThreadPort } from './main-thread-port.js'
+import { MtuEcho } from './mtu-echo.js'
+import { MtuWatch } from './mtu-watch.js'
 import { takeSnapshot } from './node-snapshot.js'
 import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
 import { Reconfiguration } from './reconfiguration.js'
@@ -43,6 +45,7 @@ export class Executive {
   readonly #loop: RingLoop
   readonly #explanations: Explanations
   readonly #absences: Absences
+  readonly #mtu: MtuWatch
   readonly #reconfiguration: Reconfiguration
   readonly #node: ClusterNode
   /** Times between tokens, and how late the node was told of deadlines. */
@@ -66,9 +69,17 @@ export class Executive {
     const map = liveMap(setup.map)
     this.#reconfiguration = this.#createReconfiguration(setup, map)
     this.#explanations = this.#createExplanations(setup.nodeId)
+    this.#mtu = new MtuWatch({
+      setup,
+      transport: this.#loop.transport,
+      ring: () => this.#node.ring,
+      map,
+      prober: new MtuEcho(this.#loop),
+      log: log.log,
+    })
     this.#node = this.#createNode(config, map, recording)
     this.#reconfiguration.attach(this.#node)
-    for (const part of [this.#loop.transport, this.#explanations, this.#reconfiguration]) {
+    for (const part of [this.#loop.transport, this.#explanations, this.#mtu, this.#reconfiguration]) {
       part.defineStats(this.#node.cmap.stats)
     }
     this.#loop.transport.publish(map)
@@ -78,10 +89,12 @@ export class Executive {
       transport: this.#loop.transport,
       map,
       members: () => this.#node.ring.members,
+      mtu: () => this.#mtu.report(),
       log: log.log,
       hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
     })
     this.#loop.addWorker(this.#absences)
+    this.#loop.addWorker(this.#mtu)
     this.#members = new LocalMembers({
       cpg: this.#node.cpg,
       nodeId: this.#node.nodeId,
@@ -118,6 +131,7 @@ export class Executive {
     const { killedReason, leaveReason } = this.#main
     this.#programs?.close()
     if (killedReason === undefined) this.#loop.leave()
+    this.#mtu.close()
     this.#loop.close()
     this.#ringId.close()
     this.#expectedVotes?.close()
@@ -179,7 +193,10 @@ export class Executive {
       output: { ...this.#loop.output, deathNotice },
       random: Math.random,
       observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
-      totemEvent: (now, event) => this.#explanations.take(now, event),
+      totemEvent: (now, event) => {
+        this.#explanations.take(now, event)
+        this.#mtu.take(now, event)
+      },
       tokenReceived: now => {
         this.#intervals.mark(now)
         this.#lingering.tokenCame()

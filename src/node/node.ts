@@ -2,6 +2,7 @@
 // real loop, the node:dgram driver, the embedded library and the simulator all use this class. In: datagrams, passed
 // deadlines, requests of local processes. Out: NodeOutput. It knows nothing of sockets, files, threads, clocks.
 
+import { GenerationLog } from '../log/generation-log.js'
 import type { LogSink } from '../log/types.js'
 import { CfgService } from '../services/cfg/service.js'
 import { watchControlKeys } from '../services/cmap/control-keys.js'
@@ -64,6 +65,8 @@ export class ClusterNode {
     this.map = options.map ?? new LiveMap()
     this.#received = (buf, len) => this.#receive(buf, 0, len, 'myself')
     const totemLog = new TotemLog(output.log, options.addressesOf)
+    // The transports of 1.4 and 2.4 pass on only packets of their own generation.
+    const generations = new GenerationLog(output.log, '3')
     const guess = () => wire.guessSender(this.#lastBuf, this.#lastOff)
     this.layer = new ServiceLayer({
       nodeId: config.nodeId,
@@ -78,6 +81,9 @@ export class ClusterNode {
           random: options.random,
           event: event => {
             totemLog.write(this.#now, event, guess)
+            if (event.kind === 'headerRejected' && event.reject === 'magic') {
+              generations.unreadable(this.#now, this.#lastBuf, this.#lastOff, event.length, event.from)
+            }
             options.totemEvent?.(this.#now, event)
           },
           observer: options.observer,

@@ -36,6 +36,10 @@ export class RingOutput implements TotemLower {
     return this.#network.receiveRoom?.() ?? Number.POSITIVE_INFINITY
   }
 
+  lossReported(): void {
+    this.#network.lossReported?.()
+  }
+
   droppedInput(): number {
     return this.#network.droppedInput?.() ?? 0
   }

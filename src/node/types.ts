@@ -30,6 +30,8 @@ export interface NodeNetwork {
   discardInput(): number
   /** How many bytes the receive buffers hold before something is lost. Left out: more than any window has. */
   receiveRoom?(): number
+  /** A member requests lost messages. Called before they are retransmitted. */
+  lossReported?(): void
   /** A counter of the datagrams that the receive buffers have dropped. Left out: they drop none. */
   droppedInput?(): number
   /** Left out where the driver reports no refusals. Only timeouts find failed nodes then. */

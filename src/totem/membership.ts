@@ -530,7 +530,7 @@ export class Membership {
       wire.mcastHeaderLength,
     )
     const window = agreedWindow(token)
-    this.#ordering.begin(this.#oldRing, window)
+    this.#ordering.begin(this.#oldRing, window, token.members.length)
     timers.startToken()
     this.#state = 'recovery'
     stats.recovery_entered++

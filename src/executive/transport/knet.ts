@@ -107,6 +107,7 @@ export class KnetTransport implements RingTransport {
       failures: {
         takeErrors: fd => this.#errors.take(fd),
         takeLocalMtu: () => this.#errors.takeLocalMtu(),
+        sendRetried: (path, kind) => this.endpoint.sendRetried(path, kind),
         sendFailed: (path, errno, kind) => {
           this.endpoint.sendFailed(path, kind)
           this.#errors.sendFailed(path, errno)
@@ -165,6 +166,10 @@ export class KnetTransport implements RingTransport {
     return 0
   }
 
+  lossReported(): void {
+    this.#transmitter.lossReported()
+  }
+
   droppedInput(): number {
     return this.#sockets.dropped
   }
@@ -185,7 +190,7 @@ export class KnetTransport implements RingTransport {
 
   nextDeadline(): number {
     if (!this.#started || this.#discarding || this.#errors.hasNews) return Number.NEGATIVE_INFINITY
-    return Math.min(this.endpoint.nextDeadline(), this.#sockets.nextTry(), this.#heldUntil)
+    return Math.min(this.endpoint.nextDeadline(), this.#sockets.nextTry(), this.#heldUntil, this.#transmitter.retryAt)
   }
 
   setMembers(members: readonly TransportMember[]): void {
@@ -292,7 +297,7 @@ export class KnetTransport implements RingTransport {
   ringFormed(): void {}
 
   close(): void {
-    this.#transmitter.flush()
+    this.#transmitter.finish()
     this.#sockets.close()
     this.#echo.close()
   }

@@ -3,6 +3,7 @@
 // 7.2).
 
 import type { Refusals } from '../../knet/refusals.js'
+import type { GenerationLog } from '../../log/generation-log.js'
 import { RateLimitedLog } from '../../log/rate-limit.js'
 import { ADDRESS_PLACES, type AddressBook } from '../../net/members.js'
 import type { TransportStats } from '../../net/stats.js'
@@ -54,6 +55,8 @@ export interface ReceiverOptions {
 }
 
 export class Receiver {
+  /** Looks at packets of unlisted senders, which never reach the node. */
+  generations: GenerationLog | undefined
   readonly #options: ReceiverOptions
   #blockUnlisted: boolean
   readonly #stats: TransportStats
@@ -281,7 +284,12 @@ export class Receiver {
         this.#strangersUntil = now + STRANGERS_MS
         this.#strangers = 0
       }
-      if (this.#strangers++ < STRANGERS_MAX) refusals.note(now, 'unknown node', book.strangerText(sources, off), 0)
+      if (this.#strangers++ < STRANGERS_MAX) {
+        const from = book.strangerText(sources, off)
+        refusals.note(now, 'unknown node', from, 0)
+        const length = batch.segmentOf(index) || batch.length(index)
+        this.generations?.unreadable(now, batch.slab.bytes, batch.offset(index), length, from)
+      }
       if (this.#rejections.ready(now))
         this.#rejections.write(now, `Packet rejected from ${book.strangerText(sources, off)}`)
       return undefined

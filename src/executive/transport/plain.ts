@@ -3,6 +3,7 @@
 
 import { ipFromBytes } from '../../config/ip.js'
 import { Refusals } from '../../knet/refusals.js'
+import { GenerationLog } from '../../log/generation-log.js'
 import type { LinkStateName } from '../../net/link-state.js'
 import { TransportStats } from '../../net/stats.js'
 import type { PlainTransportConfig, TransportMember } from '../../net/transport.js'
@@ -54,6 +55,7 @@ export class PlainTransport implements RingTransport {
       started: now => this.#node!.start(now, this.#ringSequence),
       changed: now => this.#node!.interfaceChanged(now),
     })
+    this.#link.receiver.generations = new GenerationLog(host.log, '3')
     this.#interfaces = new InterfaceWatch(host)
   }
 
@@ -94,6 +96,10 @@ export class PlainTransport implements RingTransport {
     return this.#link.receiveRoom
   }
 
+  lossReported(): void {
+    this.#link.transmitter.lossReported()
+  }
+
   droppedInput(): number {
     return this.#link.dropped
   }
@@ -107,12 +113,13 @@ export class PlainTransport implements RingTransport {
   }
 
   expire(now: number): void {
-    for (const nodeId of this.#link.errors?.takeRefusing() ?? []) this.#node!.refused?.(now, nodeId)
+    for (const nodeId of this.#link.errors.takeRefusing()) this.#node!.refused?.(now, nodeId)
     if (this.#nextCheck() <= now) this.#link.update(now, this.#interfaces.list())
   }
 
   nextDeadline(): number {
-    return this.#link.errors?.hasNews ? Number.NEGATIVE_INFINITY : this.#nextCheck()
+    if (this.#link.errors.hasNews) return Number.NEGATIVE_INFINITY
+    return Math.min(this.#nextCheck(), this.#link.transmitter.retryAt)
   }
 
   #nextCheck(): number {

@@ -47,6 +47,8 @@ export interface ListedRefusal extends KnetRefusal {
 export interface MeasuredLink extends LinkReading {
   /** For people and monitors: 1000 while the link is down. */
   readonly shownLoss: number
+  /** The link drops IP packets above this size without an ICMP error; 0 or absent if it is not known to. */
+  readonly blackHoleMtu?: number
 }
 
 export interface RingTransport extends NodeNetwork {
