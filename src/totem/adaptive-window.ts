@@ -12,10 +12,13 @@ import { seqLess } from './sequence.js'
 const FAST_BYTES_PER_MS = 25_000
 /** The window grows by this fraction per rotation: from 50 to 300 in 15 rotations. */
 const GROWTH = 1 / 8
-/** After a lost message, the window stays at or below half its size for this long. */
-export const LOSS_PAUSE_MS = 1000
-/** The same after a lost token, which stops the ring until it is retransmitted. */
-export const TOKEN_LOSS_PAUSE_MS = 10_000
+/**
+ * After a loss, the window stays at or below half its size for this many rotations like the last, within these bounds.
+ * A lost message delays delivery by about 7 rotations. A lost token stops the ring, and gets the longest pause.
+ */
+const PAUSE_ROTATIONS = 200
+export const PAUSE_MIN_MS = 1000
+export const PAUSE_MAX_MS = 10_000
 
 export type WindowTuning = Pick<TotemParameters, 'netMtu' | 'tokenRetransmitMs'>
 type TokenMarks = Pick<OrfToken, 'seq' | 'aru' | 'fcc'>
@@ -57,7 +60,7 @@ export class AdaptiveWindow {
     // after `miss_count_const` rotations.
     const lostMessage = this.#earlierSeq !== undefined && seqLess(token.aru, this.#earlierSeq)
     const lostToken = rotationMs !== undefined && rotationMs >= tokenRetransmitMs && token.fcc > 0
-    if (lostMessage || lostToken) this.#backOff(now, lostToken)
+    if (lostMessage || lostToken) this.#backOff(now, rotationMs ?? 0, lostToken)
     else if (rotationMs !== undefined) this.#followDelay(now, rotationMs, token.fcc, netMtu)
     this.#wasLosing = lostMessage || lostToken
   }
@@ -69,16 +72,17 @@ export class AdaptiveWindow {
     this.#lastSeq = token.seq
   }
 
-  #backOff(now: number, lostToken: boolean): void {
+  #backOff(now: number, rotationMs: number, lostToken: boolean): void {
     const isNew = !this.#wasLosing
     const wasLarger = this.size > this.#min
     this.#halve()
     if (isNew) this.#ceiling = this.size
     if (wasLarger) {
-      this.#ceilingUntil = Math.max(this.#ceilingUntil, now + (lostToken ? TOKEN_LOSS_PAUSE_MS : LOSS_PAUSE_MS))
+      const pauseMs = Math.min(Math.max(PAUSE_ROTATIONS * rotationMs, PAUSE_MIN_MS), PAUSE_MAX_MS)
+      this.#ceilingUntil = Math.max(this.#ceilingUntil, now + pauseMs)
     } else if (isNew || lostToken) {
       // The network loses packets at the configured window, too, so a long pause would not prevent anything.
-      this.#ceilingUntil = now + LOSS_PAUSE_MS
+      this.#ceilingUntil = now + PAUSE_MIN_MS
     }
   }
 

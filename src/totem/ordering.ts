@@ -42,7 +42,7 @@ export class Ordering {
    * RECOVERY begins: the numbers of the new ring count from the start. `agreedWindow`: that of its members, 0 if they
    * have none. `members`: their number.
    */
-  begin(oldRing: RingId, agreedWindow: number, members = 2): void {
+  begin(oldRing: RingId, agreedWindow: number, members: number): void {
     const { firstSeq, timers } = this.#environment
     this.log.beginRecovery(oldRing)
     this.history.begin(firstSeq)
@@ -73,6 +73,7 @@ export class Ordering {
     let allowed = this.#flow.allowance(token, outbox.waiting)
     if (token.retransmitCount > 0) {
       event({ kind: 'retransmitList', seqs: requestedSeqs(token) })
+      lower.lossReported?.()
     }
 
     const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower)

@@ -43,7 +43,7 @@ export interface PathFailures {
   takeLocalMtu(): number
   sendFailed(path: number, errno: number, kind: SentKind): void
   /** The kernel had no room, and the datagram waits. */
-  sendRetried?(path: number, kind: SentKind): void
+  sendRetried(path: number, kind: SentKind): void
 }
 
 export class KnetTransmitter implements KnetOutput {
@@ -76,7 +76,7 @@ export class KnetTransmitter implements KnetOutput {
       log,
       clock,
       failed: (path, errno, datagrams, kind) => this.#failed(path, errno, datagrams, kind),
-      delayed: (path, kind) => failures.sendRetried?.(path, kind),
+      delayed: (path, kind) => failures.sendRetried(path, kind),
       mayRetry: fd => failures.takeErrors(fd),
     })
   }
