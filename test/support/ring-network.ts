@@ -139,6 +139,8 @@ export class RingNetwork {
   now = 0
   /** Return false to lose the datagram. */
   pass: (from: number, to: number, bytes: Uint8Array) => boolean = () => true
+  /** How long a datagram travels, in ms; Infinity loses it. */
+  transitMs: (from: number, to: number, length: number) => number = () => 0.1
   random: () => number = () => 0.5
   readonly #options: Required<RingNetworkOptions>
   #flying: Datagram[] = []
@@ -182,7 +184,8 @@ export class RingNetwork {
   send(from: number, to: number, buf: Uint8Array, off: number, len: number): void {
     const bytes = buf.slice(off, off + len)
     if (!this.pass(from, to, bytes)) return
-    this.#flying.push({ at: this.now + 0.1, order: this.#order++, to, bytes })
+    const at = this.now + this.transitMs(from, to, len)
+    if (at !== Number.POSITIVE_INFINITY) this.#flying.push({ at, order: this.#order++, to, bytes })
   }
 
   /** Lets virtual time pass. */

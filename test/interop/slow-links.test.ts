@@ -1,0 +1,69 @@
+// Floods on links with a rate (tc tbf). The tests count drops and retransmissions, which do not depend on the speed of
+// the machine.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { converged, createCluster, type Peer, type PeerKind } from '../support/peers.js'
+import { interopSkip, type RingConfig, type Testbed } from '../support/testbed.js'
+
+/** No token is retransmitted, however busy the machine is. */
+const TIMERS = '  token: 10000\n'
+const MESSAGE_BYTES = 30_000
+
+async function form(t: TestContext, transport: RingConfig['transport'], kinds: readonly PeerKind[]) {
+  const { testbed, peers } = await createCluster(kinds, { record: false })
+  t.after(() => testbed.down())
+  testbed.configure({ transport, totem: TIMERS })
+  for (const peer of peers) peer.start()
+  await converged(
+    peers,
+    peers.map(peer => peer.node),
+  )
+  return { testbed, peers }
+}
+
+/** Floods from the first node until the last has every message. Returns what the logs say of loss and membership. */
+async function flood(peers: readonly Peer[], count: number): Promise<string[]> {
+  const logged = peers.map(peer => peer.log().length)
+  const [heard, sent] = await Promise.all([
+    peers.at(-1)!.listen({ group: 'flood', count, seconds: 60 }),
+    peers[0]!.flood({ group: 'flood', bytes: MESSAGE_BYTES, count, members: 2 }),
+  ])
+  assert.deepEqual([sent.errors, heard.errors, heard.delivered], [0, 0, count])
+  const news = peers.map((peer, i) => peer.log().slice(logged[i])).join('')
+  return news.match(/Retransmit List.*|A new membership.*|is down.*/g) ?? []
+}
+
+function shaper(device: string, settings: string): string[] {
+  return ['qdisc', 'add', 'dev', device, 'root', 'tbf', ...settings.split(' ')]
+}
+
+/** Packets that the first host's transmit queue had no room for. */
+async function refusedByQueue(testbed: Testbed): Promise<number> {
+  const { stdout } = await testbed.host(1).run('tc', ['-s', '-j', 'qdisc', 'show', 'dev', 'eth0'])
+  return JSON.parse(stdout)[0].drops
+}
+
+describe('a flood', { skip: interopSkip() }, () => {
+  it('over knet waits for a transmit queue that is smaller than a visit of the token', async t => {
+    const { testbed, peers } = await form(t, 'knet', ['daemon', 'daemon', 'c'])
+    testbed.host(1).network('tc', shaper('eth0', 'rate 20mbit burst 96k limit 200k'))
+    assert.deepEqual(await flood(peers, 60), [])
+    assert.ok((await refusedByQueue(testbed)) > 0)
+    const { stdout } = await testbed.host(1).run('corosync-cmapctl', ['-m', 'stats', 'stats.knet.'])
+    assert.match(stdout, /tx_data_retries \(u32\) = [1-9]/)
+  })
+
+  it('over udpu waits for it, too', async t => {
+    const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon', 'c'])
+    testbed.host(1).network('tc', shaper('eth0', 'rate 10mbit burst 32k limit 32k'))
+    assert.deepEqual(await flood(peers, 12), [])
+    assert.ok((await refusedByQueue(testbed)) > 0)
+  })
+
+  it('over udpu does not overrun a slow port of the switch with the larger window', async t => {
+    const { testbed, peers } = await form(t, 'udpu', ['daemon', 'daemon', 'daemon'])
+    testbed.switchCommand('tc', shaper('v0-2', 'rate 8mbit burst 4k limit 60k'))
+    assert.deepEqual(await flood(peers, 40), [])
+  })
+})
