@@ -260,12 +260,14 @@ export class KnetEndpoint implements KnetEndpointApi {
     const began = timed ? this.#nanoseconds() : 0
     if (!slots.open(now, buf, off, len, from)) {
       this.#noteRefusal(now, buf, off, from)
+      this.#dropLog.generations.unreadable(now, buf, off, len, from)
       return
     }
     const { off: start, length, sealed } = slots
     const reject = rejectPacket(buf, start, length)
     if (reject !== undefined) {
       this.refusals.note(now, 'version', from, 0)
+      this.#dropLog.generations.unreadable(now, buf, start, length, from)
       if (reject === 'short') this.#dropLog.odd(now, 'Packet is too short', from)
       else if (sealed || !this.#isPeer(from)) this.#dropLog.odd(now, 'Packet version does not match', from)
       else this.#dropLog.stranger(now, from)
@@ -644,6 +646,7 @@ export class KnetEndpoint implements KnetEndpointApi {
       down: connected ? undefined : link.down,
       pings: link.pings,
       mtu: link.shownRoom(this.#slots.current),
+      blackHoleMtu: link.discovery.blackHoleMtu,
       stats: link.stats,
     }
   }

@@ -239,6 +239,8 @@ export interface KnetLinkView {
   readonly pings: number
   /** Data bytes that one fragment may hold on this link. */
   readonly mtu: number
+  /** See MtuDiscovery; absent for the loopback link. */
+  readonly blackHoleMtu?: number
   readonly stats: KnetLinkStats
 }
 
