@@ -44,7 +44,17 @@ describe('faults by name', () => {
       if (scenario.clockRates !== undefined) drifting++
       if (scenario.misconfigured !== undefined) misconfigured++
     }
-    const expected: FaultKind[] = ['bandwidth', 'clog', 'crash', 'cut', 'firewall', 'forge', 'freeze', 'interface', 'latency']
+    const expected: FaultKind[] = [
+      'bandwidth',
+      'clog',
+      'crash',
+      'cut',
+      'firewall',
+      'forge',
+      'freeze',
+      'interface',
+      'latency',
+    ]
     expected.push('leave', 'mtu', 'overflow', 'partition', 'pause', 'poweroff', 'reject', 'swizzle')
     assert.deepEqual([...kinds].sort(), expected)
     assert.ok(damaged > 20 && drifting > 50, `${damaged} disks, ${drifting} runs with clocks of their own`)
