@@ -76,7 +76,7 @@ export function createDgramLink(
   const addressesOf = (nodeId: number): readonly string[] =>
     setup.transport.members.find(member => member.nodeId === nodeId)?.addresses.slice(0, 1) ?? []
   const links = { ports: () => [driver.port], addressesOf }
-  const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice))
+  const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
   const node: ClusterNode = new ClusterNode({
     config,
     output: { ...driver.output, deathNotice },

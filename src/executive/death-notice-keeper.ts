@@ -13,6 +13,7 @@ import { isLinkLocal, parseIp, sameIp } from '../config/ip.js'
 import type { LogSink } from '../log/types.js'
 import { hostAddresses } from '../net/host-addresses.js'
 import { isInPlace } from '../sys/bundle.js'
+import { inheritedNodeFlags } from '../sys/jit.js'
 import type { PreparedNotice } from './death-notice.js'
 
 /**
@@ -83,7 +84,12 @@ export class DeathNoticeKeeper {
     const companion = spawn('/bin/sh', ['-c', COMPANION, 'death-notice'], {
       cwd: '/',
       detached: true,
-      env: { NODE: process.execPath, SENDER: sender, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
+      env: {
+        NODE: process.execPath,
+        NODE_OPTIONS: inheritedNodeFlags().join(' '),
+        SENDER: sender,
+        LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH,
+      },
       stdio: ['pipe', 'ignore', 'ignore'],
     })
     const forget = (): boolean => {

@@ -2,6 +2,7 @@
 // to the members. Out: the hash for the ring, and the instructions for whatever sends the notice after the exit.
 
 import { createHash, randomBytes } from 'node:crypto'
+import type { LogSink } from '../log/types.js'
 import type { DrivenNode } from '../node/types.js'
 import type { OwnDeathNotice } from '../totem/types.js'
 import {
@@ -33,15 +34,24 @@ export interface NoticeLinks {
   addressesOf(nodeId: number): readonly string[]
 }
 
-/** `prepare` is called whenever the recipients may have changed; with undefined if there are none. */
+/**
+ * `prepare` is called whenever the recipients may have changed; with undefined if there are none. Returns undefined,
+ * with a warning, if the OpenSSL of Node.js does not allow SHA-256.
+ */
 export function createDeathNotice(
   nodeId: number,
   links: NoticeLinks,
   prepare: (notice: PreparedNotice | undefined) => void,
-): OwnDeathNotice {
+  log: LogSink,
+): OwnDeathNotice | undefined {
   const datagram = writeDeathNotice(nodeId, randomBytes(DEATH_SECRET_LENGTH))
+  const hash = hashOf(datagram)
+  if (hash === undefined) {
+    log('warning', 'TOTEM', 'Death notices are off: OpenSSL in this Node.js does not support sha256. Timeouts apply.')
+    return undefined
+  }
   return {
-    hash: hashOf(datagram),
+    hash,
     setRecipients(nodeIds: readonly number[]): void {
       const routes = links.ports().flatMap((port, link): NoticeRoute[] => {
         const from = links.addressesOf(nodeId)[link]
@@ -56,9 +66,15 @@ export function createDeathNotice(
 
 /** For a datagram that `isDeathNotice` has accepted. */
 export function deliverDeathNotice(node: DrivenNode, now: number, buf: Uint8Array, off: number): void {
-  node.deathNotice?.(now, nodeIdOfDeathNotice(buf, off), hashOf(buf.subarray(off, off + DEATH_NOTICE_LENGTH)))
+  const hash = hashOf(buf.subarray(off, off + DEATH_NOTICE_LENGTH))
+  if (hash !== undefined) node.deathNotice?.(now, nodeIdOfDeathNotice(buf, off), hash)
 }
 
-function hashOf(datagram: Uint8Array): Uint8Array {
-  return createHash('sha256').update(datagram).digest().subarray(0, DEATH_HASH_LENGTH)
+/** Undefined if the configuration of OpenSSL forbids the digest. */
+function hashOf(datagram: Uint8Array): Uint8Array | undefined {
+  try {
+    return createHash('sha256').update(datagram).digest().subarray(0, DEATH_HASH_LENGTH)
+  } catch {
+    return undefined
+  }
 }

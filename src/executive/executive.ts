@@ -187,7 +187,8 @@ export class Executive {
     const { transport } = this.#loop
     const links = transport.noticeLinks
     const deathNotice =
-      links && createDeathNotice(config.nodeId, links, notice => this.#main.tell({ type: 'deathNotice', notice }))
+      links &&
+      createDeathNotice(config.nodeId, links, notice => this.#main.tell({ type: 'deathNotice', notice }), this.#log.log)
     return new ClusterNode({
       config,
       output: { ...this.#loop.output, deathNotice },

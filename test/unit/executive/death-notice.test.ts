@@ -173,7 +173,14 @@ describe('a prepared notice', () => {
     ]
     const links = { ports: () => [10, 11, 12], addressesOf: (nodeId: number) => addresses[nodeId - 1]! }
     const prepared: (PreparedNotice | undefined)[] = []
-    const [first, second] = [1, 2].map(() => createDeathNotice(1, links, notice => prepared.push(notice)))
+    const [first, second] = [1, 2].map(() =>
+      createDeathNotice(
+        1,
+        links,
+        notice => prepared.push(notice),
+        () => {},
+      ),
+    )
     assert.notDeepEqual(first!.hash, second!.hash)
     first!.setRecipients([2, 3])
     first!.setRecipients([])
