@@ -40,6 +40,12 @@ export interface RingPlan {
   readonly transport: Transport
   /** Further lines of the totem section, for our daemons only. */
   readonly ourTotem?: string
+  /** Further lines of the totem and quorum sections, for all daemons. */
+  readonly totem?: string
+  readonly quorum?: string
+  readonly links?: 1 | 2
+  /** Hosts after those of the nodes. They run no daemon. */
+  readonly moreHosts?: number
 }
 
 /** The time limit of one step: a minute, and 1.5 times the default token and consensus timeouts. */
@@ -70,7 +76,7 @@ export class WatchedRing {
 
   private constructor(testbed: Testbed, engines: readonly Engine[]) {
     this.testbed = testbed
-    this.#nodes = testbed.hosts.map((host, i) => ({
+    this.#nodes = testbed.hosts.slice(0, engines.length).map((host, i) => ({
       host,
       engine: engines[i]!,
       log: new MembershipLog(host.logFile),
@@ -80,9 +86,11 @@ export class WatchedRing {
   }
 
   /** Makes the hosts and their configuration files. No daemon runs yet. */
-  static async create({ engines, transport, ourTotem = '' }: RingPlan): Promise<WatchedRing> {
-    const testbed = await Testbed.create({ hosts: engines.length })
-    testbed.configure({ transport, totem: node => (engines[node - 1] === 'ours' ? ourTotem : '') })
+  static async create(plan: RingPlan): Promise<WatchedRing> {
+    const { engines, transport, ourTotem = '', quorum = '', links = 1, moreHosts = 0 } = plan
+    const testbed = await Testbed.create({ hosts: engines.length + moreHosts, links })
+    const totem = (node: number): string => `${plan.totem ?? ''}\n${engines[node - 1] === 'ours' ? ourTotem : ''}`
+    testbed.configure({ transport, totem, quorum }, engines.length)
     return new WatchedRing(testbed, engines)
   }
 
@@ -110,7 +118,7 @@ export class WatchedRing {
 
   /** From here on, `whole()`, `without()` and `lost()` ignore the rings that were installed so far. */
   mark(): void {
-    this.#read()
+    this.expectRunning()
     for (const node of this.#nodes) node.marked = node.log.rings.length
   }
 
@@ -150,7 +158,7 @@ export class WatchedRing {
 
   /** The nodes that have left a ring, ascending. The victim's own log and the loss of the victim do not count. */
   lost(victim?: number): number[] {
-    this.#read()
+    this.expectRunning()
     const rings = this.#except(victim).flatMap(sinceMark)
     const left = new Set(rings.flatMap(ring => ring.left))
     return [...left].filter(node => node !== victim).sort((a, b) => a - b)
@@ -167,8 +175,8 @@ export class WatchedRing {
     return this.#nodes.filter(({ host }) => host.index !== victim)
   }
 
-  /** Throws if a daemon has ended by itself. */
-  #read(): void {
+  /** Reads what is new in the logs. Throws if a daemon has exited by itself. */
+  expectRunning(): void {
     for (const { host, engine, log, isStarted } of this.#nodes) {
       log.read()
       if (!isStarted || host.daemon!.running) continue
@@ -183,7 +191,7 @@ export class WatchedRing {
     const endMs = Date.now() + limitMs
     const lookInTime = () => {
       expectSpareMemory()
-      this.#read()
+      this.expectRunning()
       const value = look()
       if (value !== undefined || Date.now() < endMs) return value
       throw new Error(`no ${what} in ${Math.round(limitMs / 1000)} s\n${this.#lastRings()}`)

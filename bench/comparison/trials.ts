@@ -1,0 +1,101 @@
+// Runs disturbances on fresh rings. In: a batch of trials. Out: the outcome of each, or why it has none.
+// All rings of a batch form, then all are disturbed, then all end, so that no ring forms during a measurement.
+
+import { pause } from '../../test/support/testbed.js'
+import { clockMs } from '../readings.js'
+import { AFTERMATH_MS, type Engine } from '../watched-ring.js'
+import type { Disturbance } from './disturbances.js'
+import { DisturbedRing } from './disturbed-ring.js'
+import { type Outcome, outcomeOf } from './outcome.js'
+
+/** Time for knet to bring up all links and to find the MTU of an intact path. */
+const QUIET_MS = 4000
+/** The faults of a batch begin this far apart, so that its daemons do not all restart at the same moment. */
+const STAGGER_MS = 200
+
+export interface RingKind {
+  readonly name: string
+  readonly engineOf: (node: number) => Engine
+}
+
+/** The C ring comes first. Most faults hit node 2, which is a C daemon in one mixed ring and ours in the other. */
+export const RING_KINDS: readonly RingKind[] = [
+  { name: 'C', engineOf: () => 'c' },
+  { name: 'ours', engineOf: () => 'ours' },
+  { name: 'mixed-odd', engineOf: node => (node % 2 === 1 ? 'ours' : 'c') },
+  { name: 'mixed-even', engineOf: node => (node % 2 === 0 ? 'ours' : 'c') },
+]
+
+export interface Trial {
+  readonly disturbance: Disturbance
+  readonly kind: RingKind
+  /** Further lines of the totem section. The comparison itself has none. */
+  readonly totem?: string
+}
+
+export interface TrialResult {
+  readonly trial: Trial
+  /** An error if a daemon exited by itself, or if the ring did not form or recover. */
+  readonly outcome: Outcome | Error
+  readonly logs: string
+}
+
+interface Run {
+  readonly trial: Trial
+  ring?: DisturbedRing
+  fromMs?: number
+  outcome?: Outcome | Error
+}
+
+export async function runTrials(batch: readonly Trial[]): Promise<TrialResult[]> {
+  const runs = batch.map((trial): Run => ({ trial }))
+  try {
+    for (const run of runs) await attempt(run, create)
+    await Promise.all(runs.map(run => attempt(run, form)))
+    await Promise.all(runs.map((run, i) => pause(i * STAGGER_MS).then(() => attempt(run, measure))))
+    return runs.map(({ trial, ring, fromMs, outcome }) => ({
+      trial,
+      outcome: outcome!,
+      logs: `The disturbance began at ${fromMs?.toFixed(0)} on the clock of the clients.\n${ring?.logs() ?? ''}`,
+    }))
+  } finally {
+    await Promise.all(runs.map(run => run.ring?.down()))
+  }
+}
+
+/** Runs a step, unless an earlier one has failed. */
+async function attempt(run: Run, step: (run: Run) => Promise<void>): Promise<void> {
+  if (run.outcome !== undefined) return
+  try {
+    await step(run)
+  } catch (error) {
+    run.outcome = error instanceof Error ? error : new Error(String(error))
+  }
+}
+
+async function create(run: Run): Promise<void> {
+  const { disturbance, kind, totem = '' } = run.trial
+  run.ring = await DisturbedRing.create(disturbance, kind.engineOf, totem)
+  await disturbance.network?.(run.ring)
+}
+
+async function form(run: Run): Promise<void> {
+  const ring = run.ring!
+  await ring.form(QUIET_MS)
+  await run.trial.disturbance.prepare?.(ring)
+  await ring.recovered()
+}
+
+async function measure(run: Run): Promise<void> {
+  const [ring, { disturbance }] = [run.ring!, run.trial]
+  const fromMs = clockMs()
+  run.fromMs = fromMs
+  await disturbance.disturb(ring)
+  await ring.repair()
+  await ring.recovered()
+  // A ring can deliver once more and break afterwards, when a timer expires that the fault has started.
+  await pause(AFTERMATH_MS)
+  await ring.recovered()
+  const period = { fromMs, untilMs: clockMs() }
+  run.outcome = { ...outcomeOf(ring.histories(), period, disturbance.victim), ...ring.floodFigures }
+}

@@ -1,0 +1,81 @@
+// Judges the outcomes of one ring against those of the C ring under the same disturbance, and holds the noise margins.
+// In: the outcomes of one or more rounds for each ring. Out: one figure for each measure, and which of them are worse.
+
+import { median } from '../readings.js'
+import type { Outcome } from './outcome.js'
+
+/**
+ * An idle ring holds its token for up to a fifth of the token timeout, so the timeouts that follow a fault vary by a
+ * second. A link of knet comes up with a ping, which varies by as much.
+ */
+const TIME_MARGIN_MS = 2000
+/** Of C's throughput. A window of 10 s contains a few token rotations more or fewer on a slow link. */
+const THROUGHPUT_MARGIN = 0.15
+/** Of C's longest wait, in addition to `WAIT_MARGIN_MS`: a wait is a whole number of token rotations. */
+const WAIT_MARGIN = 0.5
+const WAIT_MARGIN_MS = 1000
+
+export const MARGINS =
+  'A ring is worse than C if it loses more members, loses quorum where C does not, has a time that is more than ' +
+  `${TIME_MARGIN_MS / 1000} s above C's, delivers more than ${THROUGHPUT_MARGIN * 100} % less, or has a longest wait ` +
+  `above ${1 + WAIT_MARGIN} times C's plus ${WAIT_MARGIN_MS / 1000} s.`
+
+export interface Measure {
+  readonly key: keyof Outcome
+  readonly title: string
+  readonly format: (figure: number) => string
+  /** Combines the figures of several rounds. */
+  readonly combine: (figures: readonly number[]) => number
+  readonly isWorse: (figure: number, ofC: number) => boolean
+}
+
+const seconds = (ms: number): string => (ms === 0 ? '0' : (ms / 1000).toFixed(1))
+const isLater = (ms: number, ofC: number): boolean => ms > ofC + TIME_MARGIN_MS
+/** A lost member or quorum in one round of three is a fault, which a median would hide. */
+const worst = (figures: readonly number[]): number => Math.max(...figures)
+
+export const MEASURES: readonly Measure[] = [
+  { key: 'membersLost', title: 'members lost', format: String, combine: worst, isWorse: (lost, ofC) => lost > ofC },
+  {
+    key: 'noQuorumMs',
+    title: 'without quorum, s',
+    format: seconds,
+    combine: worst,
+    // The shortest loss of quorum makes a cluster manager stop its resources.
+    isWorse: (ms, ofC) => (ofC === 0 ? ms > 0 : isLater(ms, ofC)),
+  },
+  { key: 'twoQuorateMs', title: 'two quorate sides, s', format: seconds, combine: worst, isWorse: isLater },
+  { key: 'victimNotifiedMs', title: 'victim notified, s', format: seconds, combine: median, isWorse: isLater },
+  { key: 'victimRemovedMs', title: 'victim removed, s', format: seconds, combine: median, isWorse: isLater },
+  {
+    key: 'megabytesPerSecond',
+    title: 'throughput, MB/s',
+    format: rate => rate.toFixed(2),
+    combine: median,
+    isWorse: (rate, ofC) => rate < ofC * (1 - THROUGHPUT_MARGIN),
+  },
+  {
+    key: 'longestWaitMs',
+    title: 'longest wait, s',
+    format: seconds,
+    combine: median,
+    isWorse: (ms, ofC) => ms > ofC * (1 + WAIT_MARGIN) + WAIT_MARGIN_MS,
+  },
+]
+
+/** Undefined if no round has this figure. */
+export function figureOf({ key, combine }: Measure, rounds: readonly Outcome[]): number | undefined {
+  const figures = rounds.flatMap(outcome => outcome[key] ?? [])
+  return figures.length === 0 ? undefined : combine(figures)
+}
+
+/**
+ * The measures in which a ring is worse than the C ring. A figure that only one of them has is not compared: a victim
+ * that stays a member is neither removed nor notified, and a loss shows in the count of members.
+ */
+export function worseMeasures(rounds: readonly Outcome[], roundsOfC: readonly Outcome[]): Measure[] {
+  return MEASURES.filter(measure => {
+    const [figure, ofC] = [figureOf(measure, rounds), figureOf(measure, roundsOfC)]
+    return figure !== undefined && ofC !== undefined && measure.isWorse(figure, ofC)
+  })
+}
