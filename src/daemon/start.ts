@@ -26,6 +26,7 @@ import { Logger } from '../log/logger.js'
 import { SYSLOG_SOCKET } from '../log/targets.js'
 import { EngineRecording } from '../recorder/engine-recording.js'
 import { TraceFile } from '../recorder/trace-file.js'
+import { isBusGuardAllowed } from '../sys/bus-guard.js'
 import { isJitless } from '../sys/jit.js'
 import { native } from '../sys/native.js'
 import { lockFile, setThreadName } from '../sys/thread.js'
@@ -44,6 +45,8 @@ const DEFAULT_LOCK_FILE = '/var/run/corosync.pid'
 /** The process name that ps, pgrep and top show. */
 const PROCESS_NAME = 'corosync'
 const JITLESS = 'Node.js runs with --jitless: the daemon needs several times more CPU time for each message.'
+const NO_BUS_GUARD =
+  'This process may not make memory executable (MemoryDenyWriteExecute), so it has no SIGBUS handler: a client that truncates its shared memory files can kill the daemon.'
 
 export interface DaemonStartOptions {
   readonly options: DaemonOptions
@@ -95,6 +98,7 @@ export async function start({
     for (const line of obstacle.lines) logger.log('error', 'MAIN', line)
     exitWithStatus(obstacle.exitCode, logger)
   }
+  if (isJitless() && !isBusGuardAllowed()) logger.log('warning', 'MAIN', NO_BUS_GUARD)
   if (leavesTerminal) return goOnInBackground(foregroundArguments, directory, logger)
 
   setThreadName(PROCESS_NAME)

@@ -3,6 +3,7 @@
 // of zeros in place of the missing one, counts, and lets the instruction go on. It acts for faults in one range of
 // addresses only; anything else goes to the handler that was there before, or ends the process as it should.
 
+import { Errno } from './errno.js'
 import { LAYOUT } from './layout.js'
 import { checkResult, errno, NativeMemory, native, sysError, viewMemory } from './native.js'
 
@@ -129,7 +130,23 @@ export function handlerCode(architecture: string): Uint8Array | undefined {
   return code === undefined ? undefined : Buffer.from(code.hex, 'hex')
 }
 
-/** Installed for the life of the process. Several, for different ranges, pass on what is not theirs. */
+/** False where the host forbids it: MemoryDenyWriteExecute, by prctl (EACCES) or by seccomp (EPERM). */
+function makeExecutable(at: number, bytes: number): boolean {
+  if (native().mprotect(BigInt(at), bytes, PROT_READ_EXEC) === 0) return true
+  const error = errno()
+  if (error === Errno.EACCES || error === Errno.EPERM) return false
+  throw sysError(error, 'mprotect')
+}
+
+/** Whether this host allows the handler. Keeps one page of address space. Throws SysError. */
+export function isBusGuardAllowed(): boolean {
+  return makeExecutable(checkResult(native().mmap(null, 1, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS, -1, 0), 'mmap'), 1)
+}
+
+/**
+ * Installed for the life of the process. Several, for different ranges, pass on what is not theirs. Where the host does
+ * not allow the handler, none is installed, and SIGBUS kills the process as it kills the C daemon.
+ */
 export class BusGuard {
   readonly #data: Uint32Array
 
@@ -149,8 +166,7 @@ export class BusGuard {
     fields.setBigUint64(DATA.mask, BigInt.asUintN(64, ~BigInt(page - 1)), true)
     fields.setBigUint64(DATA.page, BigInt(page), true)
     // Only now executable: the kernel brings the instruction cache in line when it makes the page so.
-    checkResult(native().mprotect(BigInt(at), page, PROT_READ_EXEC), 'mprotect')
-    this.#install(entry, code, BigInt(at + page + DATA.before))
+    if (makeExecutable(at, page)) this.#install(entry, code, BigInt(at + page + DATA.before))
   }
 
   /** Pages replaced until now; wraps at 2^32. Whoever touches a file of others compares before and after. */

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
+import { release } from 'node:os'
 import { describe, it } from 'node:test'
 import { hostOpenSsl } from '../../../src/sys/host-openssl.js'
 import { isSupportedPlatform } from '../../../src/sys/layout.js'
@@ -62,6 +63,16 @@ describe('a daemon under --jitless', { skip: NO_BINDING }, () => {
     const { start, reload } = await knetDaemon(t, '', JITLESS)
     const daemon = await start(NSS)
     assert.match(daemon.stderr, /warning .*Node\.js runs with --jitless/)
+    assert.doesNotMatch(daemon.stderr, /SIGBUS/)
+    assert.equal((await reload(NSS)).code, 0)
+  })
+
+  const hasMdwe = release().localeCompare('6.3', 'en', { numeric: true }) >= 0
+  it('serves clients where memory cannot become executable', { skip: !hasMdwe && 'needs Linux 6.3' }, async t => {
+    const deny = new URL('../../support/deny-write-execute.js', import.meta.url)
+    const { start, reload } = await knetDaemon(t, '', { NODE_OPTIONS: `--jitless --import ${deny}` })
+    const daemon = await start(NSS)
+    assert.match(daemon.stderr, /warning .*MemoryDenyWriteExecute\), so it has no SIGBUS handler/)
     assert.equal((await reload(NSS)).code, 0)
   })
 
