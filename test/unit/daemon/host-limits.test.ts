@@ -18,8 +18,10 @@ const NSS = { totem: 'crypto_cipher: aes128\ncrypto_hash: sha512' }
 
 describe("the host's OpenSSL policy", { skip: NO_OPENSSL }, () => {
   it('stops the start with crypto_model: openssl if it forbids an algorithm', async t => {
-    const daemon = (await knetDaemon(t, NOTHING)).launch(OPENSSL)
+    const { launch, tool, file } = await knetDaemon(t, NOTHING)
+    const daemon = launch(OPENSSL)
     assert.equal((await daemon.ended).code, 1)
+    assert.equal((await tool('corosync', '-t', '-c', file)).code, 1)
     assert.match(daemon.stderr, /cannot encrypt packets as configured: .*OpenSSL policy.* not allow HMAC with sha512/)
   })
 
