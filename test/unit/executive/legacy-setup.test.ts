@@ -79,3 +79,20 @@ describe('a file of 2.4 with a nodelist', () => {
     assert.equal(formatIp(wire.addressOf(wire.processorOfNode(2), 1)!), '10.78.1.2')
   })
 })
+
+describe('a multicast file of 2.4 whose nodelist has the first ring only', () => {
+  it('has no listed members on the second ring', () => {
+    const node = (id: number) => `node {\nnodeid: ${id}\nring0_addr: 10.78.0.${id}\n}\n`
+    const { rings } = setUp(
+      'totem {\nversion: 2\nwire: 2.4\ncluster_name: a\nsecauth: off\nrrp_mode: passive\n' +
+        `${ring(0, '')}${ring(1, '')}}\nnodelist {\n${node(1)}${node(2)}}\n`,
+    )
+    assert.deepEqual(
+      rings.rings.map(({ bindAddress, members }) => [bindAddress, members.length]),
+      [
+        ['10.78.0.1', 2],
+        ['10.78.1.1', 0],
+      ],
+    )
+  })
+})
