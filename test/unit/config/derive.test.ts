@@ -24,16 +24,18 @@ describe('timers', () => {
     assert.deepEqual(parameters('netmtu: 1500', 2), {
       ...DEFAULT_TOTEM_PARAMETERS,
       windowOffer: 300,
-      removesDeadDaemons: true,
+      usesDeathNotices: true,
+      removesDeadDaemons: false,
     })
   })
 
   it('remove failed nodes early as the file says', () => {
-    const { removesDeadDaemons, removesSilentHosts } = parameters(
+    const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = parameters(
       'remove_dead_daemons: no\nremove_silent_hosts: yes',
       2,
     )
-    assert.deepEqual([removesDeadDaemons, removesSilentHosts], [false, true])
+    assert.deepEqual([usesDeathNotices, removesDeadDaemons, removesSilentHosts], [false, false, true])
+    assert.equal(parameters('remove_dead_daemons: yes').removesDeadDaemons, true)
   })
 
   it('have larger frames on loopback addresses, which have the room', () => {
