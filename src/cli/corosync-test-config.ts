@@ -16,6 +16,7 @@ import {
   unusedKeyWarnings,
 } from '../config/index.js'
 import { HOST_FILES, resolveHost } from '../executive/host.js'
+import { withHostCrypto } from '../executive/host-crypto.js'
 import { terminalLine } from '../log/format.js'
 import { DEFAULT_LOGGING } from '../log/settings.js'
 import { effectiveVotes, votesAtStart } from './effective-votes.js'
@@ -51,11 +52,11 @@ export function testConfiguration(options: TestOptions): number {
   }
   const votes = votesAtStart(result.configuration)
   const unusedKey = unusedKeyWarnings(result.configuration, { ...HOST_FILES, environment: options.environment })
-  const configuration = {
+  const configuration = withHostCrypto({
     ...result.configuration,
     warnings: [...result.configuration.warnings, ...votes.warnings, ...unusedKey],
     refusals: [...result.configuration.refusals, ...votes.refusals],
-  }
+  })
   if (options.verbose) {
     const { effective } = configuration
     const behind = effective.findIndex(({ key }) => key === 'quorum.provider') + 1
