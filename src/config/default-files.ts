@@ -18,10 +18,9 @@ export function defaultFile(name: 'corosync.conf' | 'authkey', read: ReadFile): 
 export function mainFilePath(
   option: string | undefined,
   environment: Readonly<Record<string, string | undefined>>,
-  read?: ReadFile,
+  read: ReadFile,
 ): string {
-  const named = option ?? (environment.COROSYNC_MAIN_CONFIG_FILE || undefined)
-  return named ?? (read === undefined ? `${DIRECTORY}/corosync.conf` : defaultFile('corosync.conf', read))
+  return option ?? (environment.COROSYNC_MAIN_CONFIG_FILE || defaultFile('corosync.conf', read))
 }
 
 function isMissing(file: string, read: ReadFile): boolean {

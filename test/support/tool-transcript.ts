@@ -32,6 +32,9 @@ export type ToolItem = Block | Remark | LogExcerpt
 /** Addresses in the recorded networks, one per link; those of the test beds are 10.77.<link>.<node>. */
 const RECORDED_ADDRESS = /10\.7([01])\.0\.(\d)/g
 
+/** Lines about keys that corosync has since 3.1.10; the records are of 3.1.7. */
+const LATER_KEYS = /^.*runtime\.config\.totem\.interface\.\d\.mcastport.*\n/gm
+
 export function loadToolTranscript(name: string): ToolItem[] {
   const path = fileURLToPath(new URL(`../../../test/data/tools/${name}.txt`, import.meta.url))
   const lines = readFileSync(path, 'utf8').split('\n')
@@ -103,6 +106,7 @@ export function masked(text: string): string {
       (_, before, pid, node, after) => `${before.trim()}${pids.get(`${node}:${pid}`)}@${node}${after}`,
     )
     .replaceAll(RECORDED_ADDRESS, '10.77.$1.$2')
+    .replaceAll(LATER_KEYS, '')
     .replaceAll(/^(Date: +).*$/gm, '$1#')
     .replaceAll(/^(Ring ID:\s+[0-9a-f]+\.)[0-9a-f]+$/gm, '$1#')
 }
