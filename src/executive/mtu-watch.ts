@@ -90,9 +90,10 @@ export class MtuWatch implements LoopWorker {
         break
       case 'tokenResent':
         // Small packets are lost too.
-        if (this.#stall === undefined) this.#requests.clear()
+        this.#requests.clear()
         return
       case 'recoveryEntered':
+      case 'operationalEntered':
         this.#requests.clear()
         this.#syncOverdueAt = Math.min(this.#syncOverdueAt, now + SYNC_MS)
         break
@@ -100,7 +101,6 @@ export class MtuWatch implements LoopWorker {
         this.#syncOverdueAt = Number.POSITIVE_INFINITY
         break
       case 'membershipFormed':
-        this.#requests.clear()
         if (this.#members.size >= MEMBERS_MAX) this.#members.clear()
         for (const nodeId of event.joined) this.#members.add(nodeId)
         return

@@ -154,3 +154,14 @@ describe('no line is written', () => {
     assert.equal(scene.pass(LATER).length, 16)
   })
 })
+
+describe('nodes behind a network that drops large packets', () => {
+  it('are never said to send nothing', () => {
+    const scene = new Scene()
+    scene.answering = [2, 3]
+    scene.mtu = { ...scene.mtu, stall: 'recent', paths: [{ nodeId: 3, address: '10.0.0.3', mtu: 1280 }] }
+    assert.deepEqual(scene.pass(LATER), [
+      'warning TOTEM Absence explained: Node 3 (n3) is reached by small packets, but not by large ones: the path MTU is 1280 bytes; see totem.netmtu.',
+    ])
+  })
+})

@@ -18,8 +18,7 @@ interface Path {
 }
 
 /** Runs a discovery to its end: the result, the sizes that left, and how long it took. */
-function discover(path: Path, begin: (discovery: MtuDiscovery) => void) {
-  const discovery = new MtuDiscovery()
+function discover(path: Path, begin: (discovery: MtuDiscovery) => void, discovery = new MtuDiscovery()) {
   const sizes: number[] = []
   let now = 0
   begin(discovery)
@@ -110,5 +109,30 @@ describe('an answer', () => {
     discovery.sent(0, 'sent', 1)
     discovery.answered(1400)
     assert.equal(discovery.state, 'waiting')
+  })
+})
+
+describe('a black hole', () => {
+  /** What is known after each of these measurements of one path. */
+  function blackHoles(...paths: Partial<Path>[]): number[] {
+    const discovery = new MtuDiscovery()
+    return paths.map(path => {
+      discover({ kernel: 1500, tells: true, carries: 1500, ...path }, it => it.measure(PING, exactly), discovery)
+      return discovery.blackHoleMtu
+    })
+  }
+
+  it('is known until it is repaired, or the interface has its MTU', () => {
+    assert.deepEqual(blackHoles({ carries: 1420 }, {}), [1420, 0])
+    assert.deepEqual(blackHoles({ carries: 1420 }, { carries: 1420, kernel: 1420 }), [1420, 0])
+  })
+
+  it('takes a second measurement if only one size was unanswered', () => {
+    assert.deepEqual(blackHoles({ carries: 1499 }, { carries: 1499 }), [0, 1499])
+    assert.deepEqual(blackHoles({ lost: [1, 2, 3] }, {}), [0, 0])
+  })
+
+  it('is not inferred from a measurement with random loss', () => {
+    assert.deepEqual(blackHoles({ lost: [1, 2, 3, 4, 6, 7, 8] }), [0])
   })
 })

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { Logger } from '../../../src/log/logger.js'
+import { RateLimitedLog } from '../../../src/log/rate-limit.js'
 import type { LogRecord } from '../../../src/log/record.js'
 import { LINES_WAITING_MAX, RECORDS_WAITING_MAX, RemoteLog } from '../../../src/log/remote.js'
 import { DEFAULT_LOGGING } from '../../../src/log/settings.js'
@@ -53,6 +54,28 @@ describe('the logger', () => {
     assert.deepEqual(terminal, ['warning [MAIN  ] one', 'error   [MAIN  ] two'])
     assert.equal(datagrams.length, 1)
     assert.match(datagrams[0] ?? '', /corosync\[42\]: {2}\[MAIN {2}\] two$/)
+  })
+
+  it('names the caller of a rate-limited line, not the rate limit', () => {
+    logger.configure({ ...base, fileLine: true, functionName: true })
+    function complain() {
+      new RateLimitedLog(logger.log, 'warning', 'MAIN').write(0, 'x')
+    }
+    complain()
+    assert.match(terminal.join(), /^warning \[MAIN {2}\] logger\.test\.js:complain:\d+ x$/)
+  })
+
+  it('takes a stack only for lines that show their origin', t => {
+    const stacks = t.mock.method(Error, 'captureStackTrace')
+    const counts = [base, { ...base, fileLine: true }].map(settings => {
+      logger.configure(settings)
+      for (const level of ['debug', 'notice'] as const) {
+        logger.log(level, 'MAIN', 'x')
+        new RemoteLog(logger.filter, new Int32Array(1), Date.now, () => {}).log(level, 'MAIN', 'x')
+      }
+      return stacks.mock.callCount()
+    })
+    assert.deepEqual(counts, [0, 2])
   })
 
   it('writes to the log file, and leaves the terminal out when it is off', () => {
