@@ -21,8 +21,9 @@ import type { MeasuredLink, RingTransport } from './transport/transport.js'
 const SYNC_MS = 3000
 /** Token visits with a request for the same message, and no loss of the token in between, that make a stall. */
 const STALL_REQUESTS = 6
-/** The same for a stall that is reported without a measurement. */
+/** The same, and their least duration, for a stall that is reported without a measurement. */
 const LASTING_REQUESTS = 24
+const LASTING_MS = 2000
 /** Messages whose requests are counted; a token holds at most 30 requests. */
 const REQUESTS_MAX = 128
 const ROUND_MS = 50
@@ -62,8 +63,8 @@ interface Search {
 export class MtuWatch implements LoopWorker {
   readonly #options: MtuWatchOptions
   readonly #members = new Set<number>()
-  /** How often each message was requested. */
-  readonly #requests = new Map<number, number>()
+  /** How often, and since when, each message was requested. */
+  readonly #requests = new Map<number, { count: number; readonly since: number }>()
   #stall: MtuReport['stall']
   #stallEndsAt = Number.POSITIVE_INFINITY
   #syncOverdueAt = Number.POSITIVE_INFINITY
@@ -167,17 +168,19 @@ export class MtuWatch implements LoopWorker {
   #requested(now: number, seqs: readonly number[]): void {
     if (this.#requests.size >= REQUESTS_MAX) this.#requests.clear()
     let most = 0
+    let isLasting = false
     for (const seq of seqs) {
-      const count = (this.#requests.get(seq) ?? 0) + 1
-      this.#requests.set(seq, count)
-      most = Math.max(most, count)
+      const requests = this.#requests.get(seq) ?? { count: 0, since: now }
+      this.#requests.set(seq, requests)
+      most = Math.max(most, ++requests.count)
+      isLasting ||= requests.count >= LASTING_REQUESTS && now - requests.since >= LASTING_MS
     }
     if (most < STALL_REQUESTS) return
     this.#stallEndsAt = now + this.#options.ring().tokenTimeoutMs
     this.#suspect(now)
     const isMeasuring = this.#searches.length > 0 || this.#probeAt <= now
     if (this.#stall === 'lasting') return
-    this.#stall = most >= LASTING_REQUESTS && !isMeasuring ? 'lasting' : 'recent'
+    this.#stall = isLasting && !isMeasuring ? 'lasting' : 'recent'
     if (this.#stall === 'lasting') this.#warn(now)
   }
 

@@ -173,6 +173,14 @@ describe('other faults', () => {
       assert.deepEqual([scene.stall(8000), scene.stall(1, { kind: 'tokenResent' })], [[], []])
   })
 
+  it('messages that arrive after many quick retransmissions are not reported', () => {
+    const scene = new Scene({ transport: 'udp' })
+    for (let seq = 1; seq < 100; seq++, scene.pass(100)) {
+      for (let i = 0; i < 40; i++) scene.take({ kind: 'retransmitList', seqs: [seq] })
+    }
+    assert.deepEqual(scene.lines, [])
+  })
+
   it('a node that dies during the measurement is not reported', () => {
     const scene = new Scene({}, [1, 2])
     scene.answers = ({ bytes }) => bytes < 1500 && scene.probes.length < 20
