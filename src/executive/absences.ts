@@ -27,7 +27,7 @@ export interface AbsencesOptions {
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf'>
   readonly map: Pick<LiveMap, 'get' | 'getString' | 'keys'>
   readonly members: () => readonly number[]
-  readonly mtu?: () => MtuReport
+  readonly mtu: () => MtuReport
   readonly log: LogSink
   /** Whether these hosts answer is for the main thread to find out, which says it to `hostsAnswered`. */
   readonly hostsWanted: (hosts: readonly LostHost[]) => void
@@ -106,9 +106,9 @@ export class Absences implements LoopWorker {
 
   #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
     const { transport, map, log } = this.#options
-    const mtu = this.#options.mtu?.()
+    const mtu = this.#options.mtu()
     // It may be part of the ring that is forming. The MTU watch reports a stall that lasts.
-    if (mtu?.stall !== undefined && refusals.length === 0 && !mtu.paths.some(path => path.nodeId === nodeId)) return
+    if (mtu.stall !== undefined && refusals.length === 0 && !mtu.paths.some(path => path.nodeId === nodeId)) return
     const links = transport.readings().filter(link => link.nodeId === nodeId)
     const { summary } = explainAbsence({
       nodeId,

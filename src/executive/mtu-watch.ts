@@ -15,7 +15,7 @@ import type { LoopWorker } from './loop.js'
 import { IP_PACKET_MAX, type MtuProber } from './mtu-echo.js'
 import { MtuSearch, SMALL_PROBE_BYTES } from './mtu-search.js'
 import type { ExecutiveSetup } from './setup.js'
-import type { MeasuredLink, RingTransport } from './transport/transport.js'
+import type { RingTransport } from './transport/transport.js'
 
 /** Services synchronise within this time on a ring that delivers messages. */
 const SYNC_MS = 3000
@@ -268,8 +268,7 @@ export class MtuWatch implements LoopWorker {
     if (!this.#adapts) return
     const { transport } = this.#options
     const known = this.#paths
-    const links: readonly (MeasuredLink & { blackHoleMtu?: number })[] = transport.readings()
-    this.#paths = links.flatMap(({ nodeId, link, connected, loss, blackHoleMtu: mtu = 0 }) => {
+    this.#paths = transport.readings().flatMap(({ nodeId, link, connected, loss, blackHoleMtu: mtu = 0 }) => {
       if (mtu === 0 || !connected) return []
       const address = transport.addressesOf(nodeId)[link] ?? ''
       const isKnown = known.some(path => path.address === address && path.mtu === mtu)

@@ -77,7 +77,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
     return 'cannot join, because the ring keeps retransmitting messages that do not arrive'
   }
   if (hostAnswers && departure === 'unreceived') {
-    return 'was lost because its messages did not arrive here, although the token did: compare the MTU of the network with totem.netmtu'
+    return `was lost because its messages did not arrive here, although the token did: compare the MTU of the network with ${mtu?.key ?? 'totem.netmtu'}`
   }
   if (hostAnswers) {
     return `sends nothing, but its host answers: its daemon is not running, is frozen or does not list this node, or a firewall blocks ${port}`
