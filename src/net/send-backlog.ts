@@ -4,7 +4,7 @@
 // In: runs of datagrams, the time. Out: the same runs, offered again. Knows nothing of sockets.
 
 /** The kernel does not signal when an interface has room again, so it is polled. */
-export const RETRY_MS = 1
+export const SEND_RETRY_MS = 1
 /**
  * A path that takes nothing for this long is blocked. The kernel reports a full queue for some other faults, too: an
  * interface without carrier, an egress filter, a virtual interface whose peer has a smaller MTU.
@@ -72,13 +72,13 @@ export class SendBacklog<Run extends WaitingRun> {
     if (!this.hasOrdered) this.#progressAt = now
     this.#ordered.push(run)
     this.#waitingBytes.set(run.path, waiting)
-    this.retryAt = Math.min(this.retryAt, now + RETRY_MS)
+    this.retryAt = Math.min(this.retryAt, now + SEND_RETRY_MS)
   }
 
   /** Keeps a heartbeat or probe. It gets the first free room, delays nothing else, and is dropped after STALL_MS. */
   addUrgent(now: number, run: Run): void {
     this.#urgent.push({ run, expiresAt: now + STALL_MS })
-    this.retryAt = Math.min(this.retryAt, now + RETRY_MS)
+    this.retryAt = Math.min(this.retryAt, now + SEND_RETRY_MS)
   }
 
   /** Sends as much as the kernel takes. */
@@ -91,7 +91,7 @@ export class SendBacklog<Run extends WaitingRun> {
       return now < expiresAt
     })
     this.#retryOrdered(now)
-    this.retryAt = this.hasOrdered || this.#urgent.length > 0 ? now + RETRY_MS : Number.POSITIVE_INFINITY
+    this.retryAt = this.hasOrdered || this.#urgent.length > 0 ? now + SEND_RETRY_MS : Number.POSITIVE_INFINITY
   }
 
   #retryOrdered(now: number): void {

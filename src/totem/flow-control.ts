@@ -67,17 +67,21 @@ export class FlowControl {
   /** Messages allowed in this visit, retransmissions included. */
   allowance(token: OrfToken, backlog: number): number {
     this.#currentBacklog = backlog
+    let allowed = this.#fairAllowance(token)
+    const window = ((this.#agreedWindow || this.#windowSize) - token.fcc) >>> 0
+    if (allowed > window) allowed = window
+    return allowed
+  }
+
+  #fairAllowance(token: OrfToken): number {
     const share = this.#shareOf(this.#windowSize, token)
-    if (this.#adaptive === undefined) {
-      const allowed = Math.min(this.#maxMessages, (this.#windowSize - token.fcc) >>> 0)
-      return share > 0 ? Math.min(allowed, share) : allowed
-    }
-    const window = this.#adaptive.size
-    let room = window - token.fcc
+    if (this.#adaptive === undefined) return share > 0 ? Math.min(this.#maxMessages, share) : this.#maxMessages
+    const { size } = this.#adaptive
+    let room = size - token.fcc
     // A backlog whose share of the configured window rounds to 0 is not limited. Its share of a larger window would be
     // one or two messages per visit, and a client beside a flood would wait longer than on a ring of C nodes.
-    if (share > 0) room = Math.min(room, this.#shareOf(window, token))
-    return Math.min(visitShare(window), Math.max(room, this.#guaranteed), (this.#agreedWindow - token.fcc) >>> 0)
+    if (share > 0) room = Math.min(room, this.#shareOf(size, token))
+    return Math.min(visitShare(size), Math.max(room, this.#guaranteed))
   }
 
   /** This processor's part of a window, in proportion to its backlog; 0 stands for no limit. */

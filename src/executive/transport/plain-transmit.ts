@@ -1,6 +1,6 @@
 // The way out of the executive: frames wait in a slab and leave as runs, one system call per run and destination, at
-// the end of a turn and before every token. What the kernel has no room for is sent later. Failed sends are counted; the
-// protocol recovers.
+// the end of a turn and before every token. What the kernel has no room for is sent later. Failed sends are counted;
+// the protocol recovers.
 
 import { RateLimitedLog } from '../../log/rate-limit.js'
 import type { LogSink } from '../../log/types.js'

@@ -4,7 +4,7 @@
 
 import type { SentKind } from '../../knet/types.js'
 import type { LogSink } from '../../log/types.js'
-import { RETRY_MS, SendBacklog, type WaitingRun } from '../../net/send-backlog.js'
+import { SEND_RETRY_MS, SendBacklog, type WaitingRun } from '../../net/send-backlog.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { DatagramSender } from '../../sys/datagrams.js'
 import { Errno } from '../../sys/errno.js'
@@ -135,7 +135,7 @@ export class QueuedSender {
     const sleeper = new Int32Array(new SharedArrayBuffer(4))
     const until = this.#options.clock() + FINISH_MS
     while (this.#backlog.hasOrdered && this.#options.clock() < until) {
-      Atomics.wait(sleeper, 0, 0, RETRY_MS)
+      Atomics.wait(sleeper, 0, 0, SEND_RETRY_MS)
       this.beginBatch()
     }
   }

@@ -8,7 +8,7 @@ import {
   SINGLY_AFTER_LOSS_MS,
 } from '../../../../src/executive/transport/queued-sender.js'
 import type { SentKind } from '../../../../src/knet/types.js'
-import { PATH_BYTES_MAX, RETRY_MS, STALL_MS } from '../../../../src/net/send-backlog.js'
+import { PATH_BYTES_MAX, SEND_RETRY_MS, STALL_MS } from '../../../../src/net/send-backlog.js'
 import { TransportStats } from '../../../../src/net/stats.js'
 import { DATAGRAM_SIZE_MAX } from '../../../../src/sys/datagrams.js'
 import { Errno } from '../../../../src/sys/errno.js'
@@ -105,7 +105,7 @@ describe('a visit that does not fit the transmit queue', () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1, 2, 3, 4, 5, 6])
-    host.run(10 * STALL_MS, (1.25 * RETRY_MS) / STALL_MS)
+    host.run(10 * STALL_MS, (1.25 * SEND_RETRY_MS) / STALL_MS)
     assert.equal(host.sent.length, 6)
     assert.deepEqual(host.failed, [])
   })
@@ -139,7 +139,7 @@ describe('a visit that does not fit the transmit queue', () => {
     assert.deepEqual(host.failed, [])
     host.send([1, 2], [2])
     assert.deepEqual(host.failed, ['1: 1 data'])
-    host.run(RETRY_MS, NEVER)
+    host.run(SEND_RETRY_MS, NEVER)
     assert.equal(host.sent.length, PATH_BYTES_MAX / SIZE + 1)
   })
 
@@ -149,7 +149,7 @@ describe('a visit that does not fit the transmit queue', () => {
     host.send([1], [1, 2])
     host.send([1], [9], SMALL)
     host.onClock = () => {
-      host.now += RETRY_MS
+      host.now += SEND_RETRY_MS
       host.room = 1
     }
     host.sender.finish()
@@ -162,9 +162,9 @@ describe('paths that take nothing', () => {
     const host = new Host()
     host.refuses = refuses
     host.send([1, 2, 3], [1])
-    host.run(STALL_MS - RETRY_MS, 0)
+    host.run(STALL_MS - SEND_RETRY_MS, 0)
     assert.deepEqual(host.sent, [])
-    host.run(RETRY_MS, 0)
+    host.run(SEND_RETRY_MS, 0)
     return host
   }
 
@@ -189,7 +189,7 @@ describe('paths that take nothing', () => {
     host.send([1], [2])
     host.room = 0
     host.send([1], [3])
-    host.run(RETRY_MS, 1)
+    host.run(SEND_RETRY_MS, 1)
     assert.deepEqual(host.sent.slice(-2), ['1:2', '1:3'])
   })
 
@@ -217,7 +217,7 @@ describe('segmentation offload', () => {
     const host = new Host()
     host.room = 0
     host.send([1], [1])
-    host.run(RETRY_MS, NEVER)
+    host.run(SEND_RETRY_MS, NEVER)
     assertPaused(host, SINGLY_AFTER_FULL_MS)
   })
 
@@ -232,7 +232,7 @@ describe('segmentation offload', () => {
     host.fullErrno = Errno.EAGAIN
     host.room = 0
     host.send([1], [1])
-    host.run(RETRY_MS, NEVER)
+    host.run(SEND_RETRY_MS, NEVER)
     assert.equal(host.callsForRun(), 1)
   })
 })
