@@ -11,7 +11,7 @@ import type { TransportStats } from '../../net/stats.js'
 import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../sys/datagrams.js'
 import { Errno } from '../../sys/errno.js'
 import { NativeMemory, sysError } from '../../sys/native.js'
-import { QueuedSender } from './queued-sender.js'
+import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
 /**
  * When so much waits it leaves: peers open it while this node seals the next, and the memory stays in the processor's
@@ -46,7 +46,7 @@ export interface PathFailures {
   sendRetried(path: number, kind: SentKind): void
 }
 
-export class KnetTransmitter implements KnetOutput {
+export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   readonly bytes: Uint8Array
   /** Memory that the way out touches at every turn. */
   readonly arenas: readonly NativeMemory[]
@@ -55,10 +55,11 @@ export class KnetTransmitter implements KnetOutput {
   /** The paths of each run. */
   readonly #paths: (readonly number[])[] = new Array(RUNS_MAX).fill([])
   readonly #kinds: SentKind[] = new Array(RUNS_MAX).fill('data')
-  readonly #sender: QueuedSender
+  protected readonly sender: QueuedSender
   readonly #failures: RateLimitedLog
 
   constructor(options: KnetTransmitterOptions) {
+    super()
     const { paths, sockaddrs, fds, offload, stats, log, clock, failures } = options
     const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
     this.#options = options
@@ -66,7 +67,7 @@ export class KnetTransmitter implements KnetOutput {
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
-    this.#sender = new QueuedSender({
+    this.sender = new QueuedSender({
       sender: new DatagramSender(slab, sockaddrs, paths.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES,
@@ -81,25 +82,9 @@ export class KnetTransmitter implements KnetOutput {
     })
   }
 
-  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
-  get retryAt(): number {
-    return this.#sender.retryAt
-  }
-
-  /** A member of the ring requests lost messages. */
-  lossReported(): void {
-    this.#sender.lossReported()
-  }
-
-  /** The last flush; it blocks for a short time while datagrams wait. */
-  finish(): void {
-    this.flush()
-    this.#sender.finish()
-  }
-
   /** Paths or sockets changed. */
   forget(): void {
-    this.#sender.forget()
+    this.sender.forget()
   }
 
   reserve(length: number): number {
@@ -119,7 +104,7 @@ export class KnetTransmitter implements KnetOutput {
 
   flush(): void {
     const runs = this.#runs
-    const sender = this.#sender
+    const { sender } = this
     sender.beginBatch()
     if (runs.empty) return
     const { starts, lengths, segments, frames } = runs
@@ -147,7 +132,7 @@ export class KnetTransmitter implements KnetOutput {
     if (fd < 0) return 'failed'
     failures.takeLocalMtu()
     // Behind whatever waits, where it was put together; the next datagram may take its place.
-    const errno = this.#sender.probe(fd, path, this.#runs.end, length)
+    const errno = this.sender.probe(fd, path, this.#runs.end, length)
     if (errno === 0) return 'sent'
     if (errno !== Errno.EMSGSIZE && errno !== Errno.EPERM) return 'failed'
     return failures.takeLocalMtu() || 'too big'

@@ -9,18 +9,18 @@ import { SendRuns } from '../../net/send-runs.js'
 import type { TransportStats } from '../../net/stats.js'
 import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../sys/datagrams.js'
 import { NativeMemory, sysError } from '../../sys/native.js'
-import { QueuedSender } from './queued-sender.js'
+import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
 /** Room for a token visit's worth of the largest frames; a fuller slab is sent at once. */
 const SLAB_BYTES = 2 * 1024 * 1024
 const RUNS_MAX = 1024
 
-export class Transmitter {
+export class Transmitter extends QueuedTransmitter {
   /** Memory that the way out touches at every turn. */
   readonly arenas: readonly NativeMemory[]
   readonly #runs: SendRuns
   readonly #slab: NativeMemory
-  readonly #sender: QueuedSender
+  protected readonly sender: QueuedSender
   readonly #stats: TransportStats
   readonly #clock: () => number
   readonly #failures: RateLimitedLog
@@ -38,12 +38,13 @@ export class Transmitter {
     /** See RunSenderOptions. */
     mayRetry: (fd: number, errno: number) => boolean = () => false,
   ) {
+    super()
     // Behind the runs: a place for a token that does not fit, and the sender's.
     const slab = new NativeMemory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
     this.#slab = slab
-    this.#sender = new QueuedSender({
+    this.sender = new QueuedSender({
       sender: new DatagramSender(slab, sockaddrs, book.lengths),
       slab: slab.bytes,
       spare: SLAB_BYTES + DATAGRAM_SIZE_MAX,
@@ -60,26 +61,10 @@ export class Transmitter {
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
   }
 
-  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
-  get retryAt(): number {
-    return this.#sender.retryAt
-  }
-
-  /** A member of the ring requests lost messages. */
-  lossReported(): void {
-    this.#sender.lossReported()
-  }
-
-  /** The last flush; it blocks for a short time while datagrams wait. */
-  finish(): void {
-    this.flush()
-    this.#sender.finish()
-  }
-
   /** The socket to send from, and to which places; -1 while the link is down. */
   use(fd: number, targets: readonly number[]): void {
     this.#runs.clear()
-    this.#sender.forget()
+    this.sender.forget()
     this.#fd = fd
     this.#targets = targets
   }
@@ -100,7 +85,7 @@ export class Transmitter {
       return
     }
     const runs = this.#runs
-    this.#sender.beginBatch()
+    this.sender.beginBatch()
     const at = runs.fits(len) ? runs.putBehind(buf, off, len) : this.#putAside(buf, off, len)
     const joined = at < SLAB_BYTES && runs.extendsLast(len) && this.#targets.includes(place)
     for (let t = 0; t < this.#targets.length; t++) {
@@ -108,13 +93,13 @@ export class Transmitter {
       if (!joined || this.#targets[t] !== place) this.#sendRuns(this.#targets[t]!, runs.count, 0)
     }
     if (joined) this.#sendRuns(place, runs.count, len)
-    else this.#sender.sendRun(place, at, len, len, 1, 'data')
+    else this.sender.sendRun(place, at, len, len, 1, 'data')
     runs.clear()
   }
 
   flush(): void {
     const runs = this.#runs
-    this.#sender.beginBatch()
+    this.sender.beginBatch()
     if (runs.empty) return
     for (let t = 0; t < this.#targets.length; t++) this.#sendRuns(this.#targets[t]!, runs.count, 0)
     runs.clear()
@@ -131,7 +116,7 @@ export class Transmitter {
     for (let r = 0; r < count; r++) {
       const extra = r === count - 1 ? more : 0
       const datagrams = frames[r]! + (extra === 0 ? 0 : 1)
-      this.#sender.sendRun(place, starts[r]!, lengths[r]! + extra, segments[r]!, datagrams, 'data')
+      this.sender.sendRun(place, starts[r]!, lengths[r]! + extra, segments[r]!, datagrams, 'data')
     }
   }
 

@@ -46,7 +46,7 @@ export class QueuedSender {
   readonly #options: QueuedSenderOptions
   readonly #sender: RunSender
   readonly #backlog: SendBacklog<Run>
-  /** Of the run that is being sent. */
+  /** The kind of the run that is being sent. */
   #kind: SentKind = 'data'
   /** The run of this batch that went to the backlog last, and its place in the slab. Its paths share the copy. */
   #copy = new Uint8Array(0)
@@ -119,7 +119,7 @@ export class QueuedSender {
 
   /**
    * Sends an MTU probe; 0, or the number of the error. It waits if there is no room: if probes were lost while pings
-   * are answered, a busy link would look like one with a small MTU.
+   * get through, a busy link would look like one with a small MTU.
    */
   probe(fd: number, path: number, start: number, length: number): number {
     const errno = this.#sender.send(fd, path, start, length, 0)
@@ -161,5 +161,29 @@ export class QueuedSender {
   #sendSinglyFor(ms: number): void {
     this.#sender.singly = true
     this.#singlyUntil = Math.max(this.#singlyUntil, this.#options.clock() + ms)
+  }
+}
+
+/** What a transport asks of its transmitter because of the backlog. */
+export abstract class QueuedTransmitter {
+  protected abstract readonly sender: QueuedSender
+
+  /** Sends what was collected, and from the backlog if that is due. */
+  abstract flush(): void
+
+  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
+  get retryAt(): number {
+    return this.sender.retryAt
+  }
+
+  /** A member of the ring requests lost messages. */
+  lossReported(): void {
+    this.sender.lossReported()
+  }
+
+  /** The last flush; it blocks for a short time while datagrams wait. */
+  finish(): void {
+    this.flush()
+    this.sender.finish()
   }
 }
