@@ -42,6 +42,8 @@ export type TotemEvent =
     }
   | { readonly kind: 'tokenLate'; readonly lateMs: number }
   | { readonly kind: 'failedToReceive' }
+  /** This node has lacked the same message for many visits of the token. Once for each such message. */
+  | { readonly kind: 'messageOverdue' }
   | { readonly kind: 'retransmitList'; readonly seqs: readonly number[] }
   | { readonly kind: 'pauseDetected'; readonly gapMs: number; readonly discarded: number }
   | { readonly kind: 'silentProcessors'; readonly nodeIds: readonly number[] }

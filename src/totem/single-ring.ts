@@ -45,6 +45,8 @@ import {
  * it sooner by the time of some system calls.
  */
 const EARLY_DELIVERIES_MAX = 2
+/** A message that is still missing after this many visits is reported. By default it was requested seven times. */
+const OVERDUE_VISITS = 12
 
 /** Events without content that come with every idle rotation. */
 const TOKEN_HELD: TotemEvent = { kind: 'tokenHeld' }
@@ -530,6 +532,7 @@ export class SingleRing {
 
   #failsToReceive(token: OrfToken): boolean {
     const stuckVisits = this.#ordering.history.countStuckVisit(token)
+    if (stuckVisits === OVERDUE_VISITS && token.aruAddr === this.#nodeId) this.#event({ kind: 'messageOverdue' })
     if (stuckVisits <= this.#timers.parameters.failRecvConst || token.aruAddr !== this.#nodeId) return false
     this.#membership.failToReceive()
     return true

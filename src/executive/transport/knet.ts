@@ -262,7 +262,7 @@ export class KnetTransport implements RingTransport {
   readings(): MeasuredLink[] {
     const others = this.endpoint.hosts().filter(host => host.nodeId !== this.#config.nodeId)
     return others.flatMap(({ nodeId, links: own }) =>
-      own.map(({ link, connected, down, pings, mtu, stats }) => ({
+      own.map(({ link, connected, down, pings, mtu, blackHoleMtu = 0, stats }) => ({
         nodeId,
         link,
         connected,
@@ -273,6 +273,7 @@ export class KnetTransport implements RingTransport {
         shownLoss: stats.loss,
         latency: stats.latency_ave,
         mtu,
+        blackHoleMtu,
       })),
     )
   }
