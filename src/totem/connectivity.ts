@@ -85,6 +85,10 @@ export class Connectivity {
     return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
   }
 
+  heardAmong(processors: readonly Processor[]): Processor[] {
+    return processors.filter(processor => this.#hears(processor))
+  }
+
   proved(processor: Processor, evidence: Evidence): void {
     this.#evidence.set(processor, evidence)
   }

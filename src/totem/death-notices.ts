@@ -120,16 +120,30 @@ export class DeathNotices {
     }
   }
 
-  /** Returns false unless the nodes that are known to be alive keep quorum. */
+  /** Returns false if it is too early, or if the verdict would cost quorum. */
   #declareFailed(): boolean {
     const membership = this.#membership
-    const { self } = this.#environment
+    const { self, timers } = this.#environment
     const candidates = membership.candidates()
     const exited = candidates.filter(processor => this.#hasExited(processor))
     const alive = candidates.filter(other => other === self || (this.#survivors.has(other) && !this.#hasExited(other)))
-    if (exited.length === 0 || !membership.keepsQuorumWith(alive)) return false
+    if (exited.length === 0) return false
+    const isComplete = alive.length + exited.length === candidates.length
+    if (!isComplete && timers.now < this.#lateVerdictAt) return false
+    const hasCDaemon = alive.some(other => other !== self && !this.#announcements.has(other))
+    if (!membership.keepsQuorumWith(alive) && (isComplete || !hasCDaemon)) return false
     membership.daemonsDied(exited, 'exited')
     return true
+  }
+
+  /**
+   * While another member does not answer, the verdict waits until the token would have timed out. It then restarts the
+   * consensus timers of C daemons, which `extendsRound` cannot reach, so that they wait as long as without a notice.
+   */
+  get #lateVerdictAt(): number {
+    const { timers, stats } = this.#environment
+    const { tokenTimeoutMs, consensusMs, joinMs } = timers.parameters
+    return stats.token_last_received + Math.min(tokenTimeoutMs, consensusMs - 2 * joinMs)
   }
 
   #hasExited(processor: Processor): boolean {

@@ -124,6 +124,7 @@ export class Membership {
       connectivity: this.#connectivity,
       outsiders: this.#outsiders,
       members: () => this.#members,
+      keepsQuorumWith: processors => this.keepsQuorumWith(processors),
     })
     this.messages = new ControlMessages(environment)
     this.otherRings = new OtherRings(environment, this, this.#sets, this.#outsiders)

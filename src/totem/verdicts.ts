@@ -21,6 +21,7 @@ export interface VerdictParts {
   readonly outsiders: Outsiders
   /** Of the ring installed last. */
   readonly members: () => readonly Processor[]
+  readonly keepsQuorumWith: (processors: readonly Processor[]) => boolean
 }
 
 export class Verdicts {
@@ -43,8 +44,13 @@ export class Verdicts {
   extendsRound(): boolean {
     const { timers, doubt, event } = this.#environment
     const { now, parameters } = timers
-    const waitMs = Math.ceil(Math.min(ATTENTIVE_JOINS * parameters.joinMs - doubt.attentiveMs(now), this.#spareMs))
-    if (waitMs <= 0 || this.#parts.sets.agreed()) return false
+    const { sets, connectivity, keepsQuorumWith } = this.#parts
+    const attentiveMs = ATTENTIVE_JOINS * parameters.joinMs
+    // A partitioned node must give up its quorum on time: fencing by watchdog counts on that.
+    if (!keepsQuorumWith(connectivity.heardAmong(sets.candidates())))
+      this.#spareMs = Math.min(this.#spareMs, attentiveMs)
+    const waitMs = Math.ceil(Math.min(attentiveMs - doubt.attentiveMs(now), this.#spareMs))
+    if (waitMs <= 0 || sets.agreed()) return false
     this.#spareMs -= waitMs
     timers.startIn('consensus', waitMs)
     event({ kind: 'doubtsItself', cause: doubt.cause, waitMs })

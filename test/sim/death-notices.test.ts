@@ -84,14 +84,17 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
-    it('leaves a paused node token plus consensus to return', () => {
+    it('leaves a paused node token plus consensus to return, also in the eyes of C daemons', () => {
       const pause: Fault = { kind: 'pause', host: 2, forMs: 8000, inputFirst: true }
-      const seen = watch({ nodes: 5, ...network }, [crash(1), pause], 15_000)
-      assertRing(seen, [1, 3, 4, 5])
-      assert.deepEqual(
-        eventsOf(seen, 'silentProcessors').filter(({ nodeId }) => nodeId !== 3),
-        [],
-      )
+      for (const passive of [[], [0], [0, 2, 4]]) {
+        const seen = watch({ nodes: 5, passive, ...network }, [crash(1), pause], 15_000)
+        assertRing(seen, [1, 3, 4, 5])
+        assert.deepEqual(
+          eventsOf(seen, 'silentProcessors').filter(({ nodeId }) => nodeId !== 3),
+          [],
+          `C: ${passive}`,
+        )
+      }
     })
   })
 

@@ -270,6 +270,13 @@ describe('a node that has missed joins', () => {
     for (const { nodeIds } of eventsOf(seen, 'silentProcessors')) assert.deepEqual(nodeIds, [4])
   })
 
+  it('waits only a moment longer if it would lose quorum', () => {
+    const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
+    const seen = watch({ nodes: 4, quorum: {} }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
+    const verdict = eventsOf(seen, 'silentProcessors').find(({ nodeId }) => nodeId === 2)
+    assert.ok(verdict !== undefined && verdict.ms < consensusMs + 400, JSON.stringify(verdict))
+  })
+
   it('ends its round after twice the time if that lasts', () => {
     const overflow: Fault = { kind: 'overflow', host: 1, readMs: 1, bufferBytes: 1, forMs: LONG }
     const seen = watch({ nodes: 4 }, [...waiting, { atMs: 5, fault: overflow }], watchMs)
