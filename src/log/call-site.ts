@@ -10,8 +10,8 @@ import type { CallSite } from './record.js'
 
 /** Enough to get past the functions that only pass a line on. */
 const FRAMES_MAX = 5
-/** The module whose functions pass lines on. */
-const FORWARDER = 'rate-limit.js'
+/** The modules whose functions pass lines on. */
+const FORWARDERS: readonly string[] = ['rate-limit.js', 'log-budget.js']
 
 /** By the name of a program in dist/programs/; undefined where it has no readable map. */
 const sourceMaps = new Map<string, SourceMap | undefined>()
@@ -37,14 +37,17 @@ export function captureCallers(sink: (...args: never[]) => void): CallSite[] {
   }
 }
 
-/** The caller that made the line, with the file name of its module. A nameless callback takes its caller's name. */
+/** The caller that made the line, with the file name of its module. */
 export function originOf(callers: readonly CallSite[]): CallSite | undefined {
   const sites = callers.map(inModule)
-  const first = sites.findIndex(({ file, name }) => file !== FORWARDER && name !== 'log')
-  const site = sites[first] ?? sites[0]
-  if (site === undefined || site.name !== '') return site
-  const named = sites.slice(first).find(({ file, name }) => file === site.file && name !== '')
-  return { ...site, name: named?.name ?? 'anonymous' }
+  const site = sites.find((candidate, i) => !passesOn(candidate, sites[i + 1])) ?? sites[0]
+  return site?.name === '' ? { ...site, name: 'anonymous' } : site
+}
+
+/** Adapters that add a level or a subsystem are named `log`, or are nameless and called by their own module. */
+function passesOn({ file, name }: CallSite, caller: CallSite | undefined): boolean {
+  if (FORWARDERS.includes(file) || name === 'log') return true
+  return name === '' && caller !== undefined && (caller.file === file || FORWARDERS.includes(caller.file))
 }
 
 /** A program whose modules are joined into one file appears in stacks without a folder. */

@@ -56,10 +56,10 @@ describe('the logger', () => {
     assert.match(datagrams[0] ?? '', /corosync\[42\]: {2}\[MAIN {2}\] two$/)
   })
 
-  it('names the caller of a rate-limited line, not the rate limit', () => {
+  it('names the caller of a rate-limited line, not the rate limit or an adapter', () => {
     logger.configure({ ...base, fileLine: true, functionName: true })
     function complain() {
-      new RateLimitedLog(logger.log, 'warning', 'MAIN').write(0, 'x')
+      new RateLimitedLog((...line) => logger.log(...line), 'warning', 'MAIN').write(0, 'x')
     }
     complain()
     assert.match(terminal.join(), /^warning \[MAIN {2}\] logger\.test\.js:complain:\d+ x$/)
