@@ -34,7 +34,7 @@ export class LibraryServerError extends Error {
   }
 }
 
-/** If the first synchronisation takes longer, clients may connect to the map, where corosync-explain finds the cause. */
+/** If the first synchronisation takes longer, clients may read the map, where corosync-explain finds the cause. */
 const FIRST_SYNC_MS = 5000
 
 /** Lets programs of this host in to the services of the node. Throws LibraryServerError without its sockets. */

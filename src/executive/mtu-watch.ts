@@ -262,7 +262,7 @@ export class MtuWatch implements LoopWorker {
     this.#warn(now)
   }
 
-  /** knet takes three lost probes for a limit, which random loss causes too: a new finding needs a link without loss. */
+  /** Random loss can also make three probes of knet vanish, so a new finding needs a link that loses no pings. */
   #readLinks(now: number): void {
     this.#linksAt = now + LINKS_MS
     if (!this.#adapts) return
