@@ -102,8 +102,8 @@ function reachesStderr(logging: LoggingConfiguration, level: LogLevel): boolean 
 /** The table of `-t -v`: every effective value and its origin. */
 export function effectiveTable(configuration: Configuration): string {
   const rows = configuration.effective.map(({ key, value, origin, noEffect }) => {
-    const remark = noEffect === undefined ? '' : `, no effect: ${noEffect}`
-    return [key, value, originText(origin) + remark] as const
+    const suffix = noEffect === undefined ? '' : `, no effect: ${noEffect}`
+    return [key, value, originText(origin) + suffix] as const
   })
   const head = [
     `Configuration ${configuration.file}`,
