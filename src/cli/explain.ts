@@ -366,7 +366,7 @@ async function presentNodes({ quorum }: Session): Promise<readonly number[]> {
   return (await promptly(currentMembership(quorum)))?.members ?? []
 }
 
-/** Of the last ring that formed; only this node if none has. */
+/** The members of the last ring that formed; only this node if none has. */
 async function lastMembers({ records, daemon }: Session): Promise<readonly number[]> {
   const [latest] = await records()
   if (latest !== undefined) return latest.after.members

@@ -1,6 +1,6 @@
 // Tells a path that drops large packets from one that loses packets at random, and finds its MTU. Each round sends a
 // pair of probes: one of the size in question, then one of a size that is known to pass. A size counts as too large
-// only after its companions were answered many times. In: answers. Out: the next pair, finally a result. No I/O.
+// only after its companions got many replies. In: answers. Out: the next pair, finally a result. No I/O.
 
 /** IP size of the first companion: every path carries it. */
 export const SMALL_PROBE_BYTES = 96
@@ -43,7 +43,7 @@ export class MtuSearch {
     return this.result === undefined ? { bytes: this.#size, companionBytes: this.#good } : undefined
   }
 
-  /** A probe of `bytes` was answered. It was sent in a round for the size `roundBytes`. */
+  /** A probe of `bytes` got a reply. It was sent in a round for the size `roundBytes`. */
   answered(roundBytes: number, bytes: number): void {
     if (this.result !== undefined) return
     this.#silentRounds = 0

@@ -109,6 +109,7 @@ export class MtuWatch implements LoopWorker {
         // The commit token of a large ring is a large packet, and so are its joins.
         if (event.reason === 'tokenLostInCommit' || event.reason === 'failedToReceive') this.#suspect(now)
         break
+      case 'messageOverdue':
       case 'unableToForm':
         this.#suspect(now)
         break

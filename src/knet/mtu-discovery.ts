@@ -26,7 +26,7 @@ export class MtuDiscovery {
   askedAt = 0
   /** For explanations: the path drops packets above this size without an ICMP error. 0 if it is not known to. */
   blackHoleMtu = 0
-  /** Of this measurement: sizes that were never answered, and whether a size was answered only when repeated. */
+  /** The sizes that got no reply in this measurement, and whether a size got one only when repeated. */
   #unansweredSizes = 0
   #sawLoss = false
   /** The last result without such loss, and the unanswered sizes of all measurements in a row that had it. */

@@ -24,7 +24,7 @@ export interface MtuReport {
    * chance. Absent while messages are delivered.
    */
   readonly stall?: 'recent' | 'lasting'
-  /** Echo requests of the size of the ring's packets were answered during the stall. */
+  /** Echo requests of the size of the ring's packets got replies during the stall. */
   readonly echoPasses?: true
 }
 

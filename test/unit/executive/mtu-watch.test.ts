@@ -114,6 +114,14 @@ describe('a network that drops large packets', () => {
     assert.match(scene.lines.join(), /reach node 5, .* 1300 bytes.* totem\.netmtu to 1183 /)
   })
 
+  it('is found when a C daemon serves the requests of this node, which therefore never come back', () => {
+    const scene = new Scene()
+    scene.answers = carries(1280)
+    scene.take({ kind: 'messageOverdue' })
+    scene.pass(10_000)
+    assert.match(scene.lines.join(), /path MTU is 1280 bytes/)
+  })
+
   it('is found when only the commit token is too large', () => {
     const scene = new Scene()
     scene.answers = carries(1000)
