@@ -13,7 +13,7 @@ export interface LoadedCipher extends Cipher {
   readonly algorithm: number
 }
 
-/** What is kept outside V8's heap and has to be freed. */
+/** The cipher contexts, which live outside the heap and must be freed. */
 interface Contexts {
   readonly library: CipherFunctions
   readonly encryption: number

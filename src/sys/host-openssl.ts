@@ -10,7 +10,7 @@ export const HOST_OPENSSL = 'libcrypto.so.3'
 /** The ring's thread may still encrypt while the process exits. */
 const OPENSSL_INIT_NO_ATEXIT = 0x8_0000
 const OPENSSL_INIT_LOAD_CONFIG = 0x40
-/** Those of a C program: CONF_MFLAGS_IGNORE_RETURN_CODES, _IGNORE_MISSING_FILE and _DEFAULT_SECTION. */
+/** The flags of a C program: CONF_MFLAGS_IGNORE_RETURN_CODES, _IGNORE_MISSING_FILE and _DEFAULT_SECTION. */
 const CONFIG_FLAGS = 0x02 | 0x10 | 0x20
 
 /** Results are 1 for success; new objects are 0 when there are none. */
