@@ -167,7 +167,7 @@ export function formingSentence({ members, lastingMs, state, attempts }: Forming
   const tries = `${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}`
   const what = `a new ring has been forming for ${seconds(lastingMs)} (${tries}); the last one had ${nodes(members)}`
   if (state !== 'recovery') return what
-  return `${what}: its members agree, but some still lack messages of the last ring; if this lasts, ${LARGE_PACKETS}`
+  return `${what}: its members agree, but some still lack messages of the last ring`
 }
 
 /** Why a new ring with the same members was formed. */
