@@ -271,7 +271,7 @@ function chooseWindowOffer(seed: number): number {
   return prng.chance(0.6) ? prng.pick([60, 150, 300, 1000]) : 0
 }
 
-/** Most rings use death notices, as the daemon does by default, and some also refusals or silence. The older wires cannot. */
+/** Most rings use death notices, the daemon's default, and some also refusals or silence. Older wires cannot. */
 function chooseDetection(
   seed: number,
   nodes: number,

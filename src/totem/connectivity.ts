@@ -75,7 +75,7 @@ export class Connectivity {
     const unheard = notes?.unheard && new Set(notes.unheard)
     const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
     this.#joins.set(systemFrom, { at: timers.now, heard, notes, refusesMe: failedList.includes(self) })
-    if (notes === undefined || notes.deathHash !== undefined) this.#ignoringVotes.delete(systemFrom)
+    if (notes === undefined || notes.deathNotice !== undefined) this.#ignoringVotes.delete(systemFrom)
     else if (this.#ignoringVotes.size < PROCESSOR_COUNT_MAX) this.#ignoringVotes.add(systemFrom)
   }
 
@@ -106,12 +106,6 @@ export class Connectivity {
 
   /** For the next join. `members`: those of the last ring. */
   notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
-    const notes = this.#observations(proc, members)
-    const deathHash = this.#environment.lower.deathNotice?.hash
-    return deathHash === undefined ? notes : { ...notes, deathHash }
-  }
-
-  #observations(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
     const evidence = this.#evidence
     if (this.joinsPassed < JOINS_BEFORE_NOTES) {
       return evidence.size === 0 ? EMPTY_NOTES : { ...EMPTY_NOTES, evidence }

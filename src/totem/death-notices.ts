@@ -5,7 +5,7 @@
 // Example: nodes 1, 2 and 3, and the notice of 2 reaches 1. Node 1 starts a new ring, but lists 2 as failed only when
 // the join of 3 arrives. If 3 has died too, 1 waits for the timeouts, and keeps quorum if 2 or 3 restarts in time.
 
-import type { Join, Processor } from '../wire/generation.js'
+import type { Join, JoinNotes, Processor } from '../wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 
@@ -59,16 +59,23 @@ export class DeathNotices {
     lower.deathNotice?.setRecipients(timers.parameters.usesDeathNotices ? membership.nodeIds(recipients) : [])
   }
 
+  completeNotes(notes: JoinNotes): JoinNotes {
+    const hash = this.#environment.lower.deathNotice?.hash
+    return hash === undefined ? notes : { ...notes, deathNotice: { hash, isNotified: this.#isNotified } }
+  }
+
   /** Call this after the membership protocol has processed the join. */
   joinCame(join: Join): void {
     const { systemFrom: sender, notes, ringSeq } = join
     const membership = this.#membership
     if (!membership.expects(sender)) return
-    this.#noteHash(sender, notes?.deathHash, ringSeq)
-    for (const evidence of notes?.evidence.values() ?? []) this.#isNotified ||= evidence === 'exited'
-    if (!this.#isNotified || membership.state !== 'gather') return
+    this.#noteHash(sender, notes?.deathNotice?.hash, ringSeq)
+    if (membership.state !== 'gather') return
     // A restarted member would not accept this node's failed list, so its votes do not count.
-    if (membership.members.includes(sender) && membership.isOwnRingSequence(ringSeq)) this.#survivors.add(sender)
+    if (!membership.members.includes(sender) || !membership.isOwnRingSequence(ringSeq)) return
+    this.#isNotified ||= notes?.deathNotice?.isNotified === true
+    if (!this.#isNotified) return
+    this.#survivors.add(sender)
     this.#declareFailed()
   }
 
@@ -129,16 +136,16 @@ export class DeathNotices {
     const alive = candidates.filter(other => other === self || (this.#survivors.has(other) && !this.#hasExited(other)))
     if (exited.length === 0) return false
     const isComplete = alive.length + exited.length === candidates.length
-    if (!isComplete && timers.now < this.#lateVerdictAt) return false
     const hasCDaemon = alive.some(other => other !== self && !this.#announcements.has(other))
-    if (!membership.keepsQuorumWith(alive) && (isComplete || !hasCDaemon)) return false
+    const isDue = isComplete ? membership.keepsQuorumWith(alive) : hasCDaemon && timers.now >= this.#lateVerdictAt
+    if (!isDue) return false
     membership.daemonsDied(exited, 'exited')
     return true
   }
 
   /**
-   * While another member does not answer, the verdict waits until the token would have timed out. It then restarts the
-   * consensus timers of C daemons, which `extendsRound` cannot reach, so that they wait as long as without a notice.
+   * While another member does not answer, a verdict gains nothing. But it restarts the consensus timers of C daemons,
+   * which `extendsRound` cannot reach. Given when the token would have timed out, it makes them wait as long as usual.
    */
   get #lateVerdictAt(): number {
     const { timers, stats } = this.#environment

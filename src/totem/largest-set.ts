@@ -13,7 +13,7 @@ const VOTE_WEIGHT = PROCESSOR_COUNT_MAX + 1
 type Conflicts = ReadonlyMap<Processor, ReadonlySet<Processor>>
 export type Votes = Pick<QuorumRules, 'votesOf' | 'wouldHaveQuorum' | 'tieBreaker'>
 
-/** Among equally good sets, the one with the nodes that come first in `nodes`. Without `votes`, only the size counts. */
+/** Among equally good sets, the one with the nodes that come first in `nodes`. Without `votes`, only size counts. */
 export function largestSet(nodes: readonly Processor[], broken: readonly BrokenWay[], votes?: Votes): Processor[] {
   const apart = new Map<Processor, Set<Processor>>()
   for (const { from, to } of broken) {

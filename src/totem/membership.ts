@@ -16,6 +16,7 @@ import {
   createOrfToken,
   createRingId,
   type Join,
+  type JoinNotes,
   type McastHeader,
   type OrfToken,
   type Processor,
@@ -53,6 +54,8 @@ const LOST_RINGS_COUNTED = 128
 export interface MembershipWatcher {
   gatherEntered(): void
   ringInstalled(): void
+  /** Returns the notes of this node's next join, with what the watcher has to add. */
+  completeNotes(notes: JoinNotes): JoinNotes
 }
 
 export class Membership {
@@ -253,7 +256,7 @@ export class Membership {
 
   sendJoin(): void {
     this.#pace.sent()
-    const notes = this.#connectivity.notes(this.#sets.proc, this.#members)
+    const notes = this.#watcher.completeNotes(this.#connectivity.notes(this.#sets.proc, this.#members))
     this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), notes)
   }
 

@@ -152,6 +152,7 @@ export class SingleRing {
         this.#detector.ringInstalled()
         this.#notices.ringInstalled()
       },
+      completeNotes: notes => this.#notices.completeNotes(notes),
     })
     this.#notices = new DeathNotices(environment, this.#membership)
     this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)

@@ -132,8 +132,13 @@ export interface JoinNotes {
   readonly withoutNotes: readonly Processor[]
   /** Ways between other nodes, which the sender hears both. */
   readonly relayed: readonly BrokenWay[]
-  /** The hash of the sender's death notice. Absent in the joins of releases that know neither notices nor votes. */
-  readonly deathHash?: Uint8Array
+  /** Absent in the joins of releases that know neither death notices nor votes. */
+  readonly deathNotice?: {
+    /** Of the sender's own notice. */
+    readonly hash: Uint8Array
+    /** The sender, or another member, has accepted a notice since the last ring was installed. */
+    readonly isNotified: boolean
+  }
 }
 
 /** They only show that this engine has sent the join. */

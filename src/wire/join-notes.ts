@@ -2,8 +2,8 @@
 // longer than its lists (spec: totem 2.9). In: a join with its lists. Out: bytes, or notes.
 //
 //   0       4         5        6                    6 + n                       6 + n + 8 w
-//   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 ) | hash of the death notice,
-//   | u32   | u8      | u8     | each of proc_list  |                           | 16 bytes, optional
+//   | magic | hearing | w ways | n x flags, one for | w x ( from u32 | to u32 ) | optional: hash of the death notice,
+//   | u32   | u8      | u8     | each of proc_list  |                           | 16 bytes, and notified, u8
 //
 // `EMPTY_NOTES` are the magic alone.
 
@@ -27,11 +27,13 @@ const WAYS = 5
 const FLAGS = 6
 const WAY_TO = 4
 const WAY_LENGTH = 8
+/** The hash, and one byte that is 1 if the sender knows of a notice. */
+const NOTICE_LENGTH = DEATH_HASH_LENGTH + 1
 
 const Flag = { unheard: 1, lastRing: 2, yieldsTo: 4, refused: 8, silent: 16, withoutNotes: 32, exited: 64 } as const
 
 export function notesLengthMax(procs: number): number {
-  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + DEATH_HASH_LENGTH
+  return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH
 }
 
 /** Returns the length. */
@@ -44,7 +46,7 @@ export function writeNotes(
 ): number {
   writeU32(buf, off, MAGIC, little)
   if (notes === EMPTY_NOTES) return MAGIC_LENGTH
-  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed, deathHash } = notes
+  const { unheard, lastRing, yieldsTo, withoutNotes, evidence, relayed, deathNotice } = notes
   const flags = new Map<Processor, number>()
   const mark = (processors: readonly Processor[], flag: number): void => {
     for (const processor of processors) flags.set(processor, (flags.get(processor) ?? 0) | flag)
@@ -63,8 +65,10 @@ export function writeNotes(
     writeU32(buf, at + WAY_TO, to, little)
     at += WAY_LENGTH
   }
-  if (deathHash !== undefined) buf.set(deathHash, at)
-  return at - off + (deathHash?.length ?? 0)
+  if (deathNotice === undefined) return at - off
+  buf.set(deathNotice.hash, at)
+  buf[at + DEATH_HASH_LENGTH] = deathNotice.isNotified ? 1 : 0
+  return at + NOTICE_LENGTH - off
 }
 
 /** `len`: the bytes behind the lists. Undefined if they are no notes; the join counts all the same. */
@@ -91,14 +95,15 @@ export function readNotes(
     relayed.push({ from: readU32(buf, at, little), to: readU32(buf, at + WAY_TO, little) })
   }
   const hashAt = waysAt + ways * WAY_LENGTH
-  const hasHash = hashAt + DEATH_HASH_LENGTH <= off + len
+  const hash = Uint8Array.from(buf.subarray(hashAt, hashAt + DEATH_HASH_LENGTH))
+  const isNotified = buf[hashAt + DEATH_HASH_LENGTH] === 1
   const notes = {
     evidence,
     lastRing: marked(Flag.lastRing),
     yieldsTo: marked(Flag.yieldsTo),
     withoutNotes: marked(Flag.withoutNotes),
     relayed,
-    ...(hasHash ? { deathHash: Uint8Array.from(buf.subarray(hashAt, hashAt + DEATH_HASH_LENGTH)) } : {}),
+    ...(hashAt + NOTICE_LENGTH <= off + len ? { deathNotice: { hash, isNotified } } : {}),
   }
   return buf[off + HEARING] === 0 ? notes : { ...notes, unheard: marked(Flag.unheard) }
 }

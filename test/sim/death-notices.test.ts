@@ -84,6 +84,25 @@ for (const [name, network] of NETWORKS) {
       }
     })
 
+    it('costs no quorum if one member misses the notice while another is paused', () => {
+      const actions: Setting['actions'] = [[-1, ({ hosts }) => hosts[1]!.deathNotice!.setRecipients([1, 4])]]
+      const pause: Fault = { kind: 'pause', host: 3, forMs: 7000, inputFirst: true }
+      assert.deepEqual(
+        watch({ nodes: 4, actions, ...network }, [crash(1), pause], 20_000).lostQuorum.filter(id => id !== 4),
+        [],
+      )
+    })
+
+    it('costs no quorum in a series of crashes and restarts beside a host without power', () => {
+      const off = (host: number, forMs: number): Fault => ({ kind: 'poweroff', host, forMs })
+      const histories: [nodes: number, faults: (Fault | ScheduledFault)[]][] = [
+        [4, [off(3, 6000), crash(2, 1000), { atMs: 2000, fault: crash(1, 500) }]],
+        [5, [off(4, LONG), crash(1, 1500), { atMs: 1000, fault: crash(3, 9000) }]],
+      ]
+      for (const [nodes, faults] of histories)
+        assert.ok(!watch({ nodes, ...network }, faults, 25_000).lostQuorum.includes(1), `${nodes} nodes`)
+    })
+
     it('leaves a paused node token plus consensus to return, also in the eyes of C daemons', () => {
       const pause: Fault = { kind: 'pause', host: 2, forMs: 8000, inputFirst: true }
       for (const passive of [[], [0], [0, 2, 4]]) {
@@ -193,6 +212,23 @@ describe('a partial cut among nodes with unequal votes', () => {
       }
     })
   }
+
+  it('comes to rest in the best set when one of its nodes returns during the cut', () => {
+    const cases: [Setting, Fault[], returning: number, wanted: number[]][] = [
+      [{ nodes: 3, quorum: { votes: { 1: 3, 3: 2 } } }, cuts([2, 3]), 3, [1, 3]],
+      [{ nodes: 3, quorum: { votes: { 2: 0 } } }, cuts([2, 3]), 3, [1, 3]],
+      [{ nodes: 5, quorum: { votes: { 1: 2, 3: 0, 4: 2 } } }, cuts([4, 5]), 4, [1, 2, 3, 4]],
+    ]
+    for (const [setting, faults, nodeId, wanted] of cases) {
+      const away: ScheduledFault = { atMs: -9000, fault: { kind: 'leave', host: nodeId - 1, forMs: 10_000 } }
+      const seen = watch(setting, [away, ...faults], 90_000)
+      assertRing(seen, wanted, 30_000)
+      assert.deepEqual(
+        eventsOf(seen, 'gatherEntered').filter(({ ms }) => ms > 30_000),
+        [],
+      )
+    }
+  })
 
   it('goes by size while a node of an older release takes part, because that node does', () => {
     assertRing(watch({ nodes: 3, older: [1], quorum: { votes: { 1: 0 } } }, cuts([1, 3]), 60_000), [1, 2], 30_000)

@@ -169,9 +169,9 @@ export class VoteState {
     return { quorum, total }
   }
 
-  /** Predicts the decision for a ring of these nodes. A quorum device is expected to keep its present vote. */
+  /** Predicts the decision for a ring of these nodes. A quorum device counts if it votes on all of them now. */
   wouldHaveQuorum(nodeIds: readonly number[], votesOf: (nodeId: number) => number): boolean {
-    const cast = this.has(NodeFlag.QDEVICE_CAST_VOTE)
+    const cast = nodeIds.every(nodeId => ((this.find(nodeId)?.flags ?? 0) & NodeFlag.QDEVICE_CAST_VOTE) !== 0)
     const total = nodeIds.reduce((sum, nodeId) => sum + votesOf(nodeId), cast ? this.deviceVotes : 0)
     if (total >= this.quorum) return true
     const isTie = total === Math.floor(this.us.expected / 2) && this.members.length - nodeIds.length < this.quorum

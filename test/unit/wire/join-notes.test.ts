@@ -54,9 +54,9 @@ describe('notes in a join', () => {
   })
 
   it('have the hash of the death notice behind the bytes that an older release reads', () => {
-    const notes = { ...NOTES, deathHash: Uint8Array.from({ length: 16 }, (_, i) => i) }
+    const notes = { ...NOTES, deathNotice: { hash: Uint8Array.from({ length: 16 }, (_, i) => i), isNotified: true } }
     assert.deepEqual(read(written(notes)).notes, notes)
-    assert.deepEqual(written(notes).subarray(0, -16), written(NOTES))
+    assert.deepEqual(written(notes).subarray(0, -17), written(NOTES))
     assert.deepEqual(read(written(notes).subarray(0, -1)).notes, NOTES)
   })
 
