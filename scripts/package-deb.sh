@@ -74,7 +74,7 @@ fi
 # Directories for configuration, state and log; documents. corosync.conf is not in the package: see packaging/deb/common.sh.
 mkdir -p "$root"/etc/corosync/uidgid.d "$root"/var/{lib,log}/corosync "$root/usr/share/doc/$name/examples"
 cp -r conf/corosync.conf.example.* examples/* "$root/usr/share/doc/$name/examples/"
-cp -r docs/* README.md CONTRIBUTING.md SECURITY.md NOTICE "$root/usr/share/doc/$name/"
+cp -r docs/* README.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$root/usr/share/doc/$name/"
 # All pages are in one folder there, and all examples in one below it.
 sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' \
   "$root/usr/share/doc/$name/"*.md
