@@ -164,7 +164,7 @@ export class QueuedSender {
   }
 }
 
-/** What a transport asks of its transmitter because of the backlog. */
+/** The methods through which a transport drives the backlog of its transmitter. */
 export abstract class QueuedTransmitter {
   protected abstract readonly sender: QueuedSender
 
