@@ -45,7 +45,7 @@ let clientPath: string | undefined
 
 export class DisturbedRing {
   readonly nodes: readonly number[]
-  /** Of the last flood. */
+  /** The figures of the last flood. */
   floodFigures: FloodFigures = {}
   readonly #ring: WatchedRing
   readonly #setup: Setup

@@ -9,9 +9,9 @@ import type { Outcome } from './outcome.js'
  * second. A link of knet comes up with a ping, which varies by as much.
  */
 const TIME_MARGIN_MS = 2000
-/** Of C's throughput. A window of 10 s contains a few token rotations more or fewer on a slow link. */
+/** A share of C's throughput. A window of 10 s contains a few token rotations more or fewer on a slow link. */
 const THROUGHPUT_MARGIN = 0.15
-/** Of C's longest wait, in addition to `WAIT_MARGIN_MS`: a wait is a whole number of token rotations. */
+/** A share of C's longest wait, in addition to `WAIT_MARGIN_MS`: a wait is a whole number of token rotations. */
 const WAIT_MARGIN = 0.5
 const WAIT_MARGIN_MS = 1000
 
