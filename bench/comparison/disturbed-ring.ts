@@ -10,7 +10,7 @@ import { clockMs } from '../readings.js'
 import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watched-ring.js'
 import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'
 
-const FLOOD_SECONDS = 10
+export const FLOOD_SECONDS = 10
 const FLOOD_MESSAGE_BYTES = 8192
 /** Between two messages of the client that competes with a flood. */
 const COMPETITOR_PAUSE_MS = 200

@@ -5,13 +5,15 @@ import { pause } from '../../test/support/testbed.js'
 import { clockMs } from '../readings.js'
 import { AFTERMATH_MS, type Engine } from '../watched-ring.js'
 import type { Disturbance } from './disturbances.js'
-import { DisturbedRing } from './disturbed-ring.js'
+import { DisturbedRing, FLOOD_SECONDS } from './disturbed-ring.js'
 import { type Outcome, outcomeOf } from './outcome.js'
 
 /** Time for knet to bring up all links and to find the MTU of an intact path. */
 const QUIET_MS = 4000
 /** The faults of a batch begin this far apart, so that its daemons do not all restart at the same moment. */
 const STAGGER_MS = 200
+/** With more at a time, two cores limit the throughput, and not the links. */
+const FLOODS_AT_A_TIME = 2
 
 export interface RingKind {
   readonly name: string
@@ -52,7 +54,7 @@ export async function runTrials(batch: readonly Trial[]): Promise<TrialResult[]>
   try {
     for (const run of runs) await attempt(run, create)
     await Promise.all(runs.map(run => attempt(run, form)))
-    await Promise.all(runs.map((run, i) => pause(i * STAGGER_MS).then(() => attempt(run, measure))))
+    await Promise.all(runs.map((run, i) => pause(delayMs(run.trial, i)).then(() => attempt(run, measure))))
     return runs.map(({ trial, ring, fromMs, outcome }) => ({
       trial,
       outcome: outcome!,
@@ -61,6 +63,12 @@ export async function runTrials(batch: readonly Trial[]): Promise<TrialResult[]>
   } finally {
     await Promise.all(runs.map(run => run.ring?.down()))
   }
+}
+
+function delayMs({ disturbance }: Trial, position: number): number {
+  return disturbance.floods
+    ? Math.floor(position / FLOODS_AT_A_TIME) * (FLOOD_SECONDS + 1) * 1000
+    : position * STAGGER_MS
 }
 
 /** Runs a step, unless an earlier one has failed. */
