@@ -42,11 +42,11 @@ function select(only: string): Disturbance[] {
 
 /** Runs one round of each row; a row may be listed more than once. */
 async function runRounds(rows: readonly Row[], jobs: number, logs: string | undefined): Promise<void> {
-  const idle = rows.filter(({ disturbance }) => !disturbance.floods)
+  const idle = rows.filter(({ disturbance }) => !disturbance.floodSeconds)
   // Neighbours in the list go to different batches: restarts at the same time would delay each other.
   const count = Math.ceil(idle.length / jobs)
   const batches = Array.from({ length: count }, (_, batch) => idle.filter((_, i) => i % count === batch))
-  batches.push(...rows.filter(({ disturbance }) => disturbance.floods).map(row => [row]))
+  batches.push(...rows.filter(({ disturbance }) => disturbance.floodSeconds).map(row => [row]))
   for (const batch of batches) {
     const trials = batch.flatMap(({ disturbance }) => RING_KINDS.map(kind => ({ disturbance, kind })))
     for (const result of await runTrials(trials)) {

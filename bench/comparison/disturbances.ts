@@ -14,8 +14,8 @@ export interface Disturbance extends Setup {
   readonly title: string
   /** The node whose removal and notification are timed. */
   readonly victim?: number
-  /** It measures throughput, so no other disturbance runs beside it. */
-  readonly floods?: true
+  /** The length of its flood. It measures throughput, so no other disturbance runs beside it. */
+  readonly floodSeconds?: number
   /**
    * The outcome on every ring, where it does not depend on a race. Quorum is kept in all cases.
    * `no loss`: the fault ends before the timeouts, and no running node leaves.
@@ -43,6 +43,9 @@ const PARTIAL_CUT_MS = 22_000
 /** The transmit queue of an Ethernet interface, 1000 packets, and the buffer of a small router. */
 const HOST_QUEUE_BYTES = 1_500_000
 const ROUTER_QUEUE_BYTES = 65_536
+const FLOOD_SECONDS = 10
+/** The recovery of a C ring from a hole varies by two token holds, 1.4 s, which has to fit into the margin. */
+const HOLE_FLOOD_SECONDS = 20
 
 function lasting(ms: number, fault: Fault): Script {
   return async ring => {
@@ -78,7 +81,7 @@ function except(ring: DisturbedRing, node: number): number[] {
   return ring.nodes.filter(other => other !== node)
 }
 
-const flood: Script = ring => ring.flood()
+const flood: Script = ring => ring.flood(FLOOD_SECONDS)
 
 export const DISTURBANCES: readonly Disturbance[] = [
   {
@@ -340,14 +343,14 @@ export const DISTURBANCES: readonly Disturbance[] = [
     name: 'flood-100',
     title: 'a flood on links of 100 Mbit/s',
     nodes: 8,
-    floods: true,
+    floodSeconds: FLOOD_SECONDS,
     network: ring => ring.limitLinks(100, HOST_QUEUE_BYTES),
     disturb: flood,
   },
   {
     name: 'flood-10',
     title: 'a flood on links of 10 Mbit/s',
-    floods: true,
+    floodSeconds: FLOOD_SECONDS,
     network: ring => ring.limitLinks(10, HOST_QUEUE_BYTES),
     disturb: flood,
   },
@@ -355,7 +358,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
     name: 'flood-100-udpu',
     title: 'a flood on links of 100 Mbit/s',
     transport: 'udpu',
-    floods: true,
+    floodSeconds: FLOOD_SECONDS,
     network: ring => ring.limitLinks(100, HOST_QUEUE_BYTES),
     disturb: flood,
   },
@@ -363,7 +366,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
     name: 'flood-10-udpu',
     title: 'a flood through switch ports of 10 Mbit/s with buffers of 64 KB',
     transport: 'udpu',
-    floods: true,
+    floodSeconds: FLOOD_SECONDS,
     network: ring => {
       for (const node of ring.nodes) ring.limitPort(node, 10, ROUTER_QUEUE_BYTES)
     },
@@ -372,7 +375,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
   {
     name: 'mtu-from-start',
     title: 'a flood at 100 Mbit/s; the switch has always dropped packets above 1400 bytes',
-    floods: true,
+    floodSeconds: FLOOD_SECONDS,
     network: ring => {
       ring.limitLinks(100, HOST_QUEUE_BYTES)
       ring.shrinkMtu(1400)
@@ -384,11 +387,11 @@ export const DISTURBANCES: readonly Disturbance[] = [
       name: transport === 'knet' ? 'mtu-hole' : 'mtu-hole-udpu',
       title: 'during a flood at 100 Mbit/s, the switch drops packets above 1400 bytes for 2 s',
       transport,
-      floods: true,
+      floodSeconds: HOLE_FLOOD_SECONDS,
       network: ring => ring.limitLinks(100, HOST_QUEUE_BYTES),
       disturb: async ring => {
         const hole = pause(2000).then(() => lasting(2000, () => ring.shrinkMtu(1400))(ring))
-        await Promise.all([ring.flood(), hole])
+        await Promise.all([ring.flood(HOLE_FLOOD_SECONDS), hole])
       },
     }),
   ),

@@ -10,7 +10,6 @@ import { clockMs } from '../readings.js'
 import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watched-ring.js'
 import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'
 
-export const FLOOD_SECONDS = 10
 const FLOOD_MESSAGE_BYTES = 8192
 /** Between two messages of the client that competes with a flood. */
 const COMPETITOR_PAUSE_MS = 200
@@ -180,9 +179,9 @@ export class DisturbedRing {
   }
 
   /** Node 1 sends as fast as it can. The last node counts what arrives, and node 2 tries to send single messages. */
-  async flood(): Promise<void> {
-    const receiver = this.#host(this.nodes.length).spawn(this.#cpgload, ['listen', '-t', `${FLOOD_SECONDS}`])
-    const options = `flood -m 2 -s ${FLOOD_MESSAGE_BYTES} -t ${FLOOD_SECONDS}`
+  async flood(seconds: number): Promise<void> {
+    const receiver = this.#host(this.nodes.length).spawn(this.#cpgload, ['listen', '-t', `${seconds}`])
+    const options = `flood -m 2 -s ${FLOOD_MESSAGE_BYTES} -t ${seconds}`
     const sender = this.#host(1).spawn(this.#cpgload, options.split(' '))
     let longestWaitMs = 0
     while (receiver.running) {

@@ -5,7 +5,7 @@ import { pause } from '../../test/support/testbed.js'
 import { clockMs } from '../readings.js'
 import { AFTERMATH_MS, type Engine } from '../watched-ring.js'
 import type { Disturbance } from './disturbances.js'
-import { DisturbedRing, FLOOD_SECONDS } from './disturbed-ring.js'
+import { DisturbedRing } from './disturbed-ring.js'
 import { type Outcome, outcomeOf } from './outcome.js'
 
 /** Time for knet to bring up all links and to find the MTU of an intact path. */
@@ -66,8 +66,8 @@ export async function runTrials(batch: readonly Trial[]): Promise<TrialResult[]>
 }
 
 function delayMs({ disturbance }: Trial, position: number): number {
-  return disturbance.floods
-    ? Math.floor(position / FLOODS_AT_A_TIME) * (FLOOD_SECONDS + 1) * 1000
+  return disturbance.floodSeconds
+    ? Math.floor(position / FLOODS_AT_A_TIME) * (disturbance.floodSeconds + 1) * 1000
     : position * STAGGER_MS
 }
 
