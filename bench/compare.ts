@@ -1,4 +1,4 @@
-// Whether an everyday disturbance costs a ring of this program, or a mixed ring, more than it costs a ring of C daemons.
+// Whether an everyday disturbance costs a ring of this program, or a mixed ring, more than it costs a C ring.
 // Real daemons with default settings run in namespaces, so it needs root. comparison/ has the disturbances, the
 // measurement and the margins. --write records the table in docs/comparison.md.
 

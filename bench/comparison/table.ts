@@ -24,7 +24,7 @@ function worse(row: Row, kind: RingKind): Measure[] {
   return worseMeasures(outcomes(row, kind), outcomes(row, C_RING))
 }
 
-/** Empty if no ring is worse than C's. A failed trial of the C ring matters only if there is nothing to compare with. */
+/** Empty if no ring is worse than C's. A failed trial of the C ring matters only if it has no other trial. */
 export function objections(row: Row): string[] {
   return RING_KINDS.flatMap(kind => {
     const failure = row.results.find(({ trial, outcome }) => trial.kind === kind && outcome instanceof Error)
