@@ -440,9 +440,9 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   // ---- links come up and go down ---------------------------------------------------------------------------------
 
-  /** A peer that cannot be reached is heard again. */
+  /** A peer that cannot be reached is heard again. A flapping link must not stall the ring again so soon. */
   #hurry(now: number, host: KnetHost, link: KnetLink): void {
-    if (host.reachable) return
+    if (host.reachable || link.isFlapping) return
     link.hurryAt = Math.min(link.hurryAt, now + HURRY_MS)
     this.#deadline = Math.min(this.#deadline, link.hurryAt)
   }
@@ -465,7 +465,7 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   #down(now: number, host: KnetHost, link: KnetLink, why: LinkDown): void {
     this.#options.log('info', 'KNET', `link: host: ${host.nodeId} link: ${link.number} is down reason=${why}`)
-    link.goDown(now)
+    link.goDown(now, why)
     this.#choose(host)
     this.#rechoose()
   }

@@ -19,6 +19,8 @@ const RETRY_MS = 5000
 const REFUSAL_MS = 5000
 /** If the peer was heard within this number of ping intervals before a refusal, a firewall sent that, not its host. */
 const HEARD_INTERVALS = 2
+/** A link is flapping if it times out again within this time of its recovery from a timeout. */
+const FLAP_MS = 60_000
 
 export class KnetLink {
   readonly number: number
@@ -45,6 +47,10 @@ export class KnetLink {
   /** When to measure the path again, and when to look whether it still carries as much. */
   nextMeasure = Number.POSITIVE_INFINITY
   nextConfirmation = Number.POSITIVE_INFINITY
+  /** See FLAP_MS. Decided each time that the link goes down. */
+  isFlapping = false
+  #hasTimedOut = false
+  #upAt = 0
   #parameters: KnetLinkParameters
   /** What the kernel said last of datagrams on this path. */
   #refusal: LinkDown = 'no-answer'
@@ -93,6 +99,7 @@ export class KnetLink {
 
   /** `manual`: 0, or the size that an administrator set, which is not measured. */
   up(now: number, manual: number): void {
+    this.#upAt = now
     this.discovery.stop()
     this.#refusedAt = Number.NEGATIVE_INFINITY
     this.carriesData = true
@@ -101,7 +108,9 @@ export class KnetLink {
     this.nextConfirmation = Number.POSITIVE_INFINITY
   }
 
-  goDown(now: number): void {
+  goDown(now: number, why: LinkDown): void {
+    this.isFlapping = why === 'no-answer' && this.#hasTimedOut && now - this.#upAt < FLAP_MS
+    this.#hasTimedOut = why === 'no-answer'
     this.heartbeat.down(now)
     this.discovery.stop()
     this.nextMeasure = Number.POSITIVE_INFINITY

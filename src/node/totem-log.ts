@@ -81,7 +81,8 @@ export class TotemLog {
         log('notice', 'TOTEM', `A processor failed, forming new configuration: ${why}. ${facts}`)
         break
       }
-      case 'removalDeferred':
+      case 'deathNoticeAccepted':
+        if (!event.isDeferred) break
         log(
           'notice',
           'TOTEM',

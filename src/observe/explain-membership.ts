@@ -36,8 +36,8 @@ const WORDS: Readonly<
   left: ['left cleanly', 'left cleanly'],
   removed: ['was removed from the nodelist', 'were removed from the nodelist'],
   ended: [
-    'stopped without leaving the ring: its host answers, but no daemon is listening there',
-    'stopped without leaving the ring: their hosts answer, but no daemon is listening there',
+    'stopped without leaving the ring: its host reports that the daemon is no longer running',
+    'stopped without leaving the ring: their hosts report that the daemons are no longer running',
   ],
   frozen: [
     'stopped sending, but its host answers: its daemon is frozen, or the network drops its packets',
@@ -224,7 +224,7 @@ const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], stri
   joinInRecovery: 'a node asks for a new ring',
   interfaceChange: 'the network interface came up or changed',
   daemonDied: 'a daemon has died',
-  daemonExited: 'a daemon has exited',
+  daemonExited: 'this node asks for a new ring after a death notice',
   deathNotice: 'a death notice came from the host of',
   hostSilent: 'a host does not answer',
   hostRefuses: 'packets are refused by the host of',

@@ -116,9 +116,14 @@ export class MembershipJournal {
         if (event.because === 'leaves') this.#add(now, { kind: 'leaves', nodes: event.nodeIds })
         else this.#add(now, { kind: 'heldForFailed', nodes: event.nodeIds, by: event.by })
         break
+      case 'deathNoticeAccepted':
+        this.#add(now, { kind: 'deathNotice', nodes: [event.nodeId] }, EVIDENCE_MAX)
+        break
       case 'failedByEvidence': {
         const kind = EVIDENCE_GROUNDS[event.evidence]
-        this.#add(now, { kind, nodes: event.nodeIds, by: event.by }, EVIDENCE_MAX)
+        const noticed = this.#change?.grounds.flatMap(ground => (ground.kind === 'deathNotice' && ground.nodes) || [])
+        const nodes = event.nodeIds.filter(nodeId => !noticed?.includes(nodeId))
+        if (nodes.length > 0) this.#add(now, { kind, nodes, by: event.by }, EVIDENCE_MAX)
         break
       }
       case 'doubtsItself':

@@ -25,7 +25,7 @@ export interface Ground {
     | 'silent'
     /** `by` declared these nodes failed, or these nodes declared this node failed. */
     | 'heldForFailed'
-    /** Node `by` has received the death notices of these nodes. */
+    /** This node, or node `by`, has received the death notices of these nodes. */
     | 'deathNotice'
     /** Node `by` has seen that the hosts of these nodes refuse packets: their daemons have died. */
     | 'hostRefuses'

@@ -547,7 +547,7 @@ export class Simulation implements FaultTarget, HostEvents {
       event: event => {
         this.#watch?.event?.(event)
         this.#emit(host.now, host.nodeId, { kind: 'totem', event })
-        if (event.kind === 'removalDeferred') this.#notice.disturbances++
+        if (event.kind === 'deathNoticeAccepted' && event.isDeferred) this.#notice.disturbances++
         if (event.kind === 'failedByEvidence' && event.evidence === 'exited' && event.by === host.nodeId) {
           this.#checkExited(host, event.nodeIds)
         }

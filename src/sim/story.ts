@@ -307,8 +307,8 @@ export function declarationText(event: TotemEvent): string | undefined {
       }[event.evidence]
       return `declares ${event.nodeIds.join(' ')} failed at once: ${event.by} has seen that ${why}`
     }
-    case 'removalDeferred':
-      return `keeps ${event.nodeId} although its daemon has exited: quorum depends on it`
+    case 'deathNoticeAccepted':
+      return `gets the death notice of ${event.nodeId}${event.isDeferred ? ', and keeps it: quorum depends on it' : ''}`
     case 'deathNoticeRejected':
       return `ignores a death notice in the name of ${event.nodeId}`
     case 'yields':

@@ -35,6 +35,8 @@ export class Connectivity {
   /** When this node gave up its last ring. */
   #since = 0
   readonly #joins = new Map<Processor, LastJoin>()
+  /** Processors that some node began to hear only in the second half of the consensus timeout. */
+  readonly #late = new Set<Processor>()
   /** Why processors were declared failed before any timeout, by this node or another. */
   readonly #evidence = new Map<Processor, Evidence>()
   /** The set to which this node has left the ring. */
@@ -52,6 +54,7 @@ export class Connectivity {
   /** The node gives up its ring, or starts. */
   changeBegan(): void {
     this.#since = this.#environment.timers.now
+    this.#late.clear()
   }
 
   /** How many join intervals the change has lasted. */
@@ -74,9 +77,20 @@ export class Connectivity {
     const { self, timers } = this.#environment
     const unheard = notes?.unheard && new Set(notes.unheard)
     const heard = unheard === undefined ? [] : procList.filter(processor => !unheard.has(processor))
+    if (timers.now - this.#since > timers.parameters.consensusMs / 2) {
+      this.#noteLate(self, [systemFrom])
+      this.#noteLate(systemFrom, heard)
+    }
     this.#joins.set(systemFrom, { at: timers.now, heard, notes, refusesMe: failedList.includes(self) })
     if (notes === undefined || notes.deathNotice !== undefined) this.#ignoringVotes.delete(systemFrom)
     else if (this.#ignoringVotes.size < PROCESSOR_COUNT_MAX) this.#ignoringVotes.add(systemFrom)
+  }
+
+  /** `listener` hears these processors now. Those that its last join listed as unheard are late. */
+  #noteLate(listener: Processor, heard: readonly Processor[]): void {
+    for (const processor of this.#joins.get(listener)?.notes?.unheard ?? []) {
+      if (heard.includes(processor) && this.#late.size < PROCESSOR_COUNT_MAX) this.#late.add(processor)
+    }
   }
 
   /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */
@@ -216,9 +230,11 @@ export class Connectivity {
   }
 
   /**
-   * Incumbents come first. Then the kind of daemon counts: a C daemon gives up its ring whenever it hears a node
-   * outside. Where it may hear the node that does not hear it, it must be the one outside. Where cuts are mutual, it is
-   * quiet only inside.
+   * Incumbents come first, and then nodes that were heard early in this change. The links of a node whose cable has just
+   * been plugged in again come up one by one, and it must not displace a node that was there all the time.
+   *
+   * Then the kind of daemon counts: a C daemon gives up its ring whenever it hears a node outside. Where it may hear
+   * the node that does not hear it, it must be the one outside. Where cuts are mutual, it is quiet only inside.
    */
   #sortByPreference(nodes: Processor[], members: readonly Processor[]): void {
     const { wire, lower } = this.#environment
@@ -226,7 +242,10 @@ export class Connectivity {
     const cDaemons = this.#withoutNotes()
     const ahead = (set: ReadonlySet<Processor>, a: Processor, b: Processor) => Number(set.has(b)) - Number(set.has(a))
     const sign = lower.cutsAreMutual ? 1 : -1
-    nodes.sort((a, b) => ahead(incumbents, a, b) || sign * ahead(cDaemons, a, b) || wire.compare(a, b))
+    nodes.sort(
+      (a, b) =>
+        ahead(incumbents, a, b) || ahead(this.#late, b, a) || sign * ahead(cDaemons, a, b) || wire.compare(a, b),
+    )
   }
 
   /** Its members are preferred, so that a node that comes back does not push another one out. */

@@ -91,11 +91,9 @@ export class DeathNotices {
     announcement.hasExited = true
     this.#isNotified = true
     this.#survivors.clear()
-    if (!membership.keepsQuorumWith(membership.candidates().filter(other => !this.#hasExited(other)))) {
-      event({ kind: 'removalDeferred', nodeId: wire.nodeIdOf(processor) })
-    } else if (!this.#declareFailed() && membership.state !== 'gather') {
-      membership.enterGather('daemonExited')
-    }
+    const isDeferred = !membership.keepsQuorumWith(membership.candidates().filter(other => !this.#hasExited(other)))
+    event({ kind: 'deathNoticeAccepted', nodeId: wire.nodeIdOf(processor), isDeferred })
+    if (!isDeferred && !this.#declareFailed() && membership.state !== 'gather') membership.enterGather('daemonExited')
     return true
   }
 

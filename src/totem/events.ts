@@ -76,8 +76,8 @@ export type TotemEvent =
       readonly evidence: Evidence
       readonly by: number
     }
-  /** The daemon of this node has exited. It stays a member until the timeouts, because quorum depends on it. */
-  | { readonly kind: 'removalDeferred'; readonly nodeId: number }
+  /** The notice of a node was accepted. `isDeferred`: it stays a member for now, because quorum depends on it. */
+  | { readonly kind: 'deathNoticeAccepted'; readonly nodeId: number; readonly isDeferred: boolean }
   /** A death notice did not match the hash that the node announced. */
   | { readonly kind: 'deathNoticeRejected'; readonly nodeId: number }
   /** The round of GATHER lasts longer, because this node may have missed joins. */

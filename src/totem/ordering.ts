@@ -76,11 +76,17 @@ export class Ordering {
       lower.lossReported?.()
     }
 
+    const skipped = this.#served.countRequestedAgain(token)
     const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower)
     stats.mcast_retx += retransmitted
     allowed -= retransmitted
+    // The C engine would have spent its allowance on these. New messages in their place keep the token circling at full
+    // speed, and a member behind an MTU black hole would reach fail_recv_const within seconds.
+    allowed = Math.max(0, allowed - skipped)
     requestMissing(token, ring, log.queue, log.aru, missCountConst)
     if (cancelTokenHoldOnRetransmit && hold.isHeld && (token.retransmitCount > 0 || retransmitted > 0)) hold.end()
+    // A member is catching up. Holding the token would let it have only one visit's packets per hold time.
+    if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
 
     allowed = this.#flow.limitToWindow(allowed, log.lastReleased, token)
     const sent = outbox.send(token, ring, allowed)

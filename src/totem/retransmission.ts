@@ -21,6 +21,13 @@ export class Served {
     return false
   }
 
+  /** How many requests in the token this visit will leave to other members. */
+  countRequestedAgain(token: OrfToken): number {
+    let count = 0
+    for (let i = 0; i < token.retransmitCount; i++) if (this.has(token.retransmitSeqs[i] as number)) count++
+    return count
+  }
+
   add(seq: number): void {
     if (this.#nowCount < this.#now.length) this.#now[this.#nowCount++] = seq
   }

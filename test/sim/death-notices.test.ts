@@ -60,7 +60,10 @@ for (const [name, network] of NETWORKS) {
 
     it('costs no quorum if it restarts while another node is down', () => {
       const seen = watch({ nodes: 3, ...network }, [{ atMs: -5000, fault: crash(2) }, crash(1, 1500)], 15_000)
-      assert.deepEqual(eventsOf(seen, 'removalDeferred').length, 1)
+      assert.deepEqual(
+        eventsOf(seen, 'deathNoticeAccepted').map(({ isDeferred }) => isDeferred),
+        [true],
+      )
       assertRing(seen, [1, 2])
       assert.deepEqual(seen.lostQuorum, [])
     })

@@ -92,6 +92,40 @@ for (const [name, network] of [
   })
 }
 
+describe('a node whose cable returns just before the consensus timeout', () => {
+  it('displaces no node that was never cut, although its links come up one after the other', () => {
+    for (const links of [{}, { links: 1 }]) {
+      for (let backMs = 5800; backMs <= 7800; backMs += 200) {
+        const faults = [both(1, 2), both(1, 3)].flatMap((ways, i) =>
+          ways.map(way => ({ ...cut(way), forMs: backMs + 800 * i })),
+        )
+        const seen = watchCluster({ nodes: 3, quorum: {}, ...links }, faults, 20_000)
+        const left = eventsOf(seen, 'membershipFormed').flatMap(({ nodeId, left }) => (nodeId === 1 ? [] : left))
+        assert.deepEqual(
+          left.filter(nodeId => nodeId !== 1),
+          [],
+          `${backMs} ms, ${JSON.stringify(links)}`,
+        )
+      }
+    }
+  })
+})
+
+describe('a knet link that flaps', () => {
+  it('stops interrupting the other nodes', () => {
+    const flaps = Array.from(
+      { length: 10 },
+      (_, i): ScheduledFault => ({
+        atMs: i * 10_500,
+        fault: { kind: 'partition', sides: [[0], [1, 2]], forMs: 9000 },
+      }),
+    )
+    const seen = watchCluster({ nodes: 3, links: 1 }, flaps, 103_000)
+    const changes = eventsOf(seen, 'membershipFormed').filter(({ nodeId }) => nodeId === 2)
+    assert.ok(changes.length <= 3, `${changes.length} changes: ${changes.map(({ ms }) => Math.round(ms))}`)
+  })
+})
+
 describe('several random cuts among four to eight nodes', () => {
   it('leave a ring that is as large as any set of nodes that all reach each other', () => {
     for (let seed = 1; seed <= SEEDS; seed++) {

@@ -295,6 +295,18 @@ describe('a node that is lost before any timeout', () => {
     return scene.formed([], [3])
   }
 
+  it('is known to have exited, even if it was back before the ring changed', () => {
+    const scene = new Scene()
+    scene.after(100, { kind: 'deathNoticeAccepted', nodeId: 3, isDeferred: true })
+    scene.after(900, { kind: 'failedByEvidence', nodeIds: [3], evidence: 'exited', by: 2 })
+    const record = scene.formed([3], [3])
+    assert.equal(departureOf(record, 3), 'ended')
+    assert.deepEqual(
+      membershipEvidence(record).filter(line => /notice/.test(line)),
+      ['+0 ms a death notice came from the host of node 3'],
+    )
+  })
+
   it('has the evidence that decided in its record', () => {
     assert.match(membershipSentence(lose('refused')), /^node 3 stopped without leaving the ring/)
     assert.ok(

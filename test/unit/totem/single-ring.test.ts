@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { createJoin } from '../../../src/wire/generation.js'
 import { createGeneration3 } from '../../../src/wire/generation3.js'
 import { form, messages } from '../../support/formed-ring.js'
-import type { Member, RingNetwork } from '../../support/ring-network.js'
+import { FAST, type Member, type RingNetwork } from '../../support/ring-network.js'
 
 /** What was delivered, without the configuration changes. */
 describe('a node alone', () => {
@@ -286,6 +286,31 @@ describe('sequence numbers', () => {
     const order = messages(members[0]!)
     assert.equal(order.length, 2000)
     for (const member of members) assert.deepEqual(messages(member), order)
+  })
+})
+
+describe('a network that loses all messages for a while, but no token', () => {
+  function lose(windowOffer: number, messages: number) {
+    const { network, members } = form([1, 2, 3], { windowOffer, failRecvConst: 100 })
+    network.pass = (_from, _to, bytes) => bytes.length < 1000
+    for (let i = 0; i < messages; i++) members[1]!.send('x'.repeat(1000))
+    network.run(1000)
+    network.pass = () => true
+    return { network, members }
+  }
+
+  it('stops new messages, so that no member reaches fail_recv_const', () => {
+    for (const windowOffer of [0, 300]) {
+      const { members } = lose(windowOffer, 600)
+      assert.ok(members.every(({ events }) => !events.some(({ kind }) => kind === 'failedToReceive')))
+      assert.ok(members[1]!.ring.stats.mcast_tx < 200, `${members[1]!.ring.stats.mcast_tx} messages`)
+    }
+  })
+
+  it('is repaired without a hold of the token between the retransmissions', () => {
+    const { network, members } = lose(0, 100)
+    network.run(3 * FAST.holdMs)
+    assert.equal(messages(members[2]!).length, 100)
   })
 })
 
