@@ -3,7 +3,7 @@
 // never a value. Other unknown fields are allowed, because programs pass objects that hold their own settings too.
 
 import { asksForEncryption } from '../config/clear-text.js'
-import { findKey, meantKey } from '../config/keys.js'
+import { findKey, meantKey, schemaOf } from '../config/keys.js'
 import type { ConfigProblem, Configuration } from '../config/types.js'
 
 const SETTINGS = ['transport', 'secauth', 'key', 'keyfile', 'crypto_cipher', 'crypto_hash', 'crypto_model'] as const
@@ -15,6 +15,7 @@ const ASKS_FOR_ENCRYPTION =
 /** Names that may mean it, or may be the program's own settings. */
 const MAY_ASK_FOR_ENCRYPTION =
   /^(d?tls|ssl|secure|security|secret|password|passphrase|auth|authentication|hmac)$|crypt|cipher|key(s|path|fil.*)?$/
+const ON_OR_PATH = /^(true|on|yes|1|enabled?|required)$|^\.{0,2}\//i
 /** Levels below the options that are searched; `config.nodes[0].security.secauth` is on the last one. */
 const DEPTH_MAX = 5
 /** Shorter text cannot be the key of a ring. */
@@ -23,6 +24,7 @@ const KEY_LENGTH_MIN = 127
 interface Field {
   /** As the program wrote it, for example `config.nodes[1].key`. */
   readonly path: string
+  readonly name: string
   readonly meaning: Setting | 'encryption' | 'perhaps encryption'
   readonly value: unknown
 }
@@ -46,7 +48,7 @@ export function findMisplacedEncryption(
   const isClear = configuration === undefined || cipherOf(configuration) === 'none'
   const problems: Pick<ConfigProblem, 'key' | 'message' | 'help'>[] = []
   const warnings: string[] = []
-  for (const { path, meaning, value } of fieldsOf(options, '', 'settings', new Set())) {
+  for (const { path, name, meaning, value } of fieldsOf(options, '', 'settings', new Set())) {
     if (meaning === 'encryption' || meaning === 'perhaps encryption') {
       if (!isClear || !asksForEncryption(textOf(value))) continue
       const message = `${path} is not a setting of startNode, and does not enable encryption`
@@ -55,7 +57,7 @@ export function findMisplacedEncryption(
     } else if (configuration !== undefined && isInForce(meaning, value, configuration)) {
       warnings.push(`${path} has no effect, but the same value is in force. It belongs in ${section}, as ${meaning}.`)
     } else {
-      const help = isFile ? `set ${meaning} in ${section}` : `move it to ${section}.${meaning}`
+      const help = isFile ? `set ${meaning} in ${section}` : correction(path, name, meaning)
       problems.push({ key: `totem.${meaning}`, message: `${path} has no effect`, help })
     }
   }
@@ -65,6 +67,12 @@ export function findMisplacedEncryption(
   return { problems, warnings }
 }
 
+function correction(path: string, name: string, setting: Setting): string {
+  if (name.includes('.')) return `write it as a nested field of config: totem: { ${setting}: ... }`
+  if (path !== `config.totem.${name}`) return `move it to config.totem.${setting}`
+  return name === setting ? 'make config.totem a plain object with its own fields' : `rename it to ${setting}`
+}
+
 function* fieldsOf(object: object, path: string, scope: Scope, ancestors: Set<object>): Generator<Field> {
   if (ancestors.has(object) || ancestors.size === DEPTH_MAX) return
   ancestors.add(object)
@@ -72,14 +80,20 @@ function* fieldsOf(object: object, path: string, scope: Scope, ancestors: Set<ob
     if (path === 'config.totem' && Object.hasOwn(object, name) && findKey(`totem.${name}`) !== undefined) continue
     const value = readField(object, name)
     if (value === undefined || value === null || typeof value === 'function') continue
-    const own = Array.isArray(object) ? `${path}[${name}]` : `${path}${path === '' ? '' : '.'}${name}`
+    const own = pathOf(object, path, name)
     const meaning = meaningOf(name, value, scope)
-    if (meaning !== undefined) yield { path: own, meaning, value }
+    if (meaning !== undefined) yield { path: own, name, meaning, value }
     if (typeof value !== 'object') continue
     const inner = scopeOf(own, name)
     if (inner !== 'other' || isData(value)) yield* fieldsOf(value, own, inner, ancestors)
   }
   ancestors.delete(object)
+}
+
+function pathOf(object: object, path: string, name: string): string {
+  if (Array.isArray(object)) return `${path}[${name}]`
+  if (name.includes('.')) return `${path}['${name}']`
+  return path === '' ? name : `${path}.${name}`
 }
 
 /** Includes inherited fields and the keys of a Map, which the configuration does not take over. */
@@ -116,28 +130,57 @@ function meaningOf(name: string, value: unknown, scope: Scope): Field['meaning']
     .toLowerCase()
   const plain = words.replaceAll('_', '')
   const exact = SETTINGS.find(setting => setting.replace('_', '') === plain)
-  if (exact !== undefined) return isAboutRing(exact, value, scope) ? exact : undefined
+  if (exact !== undefined) {
+    if (isAboutRing(exact, value, scope)) return exact
+    return scope === 'settings' && exact !== 'transport' ? 'perhaps encryption' : undefined
+  }
   if (scope === 'other') return undefined
   const meant = meantKey(`totem.${words}`)
   // The first letter tells a typing error from another word, such as useAuth.
   const misspelled = SETTINGS.find(setting => meant === `totem.${setting}` && setting[0] === plain[0])
   if (misspelled !== undefined && isAboutRing(misspelled, value, 'other')) return misspelled
-  if (ASKS_FOR_ENCRYPTION.test(plain)) return scope === 'settings' ? 'encryption' : 'perhaps encryption'
+  if (ASKS_FOR_ENCRYPTION.test(plain)) {
+    return scope === 'settings' && couldEncrypt(value) ? 'encryption' : 'perhaps encryption'
+  }
   return scope === 'settings' && MAY_ASK_FOR_ENCRYPTION.test(plain) ? 'perhaps encryption' : undefined
 }
 
-/** `transport`, `key` and `keyfile` are common names, for example in the settings of an HTTPS server. */
+/**
+ * `transport`, `key` and `keyfile` are common names, for example in the settings of an HTTPS server. Only a value that
+ * the setting could take counts.
+ */
 function isAboutRing(setting: Setting, value: unknown, scope: Scope): boolean {
   switch (setting) {
     case 'transport':
-      return typeof value === 'string' && (scope === 'settings' || /^knet$/i.test(value))
+      return scope === 'settings' ? isWordOf(setting, value) : /^knet$/i.test(textOf(value))
     case 'key':
-      return scope === 'settings' || (scope === 'node' && textOf(value).length >= KEY_LENGTH_MIN)
+      return scope !== 'other' && isRingKey(value)
     case 'keyfile':
-      return scope !== 'other'
-    default:
+      return scope !== 'other' && !/\.pem$/i.test(textOf(value))
+    case 'secauth':
       return true
+    default:
+      return isWordOf(setting, value)
   }
+}
+
+function isWordOf(setting: Setting, value: unknown): boolean {
+  const rule = schemaOf(`totem.${setting}`).words
+  const words = [...(rule?.words ?? []), ...(rule?.oldWords ?? []), ...(rule?.aliases?.keys() ?? [])]
+  return words.includes(textOf(value).toLowerCase())
+}
+
+/** A key in PEM format is meant for TLS. */
+function isRingKey(value: unknown): boolean {
+  const text = textOf(value)
+  return text.length >= KEY_LENGTH_MIN && !text.includes('-----BEGIN ')
+}
+
+/** A switch that is on, a key, the path of a file or a cipher; or an object with such a field. */
+function couldEncrypt(value: unknown): boolean {
+  const isGroup = typeof value === 'object' && value !== null && isData(value)
+  const values = isGroup ? namesOf(value).map(name => readField(value, name)) : [value]
+  return values.some(each => ON_OR_PATH.test(textOf(each)) || isRingKey(each) || isWordOf('crypto_cipher', each))
 }
 
 function textOf(value: unknown): string {

@@ -42,8 +42,6 @@ const CONSENSUS_PER_TOKEN = 1.2
 const CONTINUE_MIN_MS = 500
 const CONTINUE_MAX_MS = 600_000
 
-/** A valid value: it must not end the line or open a section. */
-const VALUE = /^[^\s{}]([^\n\r{}]*[^\s{}])?$/
 const KEY = /^[a-z_0-9]+$/
 
 /** The equivalent text of a corosync.conf. Throws ClusterError for an invalid key or value. */
@@ -55,20 +53,20 @@ export function configurationText(description: NodeDescription): string {
     ...(description.clusterName === undefined ? {} : { cluster_name: description.clusterName }),
     ...description.totem,
   }
-  const lines = ['totem {', ...entries(totem)]
-  lines.push('interface {', ...entries({ linknumber: 0, mcastport: description.port ?? 5405 }), '}', '}')
+  const lines = ['totem {', ...entries('config.totem', totem)]
+  lines.push('interface {', ...entries('config', { linknumber: 0, mcastport: description.port ?? 5405 }), '}', '}')
   lines.push('nodelist {')
-  for (const { nodeId, address, name, sharedState } of description.nodes) {
+  for (const [i, { nodeId, address, name, sharedState }] of description.nodes.entries()) {
     const node = {
       ring0_addr: address,
       nodeid: nodeId,
       ...(name === undefined ? {} : { name }),
       ...(sharedState === false ? { shared_state: 'no' } : {}),
     }
-    lines.push('node {', ...entries(node), '}')
+    lines.push('node {', ...entries(`config.nodes[${i}]`, node), '}')
   }
   lines.push('}')
-  if (description.quorum !== undefined) lines.push('quorum {', ...entries(description.quorum), '}')
+  if (description.quorum !== undefined) lines.push('quorum {', ...entries('config.quorum', description.quorum), '}')
   return `${lines.join('\n')}\n`
 }
 
@@ -116,11 +114,19 @@ function checkSetting(name: string, value: unknown): void {
   if (!['number', 'string', 'boolean'].includes(typeof value)) throw wrongArgument(name, 'a number or text', value)
 }
 
-function entries(section: Readonly<Record<string, string | number>>): string[] {
+/** Errors never show a value: it may be the encryption key. */
+function entries(place: string, section: Readonly<Record<string, string | number>>): string[] {
   return Object.entries(section).map(([key, value]) => {
-    if (!KEY.test(key) || !VALUE.test(String(value))) {
-      throw new ClusterError(CsError.INVALID_PARAM, `'${key}: ${value}' is not valid in a configuration`)
-    }
-    return `${key}: ${value}`
+    const fault = KEY.test(key) ? valueFault(String(value)) : 'a name may contain only a-z, 0-9 and underscores'
+    if (fault === undefined) return `${key}: ${value}`
+    throw new ClusterError(CsError.INVALID_PARAM, `'${key}' of ${place} is not valid in a configuration: ${fault}`)
   })
+}
+
+/** A value must not end the line or open a section. */
+function valueFault(value: string): string | undefined {
+  if (value === '') return 'its value is empty'
+  if (/[\n\r]/.test(value)) return 'its value contains a line break'
+  if (/[{}]/.test(value)) return 'its value contains a brace'
+  return value === value.trim() ? undefined : 'its value starts or ends with white space'
 }

@@ -19,7 +19,7 @@ import { Cluster } from './cluster.js'
 import { createDgramLink } from './dgram-link.js'
 import { ClusterError, EngineError } from './errors.js'
 import type { EngineLink, EngineListener } from './link.js'
-import { findMisplacedEncryption } from './misplaced-encryption.js'
+import { findMisplacedEncryption, type MisplacedEncryption } from './misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from './node-description.js'
 import { keepLog } from './program-log.js'
 import { WorkerLink } from './worker-link.js'
@@ -211,7 +211,7 @@ async function configurationOf(options: StartOptions, log: (record: LogRecord) =
   const { config } = options
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config
-  const text = described ? new TextEncoder().encode(configurationText(config)) : undefined
+  const text = described ? new TextEncoder().encode(describedText(config)) : undefined
   const result = loadConfiguration({
     path,
     ...HOST_FILES,
@@ -224,7 +224,7 @@ async function configurationOf(options: StartOptions, log: (record: LogRecord) =
   for (const { message } of warnings) warn(message)
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
   const problems = [
-    ...misplaced.problems.map(each => ({ stage: 'validation' as const, file: path, line: 0, column: 0, ...each })),
+    ...inFile(path, misplaced.problems),
     ...(result.ok ? result.configuration.refusals : result.problems),
   ]
   if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
@@ -234,6 +234,20 @@ async function configurationOf(options: StartOptions, log: (record: LogRecord) =
     else process.emitWarning(message)
   }
   return result.configuration
+}
+
+/** A name such as `keyFile` cannot be written to a file, so its right spelling is reported here. */
+function describedText(config: NodeDescription): string {
+  try {
+    return configurationText(config)
+  } catch (error) {
+    const { problems } = findMisplacedEncryption({ config: { totem: config.totem } }, undefined)
+    throw problems.length === 0 ? error : new ConfigurationError(inFile(DESCRIPTION_FILE, problems))
+  }
+}
+
+function inFile(file: string, problems: MisplacedEncryption['problems']): ConfigProblem[] {
+  return problems.map(problem => ({ stage: 'validation', file, line: 0, column: 0, ...problem }))
 }
 
 /** The host for a description: it is the node with that id, regardless of its other addresses. */

@@ -47,10 +47,6 @@ describe('an encryption setting that would have no effect', () => {
     ['config.cryptoCipher', 'crypto_cipher', { cryptoCipher: 'aes128' }],
     ['config.crypto_hash', 'crypto_hash', { crypto_hash: 'sha512', totem: ENCRYPTED }],
     ['config.key', 'key', { key: `${key}0`, totem: ENCRYPTED }],
-    ['config.totem.secuath', 'secauth', { totem: { secuath: 'on' } }],
-    ['config.totem.secauth', 'secauth', { totem: new Map(Object.entries(ENCRYPTED)) }],
-    ['config.totem.secauth', 'secauth', { totem: Object.create(ENCRYPTED) }],
-    ['config.totem.secauth', 'secauth', { 'totem.secauth': 'on' }],
     ['config.totme.secauth', 'secauth', { totme: ENCRYPTED }],
     ['config.quorum.secauth', 'secauth', { quorum: { secauth: 'on' } }],
     ['config.nodes[0].key', 'key', { nodes: [{ ...NODE, key }] }],
@@ -63,6 +59,37 @@ describe('an encryption setting that would have no effect', () => {
       assert.equal(lines[lines.indexOf(`${path} has no effect`) + 2], `    help: move it to config.totem.${setting}`)
     })
   }
+
+  it('is refused with a correction that differs from what was written', async () => {
+    const corrections: [fields: object, path: string, help: string][] = [
+      [{ totem: { secuath: 'on' } }, 'config.totem.secuath', 'rename it to secauth'],
+      [{ totem: { secAuth: 'on' } }, 'config.totem.secAuth', 'rename it to secauth'],
+      [{ totem: { Key: key } }, 'config.totem.Key', 'rename it to key'],
+      [{ totem: { keyFile: '/srv/ring.key' } }, 'config.totem.keyFile', 'rename it to keyfile'],
+      [{ totem: { cryptoCipher: 'aes128' } }, 'config.totem.cryptoCipher', 'rename it to crypto_cipher'],
+      [{ totem: { authKey: key } }, 'config.totem.authKey', 'key or keyfile in config.totem'],
+      [{ totem: new Map(Object.entries(ENCRYPTED)) }, 'config.totem.transport', 'a plain object'],
+      [{ totem: Object.create(ENCRYPTED) }, 'config.totem.transport', 'a plain object'],
+      [{ 'totem.secauth': 'on' }, "config['totem.secauth']", 'totem: { secauth: ... }'],
+    ]
+    for (const [fields, path, help] of corrections) {
+      const message = await refusalOf(fields)
+      assert.ok(message.startsWith(`${path} `) && message.includes(help), message)
+    }
+  })
+
+  it('is refused with the cause, and without its value, if a file cannot hold it', async () => {
+    const faults: [totem: object, cause: RegExp][] = [
+      [{ key: `${key}\n` }, /^'key' of config\.totem .*line break$/],
+      [{ key: ` ${key}` }, /white space$/],
+      [{ key: `${key}}` }, /brace$/],
+      [{ key: '' }, /empty$/],
+      [{ ringToken: key }, /^'ringToken' of config\.totem .*a name may contain only/],
+    ]
+    for (const [totem, cause] of faults) {
+      await assert.rejects(warningsOf({ totem }), ({ message }: Error) => cause.test(message) && !message.includes(key))
+    }
+  })
 
   it('is named before the error that it causes', async () => {
     assert.match(await refusalOf({ transport: 'knet', totem: { secauth: 'on', key } }), /^config\.transport has no/)
@@ -120,6 +147,20 @@ describe('an encryption setting that would have no effect', () => {
 })
 
 describe('fields that have nothing to do with the encryption of the ring', () => {
+  it('cause at most a warning if no encryption setting takes their value', async () => {
+    assert.equal(await warningsOf({ transport: 'http' }, { transport: 'stdio' }), '')
+    for (const fields of [
+      { key: 'my-app' },
+      { key: `-----BEGIN PRIVATE KEY-----\n${key}` },
+      { keyFile: 'server.pem' },
+      { authKey: 'api-token' },
+      { cryptoHash: 'argon2' },
+      { crypto: { currency: 'none of these' } },
+    ]) {
+      assert.match(await warningsOf(fields), /^config\.\w+ is not a setting.*in the clear[^\n]*$/)
+    }
+  })
+
   it('are ignored', async () => {
     const cycle: Record<string, unknown> = { https: { key, keyFile: 'server.key' }, mail: { transport: 'smtp' } }
     cycle.self = cycle
