@@ -218,6 +218,7 @@ async function configurationOf(options: StartOptions, log: (record: LogRecord) =
     ...(text === undefined ? {} : { read: file => (file === path ? text : HOST_FILES.read(file)), list: () => [] }),
     host: described ? await hostOf(config) : await resolveHost(path),
     environment: process.env,
+    withoutWireAdvice: described,
   })
   const { warnings } = result.ok ? result.configuration : result
   const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })

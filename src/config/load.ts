@@ -8,7 +8,7 @@ import { ExitCode } from './exit-codes.js'
 import type { HostInfo } from './localnode.js'
 import { readLogging } from './logging.js'
 import type { ConfigMap } from './map.js'
-import { wireAdvice } from './old-settings.js'
+import { oldSettingsFinding, SET_WIRE, wireAdvice } from './old-settings.js'
 import { createReadState, type ReadState, readIdFile, readMainFile, readServiceFile } from './read.js'
 import { Settings } from './settings.js'
 import { type ConfigProblem, InvalidConfiguration, type LoadResult, type LoggingConfiguration } from './types.js'
@@ -32,6 +32,8 @@ export interface LoadOptions {
   readonly enterDirectory?: (path: string) => void
   /** Receives the values of the files before other values are derived from them, and may change them. */
   readonly afterReading?: (map: ConfigMap) => void
+  /** The text cannot come from corosync 2, or its protocol is fixed: errors do not suggest totem.wire. */
+  readonly withoutWireAdvice?: boolean
 }
 
 /**
@@ -65,9 +67,10 @@ function hasOddBlanks(read: LoadOptions['read'], file: string): boolean {
   }
 }
 
-/** `change` receives the text of each configuration file and returns the text to read. */
-function loadText(options: LoadOptions, change: (text: string) => string): LoadResult {
-  const state = createReadState()
+/** Receives the text of each configuration file and returns the text to read. */
+type Change = (text: string) => string
+
+function loadText(options: LoadOptions, change: Change, state: ReadState = createReadState()): LoadResult {
   let logging: LoggingConfiguration | undefined
   try {
     readFiles(state, options, change)
@@ -79,7 +82,7 @@ function loadText(options: LoadOptions, change: (text: string) => string): LoadR
     if (!(error instanceof InvalidConfiguration)) throw error
     return {
       ok: false,
-      problems: withNote(error.problems, wireAdvice(state)),
+      problems: withWireAdvice(error.problems, state, options, change),
       exitCode: error.exitCode,
       warnings: state.warnings,
       ...(logging === undefined ? {} : { logging }),
@@ -87,10 +90,30 @@ function loadText(options: LoadOptions, change: (text: string) => string): LoadR
   }
 }
 
-/** The note goes with the last problem, so that it is printed once. */
-function withNote(problems: readonly ConfigProblem[], note: string | undefined): readonly ConfigProblem[] {
+/** The advice goes with the last problem, so that it is printed once. It leads the help if it solves that problem. */
+function withWireAdvice(
+  problems: readonly ConfigProblem[],
+  state: ReadState,
+  options: LoadOptions,
+  change: Change,
+): readonly ConfigProblem[] {
   const last = problems.at(-1)
-  return last === undefined || note === undefined ? problems : problems.with(-1, { ...last, note })
+  const [finding, note] = [oldSettingsFinding(state), wireAdvice(state)]
+  if (last === undefined || finding === undefined || note === undefined || options.withoutWireAdvice) return problems
+  // The trial does not check log files and the state directory.
+  const remains =
+    /^(logging|system)\./.test(last.key ?? '') ||
+    problemsOnWire24(options, change).some(({ help }) => help === last.help)
+  if (remains || last.help.includes('wire: 2.4')) return problems.with(-1, { ...last, note })
+  return problems.with(-1, { ...last, note: finding, help: `if ${SET_WIRE}; otherwise: ${last.help}` })
+}
+
+function problemsOnWire24(options: LoadOptions, change: Change): readonly ConfigProblem[] {
+  const { openLogFile, enterDirectory, afterReading, ...trial } = options
+  const state = { ...createReadState(), wire: '2.4' }
+  state.map.set('totem.wire', { type: 'str', value: state.wire })
+  const result = loadText(trial, change, state)
+  return result.ok ? [] : result.problems
 }
 
 /** The state directory of a daemon with this file, even if the file is invalid or missing. */
@@ -111,7 +134,7 @@ export function findStateDirectory({
   return stateDirectoryOf(new Settings(state, path, generationOf(state)), environment)
 }
 
-function readFiles(state: ReadState, options: LoadOptions, change: (text: string) => string): void {
+function readFiles(state: ReadState, options: LoadOptions, change: Change): void {
   const { path, read, host } = options
   const end = (problems: readonly ConfigProblem[]): never => {
     throw new InvalidConfiguration(problems, ExitCode.CONFIGURATION)

@@ -4,10 +4,11 @@
 
 import { addressCorrection } from './address-text.js'
 import { type ConfigEvent, type ItemEvent, type ParsedText, parseText } from './grammar.js'
-import { convert, findKey, findStoredKey, ignoredWord, integer, isSecret, meantKey, meantSection } from './keys.js'
+import { convert, findKey, findStoredKey, ignoredWord, integer, isSecret, meantSection } from './keys.js'
 import { ConfigMap, type MapValue } from './map.js'
 import { helpFor, strayText } from './stray-text.js'
 import type { ConfigProblem, ConfigWarning, Place, ServiceDeclaration } from './types.js'
+import { unknownKeyWarning } from './unknown-keys.js'
 
 /** Lookup of the host's users and groups. */
 export interface IdResolver {
@@ -43,7 +44,7 @@ export function createReadState(): ReadState {
 export function readMainFile(state: ReadState, file: string, bytes: Uint8Array, ids: IdResolver): void {
   const parsed = parseText(bytes)
   state.legacy = isLegacy(parsed.events)
-  state.wire = parsed.events.findLast(
+  state.wire ??= parsed.events.findLast(
     (event): event is ItemEvent => event.kind === 'item' && event.key === 'wire',
   )?.value
   if (!parsed.utf8) {
@@ -224,10 +225,8 @@ class Reader {
     }
     const schema = findKey(path)
     this.#at(event.line, event.valueColumn)
-    const meant = schema === undefined || schema.path.endsWith('**') ? meantKey(path) : undefined
-    if (meant !== undefined) {
-      this.#warn(`${path} is not a known key and is ignored. Did you mean ${meant}?`)
-    }
+    const unknown = unknownKeyWarning(path)
+    if (unknown !== undefined) this.#warn(unknown)
     // Messages show a node's keys with the position of the node, and other keys as written in the file.
     const shown = section?.role === 'node' ? `${section.path}.${this.#node}.${event.key}` : path
     const converted = convert(schema, shown, event.value, this.#state.wire)

@@ -31,6 +31,7 @@ export function rereadConfiguration(options: LoadOptions, start: Configuration):
   const result = loadConfiguration({
     ...options,
     host: { ...options.host, nodeId: start.nodeId },
+    withoutWireAdvice: true,
     afterReading: map => {
       for (const key of map.keys()) file.set(key, map.get(key)!)
       for (const key of unchangeableKeys()) {
@@ -44,7 +45,7 @@ export function rereadConfiguration(options: LoadOptions, start: Configuration):
     const [problem] = result.problems
     if (problem === undefined) return invalid('unknown reason')
     if (problem.stage === 'parser') return { ok: false, readable: false, problem: problemText(problem) }
-    return invalid(problem.message, CRYPTO_KEY.test(problem.key ?? '') ? 'Crypto configuration' : undefined)
+    return invalid(validationText(problem), CRYPTO_KEY.test(problem.key ?? '') ? 'Crypto configuration' : undefined)
   }
   const { configuration } = result
   const obstacle = obstacleTo(configuration, start)
@@ -89,6 +90,12 @@ function entries(map: ConfigMap): Entry[] {
 function problemText(problem: ConfigProblem): string {
   const { message } = problem
   return problem.line > 0 ? `parser error: ${place(problem)}: ${message}` : message
+}
+
+/** A file has many node and interface sections, so the C daemon's message alone does not locate a mistake in one. */
+function validationText(problem: ConfigProblem): string {
+  const isInList = problem.line > 0 && /^(nodelist|totem\.interface)\./.test(problem.key ?? '')
+  return isInList ? `${problem.message} (${place(problem)}: ${problem.help})` : problem.message
 }
 
 function place({ file, line }: Place): string {

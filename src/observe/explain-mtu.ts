@@ -58,6 +58,7 @@ export function explainMtu(report: MtuReport): Explanation | undefined {
 function remedy({ key, adapts, fits = 0 }: MtuReport): string {
   if (fits < MTU_MIN) return `No value of ${key} is small enough: repair the network.`
   if (adapts) return `knet now sends smaller packets. Repair the network, or set ${key} to ${fits} on all nodes.`
-  const applied = key === 'totem.netmtu' ? 'and restart them' : 'or remove it so that knet measures the MTU'
-  return `Repair the network, or set ${key} to ${fits} on all nodes ${applied}.`
+  const advice = `Repair the network, or set ${key} to ${fits} on all nodes and restart them`
+  if (key === 'totem.netmtu') return `${advice}.`
+  return `${advice}: a reload needs a working ring. Without the key, knet measures the MTU.`
 }

@@ -34,8 +34,8 @@ const REASONS: readonly (readonly [RefusalCause, string, string])[] = [
   ],
   [
     'version',
-    'uses another protocol, or encrypts its packets and this node does not: compare totem.transport, secauth and crypto_*',
-    'use another protocol, or encrypt their packets and this node does not: compare totem.transport, secauth and crypto_*',
+    'uses another protocol, or encrypts its packets and this node does not: compare totem.wire, transport, secauth and crypto_*',
+    'use another protocol, or encrypt their packets and this node does not: compare totem.wire, transport, secauth and crypto_*',
   ],
 ]
 

@@ -97,6 +97,10 @@ describe('an encryption setting that would have no effect', () => {
     assert.match(await refusalOf({ key, totem }), /^config\.key has no effect.*Could not open/s)
   })
 
+  it('does not lead to advice about files of corosync 2', async () => {
+    assert.doesNotMatch(await refusalOf({ totem: { secauth: 'on', key } }), /wire|2\.x/)
+  })
+
   it('is refused beside a configuration file', async () => {
     const config = join(folder, 'corosync.conf')
     writeFileSync(config, configurationText({ nodeId: 4, nodes: [NODE], port: await freeUdpPort() }))

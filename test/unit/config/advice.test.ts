@@ -51,7 +51,9 @@ describe('a file of corosync 2.x', () => {
   for (const [setting, isAccepted, text] of files) {
     it(`with ${setting} is ${isAccepted ? 'accepted' : 'refused'} with advice that works`, () => {
       assert.equal(load(text).ok, isAccepted)
-      assert.ok(output(text).includes(`1.x or 2.x (${setting}). If the other nodes run corosync 2, add "wire: 2.4"`))
+      const lead = isAccepted ? ' If' : '\n    help: if'
+      const advice = `1.x or 2.x (${setting}).${lead} the other nodes run corosync 2, add "wire: 2.4"`
+      assert.ok(output(text).includes(advice), output(text))
       const advised = text.replace('version: 2', 'version: 2\nwire: 2.4')
       assert.equal(valid(advised).wire, '2.4')
       assert.doesNotMatch(output(advised), /wire:/)
@@ -76,6 +78,27 @@ describe('a file of corosync 2.x', () => {
     }
   })
 
+  it('keeps the help of an error that the protocol does not cause', () => {
+    assert.match(output(listed('threads: 0\ntoken: soon')), /note: .*"wire: 2\.4".*\n +help: use a whole number/)
+  })
+
+  it('leads with the protocol even if the key file is missing', () => {
+    const result = loadText(listed('transport: udpu\nsecauth: on'), host)
+    assert.match(result.ok ? '' : result.problems[0]!.help, /^if the other nodes run corosync 2, add "wire: 2\.4"/)
+  })
+
+  it('is not assumed for a forgotten or misspelled nodeid, or another word for off', () => {
+    const without = 'node {\nring0_addr: 10.5.0.1\n}\n'
+    for (const text of [
+      listed('', '', node(1).replace('nodeid', 'node_id')),
+      listed('', '', without + node(2)),
+      listed('link_mode: passive', '', without),
+      listed('transport: udpu\nsecauth: false'),
+    ]) {
+      assert.doesNotMatch(output(text), /2\.x|wire/)
+    }
+  })
+
   it('has rings by ringnumber beside a nodelist, and a multicast ring needs no listed addresses', () => {
     const ring = (n: number, network: string) =>
       `interface {\nringnumber: ${n}\nbindnetaddr: ${network}\nmcastaddr: 239.5.${n}.1\nmcastport: 600${n}\n}\n`
@@ -90,6 +113,35 @@ describe('a file of corosync 2.x', () => {
     )
     assert.deepEqual(warnings, [])
     assert.match(output(file('10.6.0.0')), /No interface of this host matches bindnetaddr 10\.6\.0\.0/)
+  })
+})
+
+describe('a key that its section does not have', () => {
+  const warnings = (text: string) => valid(text).warnings.map(({ message }) => message)
+
+  it('keeps the number of its link in the suggestion', () => {
+    for (const [key, link] of Object.entries({ ring1_adr: 1, ring_1_addr: 1, ring2addr: 2, ring_addr: 0 })) {
+      assert.ok(output(listed('', '', node(1, `${key}: 10.5.1.1\n`))).includes(`nodelist.node.ring${link}_addr?`), key)
+    }
+  })
+
+  it('is accepted with a warning that names the right section', () => {
+    const cases: [text: string, warning: string][] = [
+      [listed('two_node: 1'), 'totem.two_node is ignored: two_node belongs in the quorum section.'],
+      [listed('wait_for_all: 1'), 'in the quorum section'],
+      [listed('expected_votes: 3'), 'in the quorum section'],
+      [listed('knet_link_priority: 3'), 'in the totem.interface section'],
+      [listed('', 'quorum {\ntoken: 5000\n}'), 'in the totem section'],
+      [listed('', 'logging {\ntoken: 5000\n}'), 'in the totem section'],
+      [listed('', 'token: 5000'), 'in the totem section'],
+      [listed('interface {\nknet_mtu: 1400\n}'), 'in the totem section'],
+      [listed('', '', node(1, 'two_node: 1\n')), 'in the quorum section'],
+    ]
+    for (const [text, warning] of cases) assert.ok(warnings(text).join().includes(warning), text)
+  })
+
+  it('is silent where other programs keep their keys', () => {
+    assert.deepEqual(warnings(listed('', 'backup {\ntoken: abc\n}', node(1, 'priority: 4\nversion: 9\n'))), [])
   })
 })
 

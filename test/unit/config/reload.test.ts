@@ -135,6 +135,11 @@ describe('a file that is read again', () => {
     )
   })
 
+  it('has the line and the correction of a wrong address', () => {
+    const { problem } = bad(file('', node(1) + node(2).replace(/ring0_addr: \S+/, '$&/24')))
+    assert.match(problem, /corosync\.conf:\d+: remove the prefix length "\/24"/)
+  })
+
   it('cannot make it another node, or one that does not run', () => {
     assert.match(
       bad(file('', node(1).replace('nodeid: 1', 'nodeid: 7') + node(2))).problem,

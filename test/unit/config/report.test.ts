@@ -89,7 +89,7 @@ describe('what is said of a good file', () => {
     assert.deepEqual(warned('token_retransmits_before_loss'), [])
     assert.deepEqual(warned('consenus'), line('consenus', 'consensus'))
     // Keys of other sections, and whatever other programs keep in the file.
-    for (const key of ['ttl', 'provider', 'x', 'note']) assert.deepEqual(warned(key), [], key)
+    for (const key of ['rack', 'x', 'note']) assert.deepEqual(warned(key), [], key)
   })
 
   it('is also what keeps it from being run', () => {

@@ -208,7 +208,7 @@ describe('the correction of a refused file', () => {
 
   it('does not lead to the next mistake', () => {
     const twoLinks = text.replace('name: n1', 'ring1_addr: 127.0.0.2').replace('token', 'transport: udpu\ntoken')
-    assert.match(firstProblem(twoLinks).help, /^udpu has one link: remove the other addresses/)
+    assert.match(firstProblem(twoLinks).help, /otherwise: udpu has one link: remove the other addresses/)
     assert.match(firstProblem(twoLinks.replace('udpu', 'knet')).help, /^add "name: /)
     assert.equal(help('knet_compression_model: none'), 'remove the key: none is the default')
     assert.match(help('knet_compression_model: gzip'), /^use one of: zlib/)

@@ -89,11 +89,14 @@ describe('encryption with udpu', () => {
     const chosen = ['secauth: off', 'crypto_cipher: aes256', 'crypto_hash: sha1']
     const problem = firstProblem(nodes('transport: udpu', ...chosen))
     assert.equal(problem.key, 'totem.crypto_cipher')
-    assert.match(problem.help, /^remove crypto_cipher and crypto_hash, or use "transport: knet"/)
+    assert.match(problem.help, /otherwise: remove crypto_cipher and crypto_hash, or use "transport: knet"/)
     assert.deepEqual(configured(nodes('transport: udpu', 'secauth: off')).refusals, [])
     assert.deepEqual(configured(nodes('transport: knet', ...chosen)).refusals, [])
     const on = firstProblem(nodes('transport: udpu', 'secauth: on'))
-    assert.deepEqual([on.key, on.help.split(',')[0]], ['totem.secauth', 'set "secauth: off"'])
+    assert.deepEqual(
+      [on.key, on.help.replace(/.*otherwise: /, '').split(',')[0]],
+      ['totem.secauth', 'set "secauth: off"'],
+    )
   })
 })
 

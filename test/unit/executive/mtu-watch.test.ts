@@ -214,7 +214,7 @@ describe('knet', () => {
     const scene = new Scene({ transport: 'knet', netMtu: 65536 })
     scene.map.set('totem.knet_mtu', { type: 'u32', value: 9000 })
     scene.answers = carries(1500)
-    assert.match(scene.stall(20_000).join(), /totem\.knet_mtu to 1500 on all nodes or remove it/)
+    assert.match(scene.stall(20_000).join(), /totem\.knet_mtu to 1500 on all nodes and restart them: a reload needs/)
     assert.equal(Math.max(...scene.probes.map(({ bytes }) => bytes)), 9000)
   })
 })

@@ -247,7 +247,7 @@ describe('a node that does not join', () => {
   const cases: readonly [string, JoiningFacts, RegExp][] = [
     ['has another key', refused('key'), /another key/],
     ['has the id of this node', refused('own id'), /nodeid as this node/],
-    ['speaks another protocol', refused('version'), /another protocol/],
+    ['speaks another protocol', refused('version'), /another protocol.*totem\.wire/],
     [
       'sends from elsewhere',
       { ...facts, refusals: [{ cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last: 0 }] },
