@@ -369,7 +369,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     link.stats.rx_data_bytes += len
     if (!host.reachable) {
       // The peer has heard enough of us already, and we have heard of it.
-      if (!link.heartbeat.answered || link.heartbeat.connected) {
+      if (!link.heartbeat.answered || link.heartbeat.connected || link.isFlapping) {
         this.#dropLog.odd(now, `Source host ${host.nodeId} not reachable yet. Discarding packet.`, from)
         return
       }
@@ -554,7 +554,8 @@ export class KnetEndpoint implements KnetEndpointApi {
     const { heartbeat, discovery } = link
     heartbeat.expire(now)
     link.judge(now)
-    if (now >= heartbeat.deadline(now, host.isAlone(link))) this.#down(now, host, link, 'no-answer')
+    if (now >= heartbeat.deadline(now, host.isAlone(link) && !link.isOnProbation))
+      this.#down(now, host, link, 'no-answer')
     const hurries = now >= link.hurryAt
     if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
     if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, true)
@@ -569,7 +570,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     for (const host of this.#hosts.values()) {
       for (const link of host.links) {
         const { heartbeat, discovery } = link
-        const alone = host.isAlone(link)
+        const alone = host.isAlone(link) && !link.isOnProbation
         next = Math.min(next, heartbeat.nextPing(), heartbeat.deadline(now, alone))
         next = Math.min(next, discovery.deadline, link.nextDiscovery(), link.hurryAt)
       }

@@ -74,6 +74,11 @@ export class KnetLink {
     return this.heartbeat.connected && this.carriesData
   }
 
+  /** It came back from a timeout at the quick pace. A longer timeout would now hide that it flaps. */
+  get isOnProbation(): boolean {
+    return this.#hasTimedOut && !this.isFlapping
+  }
+
   get pingTimeoutMs(): number {
     return this.#parameters.pingTimeoutMs
   }

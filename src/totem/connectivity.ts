@@ -230,8 +230,8 @@ export class Connectivity {
   }
 
   /**
-   * Incumbents come first, and then nodes that were heard early in this change. The links of a node whose cable has just
-   * been plugged in again come up one by one, and it must not displace a node that was there all the time.
+   * Incumbents come first, and then nodes that were heard early in this change. The links of a node whose cable has
+   * just been plugged in again come up one by one, and it must not displace a node that was there all the time.
    *
    * Then the kind of daemon counts: a C daemon gives up its ring whenever it hears a node outside. Where it may hear
    * the node that does not hear it, it must be the one outside. Where cuts are mutual, it is quiet only inside.

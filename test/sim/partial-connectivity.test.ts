@@ -112,17 +112,20 @@ describe('a node whose cable returns just before the consensus timeout', () => {
 })
 
 describe('a knet link that flaps', () => {
-  it('stops interrupting the other nodes', () => {
-    const flaps = Array.from(
-      { length: 10 },
-      (_, i): ScheduledFault => ({
-        atMs: i * 10_500,
-        fault: { kind: 'partition', sides: [[0], [1, 2]], forMs: 9000 },
-      }),
-    )
-    const seen = watchCluster({ nodes: 3, links: 1 }, flaps, 103_000)
-    const changes = eventsOf(seen, 'membershipFormed').filter(({ nodeId }) => nodeId === 2)
-    assert.ok(changes.length <= 3, `${changes.length} changes: ${changes.map(({ ms }) => Math.round(ms))}`)
+  it('stops interrupting the other nodes after the second outage, whether that outlasts the timeouts or not', () => {
+    for (const forMs of [5000, 9000]) {
+      const everyMs = forMs + 1500
+      const flaps = Array.from(
+        { length: 10 },
+        (_, i): ScheduledFault => ({
+          atMs: i * everyMs,
+          fault: { kind: 'partition', sides: [[0], [1, 2]], forMs },
+        }),
+      )
+      const seen = watchCluster({ nodes: 3, links: 1 }, flaps, 10 * everyMs - 1500)
+      const stalls = eventsOf(seen, 'gatherEntered').filter(({ nodeId, ms }) => nodeId === 2 && ms > 3 * everyMs)
+      assert.deepEqual(stalls, [], `${forMs} ms`)
+    }
   })
 })
 
