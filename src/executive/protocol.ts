@@ -69,7 +69,7 @@ export type FromExecutive =
   /** Which of these hosts answer, though their daemons do not? */
   | { readonly type: 'hostsWanted'; readonly record: number; readonly hosts: readonly LostHost[] }
   | { readonly type: 'snapshot'; readonly snapshot: NodeSnapshot }
-  /** What to send if this process dies; undefined for nothing. */
+  /** The notice to send if this process dies; undefined withdraws it. */
   | { readonly type: 'deathNotice'; readonly notice: PreparedNotice | undefined }
   /** A service tells the program. */
   | { readonly type: 'service'; readonly message: FromService }

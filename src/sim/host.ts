@@ -90,7 +90,7 @@ export class SimHost {
   /** When the slow host has read its next datagram; Infinity while there is none. */
   #nextReadMs = Number.POSITIVE_INFINITY
   #services: HostServices | undefined
-  /** Of the last incarnation. Nodes that do not use notices have none, like C daemons and older releases. */
+  /** The last incarnation's notice. Nodes that use no notices have none, like C daemons and older releases. */
   deathNotice: SimDeathNotice | undefined
 
   constructor(

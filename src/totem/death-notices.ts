@@ -21,7 +21,7 @@ interface Announcement {
 export class DeathNotices {
   readonly #environment: RingEnvironment
   readonly #membership: Membership
-  /** Of the members, and of the processors with which a ring is being formed. */
+  /** The hashes of the members, and of the processors with which a ring is being formed. */
   readonly #announcements = new Map<Processor, Announcement>()
   /** Members that have sent a join since the last notice. */
   readonly #survivors = new Set<Processor>()

@@ -55,7 +55,7 @@ export interface OwnDeathNotice {
   setRecipients(nodeIds: readonly number[]): void
 }
 
-/** What the quorum provider would decide. Nodes are named by node id. */
+/** Predictions of the quorum provider's decisions. Nodes are named by node id. */
 export interface QuorumRules {
   /** Whether this node has quorum now. */
   isQuorate(): boolean

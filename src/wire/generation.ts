@@ -134,7 +134,7 @@ export interface JoinNotes {
   readonly relayed: readonly BrokenWay[]
   /** Absent in the joins of releases that know neither death notices nor votes. */
   readonly deathNotice?: {
-    /** Of the sender's own notice. */
+    /** The hash of the sender's own notice. */
     readonly hash: Uint8Array
     /** The sender, or another member, has accepted a notice since the last ring was installed. */
     readonly isNotified: boolean
