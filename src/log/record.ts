@@ -7,7 +7,7 @@ export interface CallSite {
   readonly file: string
   readonly line: number
   readonly column: number
-  /** Of the function; '' if it has none. */
+  /** The name of the function; '' if it has none. */
   readonly name: string
 }
 
