@@ -471,6 +471,7 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
   const word = async (name: string): Promise<unknown> => (await daemon.map.get(`totem.${name}`))?.value
   const removesEarly = {
     deadDaemons: (await word('remove_dead_daemons')) !== 'no',
+    refusingHosts: (await word('remove_dead_daemons')) === 'yes',
     silentHosts: (await word('remove_silent_hosts')) === 'yes',
   }
   return {

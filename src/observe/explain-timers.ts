@@ -23,7 +23,9 @@ export interface TimerFacts {
   /** The longest pause of the daemon in the last hour, ms. */
   readonly standstillMs: number
   /** What is removed without waiting for the timers; undefined if the daemon or its wire cannot do that. */
-  readonly removesEarly?: { readonly deadDaemons: boolean; readonly silentHosts: boolean } | undefined
+  readonly removesEarly?:
+    | { readonly deadDaemons: boolean; readonly silentHosts: boolean; readonly refusingHosts?: boolean }
+    | undefined
 }
 
 const DEFAULT = 'default'
@@ -69,6 +71,11 @@ export function explainTimers(facts: TimerFacts): Explanation {
   if (facts.removesEarly?.deadDaemons) {
     details.push(
       'a dead daemon does not wait for these timers: it is removed within 0.3 s, unless quorum depends on it (totem.remove_dead_daemons)',
+    )
+  }
+  if (facts.removesEarly?.refusingHosts) {
+    details.push(
+      `a host whose firewall rejects packets is removed within 0.3 s, but may keep its quorum for ${token + consensus} ms (totem.remove_dead_daemons: yes)`,
     )
   }
   if (facts.removesEarly?.silentHosts) {

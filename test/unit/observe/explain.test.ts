@@ -164,6 +164,11 @@ describe('timers', () => {
   }
 
   it('say which failures do not wait for them', () => {
+    const refusing = explainTimers({
+      ...facts,
+      removesEarly: { deadDaemons: true, silentHosts: false, refusingHosts: true },
+    })
+    assert.match(refusing.details.join('\n'), /firewall rejects packets is removed .* may keep its quorum for 8030 ms/)
     const lines = (deadDaemons: boolean, silentHosts: boolean) =>
       explainTimers({ ...facts, removesEarly: { deadDaemons, silentHosts } }).details.join('\n')
     assert.match(lines(true, false), /a dead daemon does not wait/)
