@@ -269,11 +269,23 @@ export class GatherSets {
     const { systemFrom, ringSeq } = join
     const newest = this.#heard.get(systemFrom)?.ringSeq ?? 0
     if (ringSeq < newest) return false
+    if (ringSeq > newest) this.#forgetWithdrawn(join)
     if (this.proc.has(systemFrom)) {
       this.#answering.add(systemFrom)
       this.#heard.set(systemFrom, { ringSeq, failed: refusedBy(join) })
     }
     return true
+  }
+
+  /**
+   * The sender has restarted, or installed a ring, and no longer lists a failure that it told this node of. It will
+   * learn the failure again from this node, and each would leave the absent node to the other.
+   */
+  #forgetWithdrawn({ systemFrom, failedList }: Join): void {
+    for (const [processor, grounds] of this.#grounds) {
+      const isWithdrawn = grounds.kind === 'told' && grounds.by === systemFrom && !failedList.includes(processor)
+      if (isWithdrawn) this.#grounds.set(processor, SILENT)
+    }
   }
 
   /** A processor that is heard but does not agree is not silent: it refuses a member, or does not hear this node. */
