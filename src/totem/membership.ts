@@ -109,6 +109,8 @@ export class Membership {
    * (spec: legacy 13.5).
    */
   #lostRings = 0
+  /** See `#awaitsLastToken`. Undefined until such a join arrives in this RECOVERY. */
+  #lastTokenDueAt: number | undefined
 
   constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
     this.#watcher = watcher
@@ -279,11 +281,25 @@ export class Membership {
       case 'commit':
       case 'recovery':
         if (!this.#newMembers.includes(join.systemFrom) || join.ringSeq < this.ring.seq) return
+        if (this.#awaitsLastToken(join)) return
         this.#noteLeave(join)
         if (this.#sets.hasRoomFor(join)) this.#verdicts.absorb(join)
         this.enterGather(this.#state === 'recovery' ? 'joinInRecovery' : 'joinInCommit')
         break
     }
+  }
+
+  /**
+   * A C daemon that has just installed the ring reacts to an absent node at once, and its join can overtake the token
+   * that lets this node install the ring too. This node would then count as having left. So it ignores such joins for
+   * half an interval; they are repeated.
+   */
+  #awaitsLastToken({ notes, failedList }: Join): boolean {
+    const { timers, wire } = this.#environment
+    const hasInstalled = failedList.length === 0 && this.#sets.failed.size > 0
+    if (this.#state !== 'recovery' || !hasInstalled || notes !== undefined || !wire.behaviour.hasNotes) return false
+    this.#lastTokenDueAt ??= timers.now + timers.parameters.joinMs / 2
+    return timers.now < this.#lastTokenDueAt
   }
 
   /** Whether a join is a reason to give up the ring that works. */
@@ -523,6 +539,7 @@ export class Membership {
     const { log, outbox } = this.#ordering
     this.#forwardCommitToken(token)
     this.#recovery.begin()
+    this.#lastTokenDueAt = undefined
     this.#recovery.chooseMembers(token, this.#members, this.#oldRing)
     this.#recovery.queueOldMessages(
       token,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createJoin } from '../../../src/wire/generation.js'
 import { createGeneration3 } from '../../../src/wire/generation3.js'
-import { form, messages } from '../../support/formed-ring.js'
+import { form, joinBytes, messages } from '../../support/formed-ring.js'
 import { FAST, type Member, type RingNetwork } from '../../support/ring-network.js'
 
 /** What was delivered, without the configuration changes. */
@@ -311,6 +311,30 @@ describe('a network that loses all messages for a while, but no token', () => {
     const { network, members } = lose(0, 100)
     network.run(3 * FAST.holdMs)
     assert.equal(messages(members[2]!).length, 100)
+  })
+})
+
+describe('a C daemon that installs a ring first, and at once asks for another', () => {
+  function interrupt(delaysMs: number[], losesToken: boolean): Member {
+    const { network, members } = form([1, 2, 3])
+    const first = members[0]!
+    network.kill(3)
+    for (let steps = 0; first.ring.state !== 'recovery' && steps < 100_000; steps++) network.run(0.05)
+    if (losesToken) network.kill(2)
+    first.changes.length = 0
+    const join = joinBytes({ systemFrom: 2, procList: [1, 2, 3], ringSeq: first.ring.ring.seq })
+    for (const delayMs of delaysMs) network.inject(join, 1, delayMs)
+    network.run(FAST.joinMs + 1)
+    return first
+  }
+
+  it('lets this node install the ring too', () => {
+    const { changes } = interrupt([0], false)
+    assert.deepEqual(changes[0]?.members, [1, 2])
+  })
+
+  it('is followed at its next join if the token does not come', () => {
+    assert.equal(interrupt([0, FAST.joinMs], true).ring.state, 'gather')
   })
 })
 
