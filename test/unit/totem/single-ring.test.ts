@@ -315,26 +315,27 @@ describe('a network that loses all messages for a while, but no token', () => {
 })
 
 describe('a C daemon that installs a ring first, and at once asks for another', () => {
-  function interrupt(delaysMs: number[], losesToken: boolean): Member {
+  function interrupt(delaysMs: number[], losesToken: boolean) {
     const { network, members } = form([1, 2, 3])
     const first = members[0]!
     network.kill(3)
     for (let steps = 0; first.ring.state !== 'recovery' && steps < 100_000; steps++) network.run(0.05)
     if (losesToken) network.kill(2)
     first.changes.length = 0
-    const join = joinBytes({ systemFrom: 2, procList: [1, 2, 3], ringSeq: first.ring.ring.seq })
+    const ringSeq = first.ring.ring.seq
+    const join = joinBytes({ systemFrom: 2, procList: [1, 2, 3], ringSeq })
     for (const delayMs of delaysMs) network.inject(join, 1, delayMs)
     network.run(FAST.joinMs + 1)
-    return first
+    return { first, ringSeq }
   }
 
   it('lets this node install the ring too', () => {
-    const { changes } = interrupt([0], false)
-    assert.deepEqual(changes[0]?.members, [1, 2])
+    const { first, ringSeq } = interrupt([0], false)
+    assert.equal(first.changes[0]?.ring.seq, ringSeq)
   })
 
   it('is followed at its next join if the token does not come', () => {
-    assert.equal(interrupt([0, FAST.joinMs], true).ring.state, 'gather')
+    assert.equal(interrupt([0, FAST.joinMs], true).first.ring.state, 'gather')
   })
 })
 
