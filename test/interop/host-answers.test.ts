@@ -21,6 +21,8 @@ describe('a host behind a router', { skip: interopSkip() }, () => {
     near.network('ip', ['route', 'add', '10.77.1.0/24', 'via', router.address(0)])
     far.network('ip', ['route', 'add', '10.77.0.0/24', 'via', router.address(1)])
     router.network('sysctl', ['-qw', 'net.ipv4.ip_forward=1'])
+    // Linux sends six ICMP errors at once and then one a second. On a fast machine these tests need more.
+    for (const host of [router, far]) host.network('sysctl', ['-qw', 'net.ipv4.icmp_ratemask=0'])
   })
   after(() => testbed?.down())
 
