@@ -148,6 +148,13 @@ export class Connectivity {
     return largestSet(alive, broken, this.#votes(alive))
   }
 
+  /** Whether the choice of the set depends on more than its size. */
+  votesDecide(proc: Iterable<Processor>): boolean {
+    const alive = this.#alive(proc)
+    const votes = this.#votes(alive)
+    return votes !== undefined && (votes.tieBreaker() !== undefined || new Set(alive.map(votes.votesOf)).size > 1)
+  }
+
   /** Undefined unless all nodes that write notes count votes: they have to choose the same set. */
   #votes(alive: readonly Processor[]): Votes | undefined {
     // Notes exist on the wire of 3.x only, where a processor is its node id.

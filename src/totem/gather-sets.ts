@@ -33,13 +33,13 @@ export type Grounds =
 export interface Arbiter {
   /** The largest set of nodes that all reach each other; empty if it does not decide about this join. */
   largestSet(): readonly Processor[]
-  /** The processor is known to run, and to be at one end of a broken way. */
-  hasBrokenWay(processor: Processor): boolean
+  /** Votes are unequal, and the processor is known to run at one end of a broken way. */
+  mayBeOutvoted(processor: Processor): boolean
   /** The two list each other as failed, and `first` began it. */
   accusedFirst(first: Processor, second: Processor): boolean
 }
 
-const NO_ARBITER: Arbiter = { largestSet: () => [], hasBrokenWay: () => false, accusedFirst: () => false }
+const NO_ARBITER: Arbiter = { largestSet: () => [], mayBeOutvoted: () => false, accusedFirst: () => false }
 const SILENT: Grounds = { kind: 'silent' }
 const YIELDED: Grounds = { kind: 'yielded' }
 
@@ -248,10 +248,11 @@ export class GatherSets {
         this.#fail(processor, current && processor !== sender ? { kind: 'told', by: sender } : SILENT)
       }
     } else if (!failedWithin) {
-      // The largest set may span two rings. Its nodes agree on who is left out only if they believe each other.
+      // With unequal votes a single outsider can displace a member. The nodes of the best set then come from two rings,
+      // and agree on who is left out only if they believe each other.
       const largest = arbiter.largestSet()
       for (const processor of largest.includes(sender) ? join.failedList : []) {
-        if (largest.includes(processor) || !arbiter.hasBrokenWay(processor)) continue
+        if (largest.includes(processor) || !arbiter.mayBeOutvoted(processor)) continue
         this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
       }
     }

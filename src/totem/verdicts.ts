@@ -68,7 +68,8 @@ export class Verdicts {
     const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
     const effect = sets.absorb(join, members(), ignoresRefusal, {
       largestSet: () => this.#largestSetAgainst(join),
-      hasBrokenWay: processor => connectivity.partedFrom(processor, sets.proc).length > 0,
+      mayBeOutvoted: processor =>
+        connectivity.votesDecide(sets.proc) && connectivity.partedFrom(processor, sets.proc).length > 0,
       accusedFirst: (first, second) => accusations.accusedFirst(first, second),
     })
     if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)

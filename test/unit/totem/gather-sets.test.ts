@@ -206,3 +206,15 @@ describe('two nodes whose sets do not fit into one message', () => {
     assert.ok(!sets.startAgainFor(join(3, full, []), OLD_MEMBERS))
   })
 })
+
+describe('a member that reported a failure and has restarted since', () => {
+  it('is no longer the one that the absent node is left to', () => {
+    const sets = new GatherSets(1, (a, b) => a - b)
+    sets.installed([1, 2, 3], 8)
+    const from2 = { ...createJoin(), nodeId: 2, systemFrom: 2 }
+    sets.absorb({ ...from2, procList: [1, 2, 3], failedList: [3], ringSeq: 8 }, [1, 2, 3], false)
+    assert.deepEqual(sets.grounds.get(3), { kind: 'told', by: 2 })
+    sets.absorb({ ...from2, procList: [2], failedList: [], ringSeq: 13 }, [1, 2, 3], false)
+    assert.deepEqual(sets.grounds.get(3), { kind: 'silent' })
+  })
+})
