@@ -13,6 +13,12 @@ import { TokenCopy } from './token-copy.js'
 import { TokenHistory } from './token-history.js'
 import { TokenHold } from './token-hold.js'
 
+/**
+ * Bytes per visit in RECOVERY, by the number of earlier attempts that failed. Every attempt starts with the same
+ * messages. If one rotation with them takes longer than the token timeout, only smaller visits can ever succeed.
+ */
+const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10] as const
+
 export class Ordering {
   readonly log: ReceiveLog
   readonly outbox: Outbox
@@ -24,6 +30,8 @@ export class Ordering {
   readonly #environment: RingEnvironment
   readonly #flow: FlowControl
   readonly #served = new Served()
+  /** Since the last ring was installed. */
+  #recoveryAttempts = 0
 
   constructor(environment: RingEnvironment, deliver: DeliverFrame) {
     const { pool, wire, firstSeq, timers } = environment
@@ -49,12 +57,14 @@ export class Ordering {
     this.hold.begin(firstSeq)
     this.#flow.begin(timers.parameters, agreedWindow, members)
     this.#served.clear()
+    this.#recoveryAttempts++
   }
 
   /** The new ring is installed: its log becomes the regular one. */
   install(): void {
     const position = this.safe.positionOf(this.log.highDelivered)
     this.log.install()
+    this.#recoveryAttempts = 0
     this.safe.ringInstalled(this.log.highDelivered, position)
     this.history.ringInstalled(this.#environment.firstSeq)
   }
@@ -71,6 +81,7 @@ export class Ordering {
     const { adaptive } = this.#flow
     adaptive?.visitBegins(timers.now, token, timers.parameters)
     let allowed = this.#flow.allowance(token, outbox.waiting)
+    if (log.isRecovering) allowed = Math.min(allowed, this.#recoveryAllowance())
     if (token.retransmitCount > 0) {
       event({ kind: 'retransmitList', seqs: requestedSeqs(token) })
       lower.lossReported?.()
@@ -97,6 +108,11 @@ export class Ordering {
     adaptive?.visitEnds(timers.now, token, hold.isHeld)
     log.advanceAru()
     return retransmitted + sent
+  }
+
+  #recoveryAllowance(): number {
+    const bytes = RECOVERY_VISIT_BYTES[Math.min(this.#recoveryAttempts, RECOVERY_VISIT_BYTES.length) - 1]!
+    return Math.max(1, Math.floor(bytes / this.#environment.pool.frameSize))
   }
 }
 

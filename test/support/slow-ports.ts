@@ -21,7 +21,7 @@ export interface Flood {
 
 export const FAST_PORT: Port = { mbit: 10_000, queueBytes: 4_000_000 }
 const LAN_DELAY_MS = 0.1
-const FRAME_BYTES = 1400
+const HEADER_BYTES = 100
 
 export class SlowPorts {
   readonly network: RingNetwork
@@ -29,17 +29,20 @@ export class SlowPorts {
   portOf: (nodeId: number) => Port
   readonly #members: readonly Member[]
   readonly #busyUntil = new Map<number, number>()
+  readonly #frameBytes: number
   #dropped = 0
 
   /** `offers`: of each node; 0 behaves as a C node. */
-  constructor(offers: readonly number[], portOf: (nodeId: number) => Port) {
-    const network = new RingNetwork({ parameters: DEFAULT_TOTEM_PARAMETERS })
+  constructor(offers: readonly number[], portOf: (nodeId: number) => Port, netMtu = DEFAULT_TOTEM_PARAMETERS.netMtu) {
+    const parameters = { ...DEFAULT_TOTEM_PARAMETERS, netMtu }
+    const network = new RingNetwork({ parameters })
+    this.#frameBytes = netMtu - HEADER_BYTES
     this.network = network
     this.portOf = portOf
     network.transitMs = (from, to, length) => (from === to ? 0.01 : this.#transitMs(to, length))
     this.#members = offers.map((windowOffer, i) => {
       const member = network.start(i + 1)
-      member.ring.setParameters(network.now, { ...DEFAULT_TOTEM_PARAMETERS, windowOffer })
+      member.ring.setParameters(network.now, { ...parameters, windowOffer })
       return member
     })
     network.run(3000)
@@ -66,11 +69,12 @@ export class SlowPorts {
       }
       for (const { story, calls } of this.#members) story.length = calls.length = 0
       longestWaitMs = Math.max(longestWaitMs, network.now - sentAt)
-      for (const member of this.#members.slice(0, flooders)) sendFrames(member, member.ring.available())
+      for (const member of this.#members.slice(0, flooders))
+        sendFrames(member, member.ring.available(), this.#frameBytes)
       if (awaited > 0) continue
       awaited = clientFrames
       sentAt = network.now
-      sendFrames(client, clientFrames)
+      sendFrames(client, clientFrames, this.#frameBytes)
     }
     return { frames, dropped: this.#dropped - droppedBefore, longestWaitMs }
   }
@@ -89,10 +93,10 @@ export class SlowPorts {
   }
 }
 
-function sendFrames({ ring }: Member, count: number): void {
+function sendFrames({ ring }: Member, count: number, bytes: number): void {
   for (let i = 0; i < count; i++) {
     const frame = ring.pool.take()
-    frame.len = FRAME_BYTES
+    frame.len = bytes
     ring.queue(frame)
   }
   if (count > 0) ring.requestToken()

@@ -176,3 +176,20 @@ describe('a flood on links with capacity to spare', () => {
     assert.ok(ours.longestWaitMs < 2 * c.longestWaitMs, text)
   })
 })
+
+describe('a membership change during a flood of large frames on slow links', () => {
+  it('ends, although a rotation of full visits outlasts the token timeout', () => {
+    const ring = new SlowPorts([MAX, MAX, MAX], () => ({ mbit: 5, queueBytes: 50_000_000 }), 64_000)
+    const { network } = ring
+    const rings = () => [...network.members.values()].map(({ ring }) => `${ring.state} ${ring.members.length}`)
+    // Node 3 gets the token, but none of the messages.
+    network.pass = (_from, to, bytes) => to !== 3 || bytes.length < 1000
+    ring.flood(8000)
+    network.pass = () => false
+    network.run(DEFAULT_TOTEM_PARAMETERS.tokenTimeoutMs + 100)
+    network.pass = () => true
+    network.run(120_000)
+    assert.deepEqual(rings(), ['operational 3', 'operational 3', 'operational 3'])
+    assert.equal(network.members.get(2)!.ring.stats.recovery_token_lost, 1)
+  })
+})
