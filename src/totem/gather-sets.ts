@@ -256,7 +256,7 @@ export class GatherSets {
         this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
       }
     }
-    // Otherwise the failed list of an outsider changes nothing. An answer to it would be answered in turn, without end.
+    // Otherwise the failed list of an outsider changes nothing. A reply to it would cause another reply, without end.
     return this.proc.size + this.failed.size > before ? 'merged' : 'nothing'
   }
 
@@ -280,11 +280,15 @@ export class GatherSets {
 
   /**
    * The sender has restarted, or installed a ring, and no longer lists a failure that it told this node of. It will
-   * learn the failure again from this node, and each would leave the absent node to the other.
+   * learn the failure again from this node, and each would leave the absent node to the other. The same holds for a
+   * refusal of this node that the sender no longer repeats: it may have come from a join that was delayed.
    */
   #forgetWithdrawn({ systemFrom, failedList }: Join): void {
     for (const [processor, grounds] of this.#grounds) {
-      const isWithdrawn = grounds.kind === 'told' && grounds.by === systemFrom && !failedList.includes(processor)
+      const isWithdrawn =
+        grounds.kind === 'told'
+          ? grounds.by === systemFrom && !failedList.includes(processor)
+          : grounds.kind === 'refuses' && processor === systemFrom && !grounds.whom.some(p => failedList.includes(p))
       if (isWithdrawn) this.#grounds.set(processor, SILENT)
     }
   }
