@@ -31,8 +31,8 @@ export function randomFrom(seed: number): () => number {
   }
 }
 
-/** Three members hear some 180 messages a second, and a fault takes half a second at least. */
 const DELIVERIES_PER_FAULT_MIN = 50
+const DELIVERIES_TIMEOUT_MS = 60_000
 
 type Fault = 'kill' | 'stop' | 'cut' | 'one-way cut' | 'loss' | 'cut of one link'
 const FAULTS: readonly Fault[] = ['kill', 'stop', 'cut', 'one-way cut', 'loss']
@@ -126,20 +126,26 @@ export async function causeFaults(testbed: Testbed, peers: readonly Peer[], opti
   }
 }
 
-/** Ends the recordings and judges them; throws with every violation, or when they hold fewer deliveries than that. */
+/** Waits for that many deliveries, then ends the recordings and checks them. Throws with every violation. */
 export async function judgeTraces(
   peers: readonly Peer[],
   deliveriesMin: number,
   say: (line: string) => void,
 ): Promise<void> {
+  const eventsSoFar = () => peers.flatMap(peer => peer.traces()).flatMap<EngineEvent | MemberEvent>(life => life.events)
+  const deliveries = () => eventsSoFar().filter(({ event }) => event === 'message').length
+  // Empty recordings would pass every check.
+  await until(
+    `${deliveriesMin} recorded deliveries`,
+    DELIVERIES_TIMEOUT_MS,
+    () => deliveries() >= deliveriesMin || undefined,
+    () => `${deliveries()} were recorded`,
+    500,
+  )
   await endTraces(peers)
   const lives = peers.flatMap(peer => peer.traces())
-  const events = lives.flatMap<EngineEvent | MemberEvent>(life => life.events)
-  const delivered = events.filter(({ event }) => event === 'message').length
-  const rings = new Set(events.flatMap(ringOf))
-  say(`${lives.length} traces, ${rings.size} rings, ${delivered} deliveries judged`)
-  // A judge of nothing finds nothing.
-  if (delivered < deliveriesMin) throw new Error(`only ${delivered} deliveries were recorded`)
+  const rings = new Set(eventsSoFar().flatMap(ringOf))
+  say(`${lives.length} traces, ${rings.size} rings, ${deliveries()} deliveries judged`)
   const verdicts = judge(lives)
   if (violationsOf(verdicts).length > 0) throw new Error(report(verdicts).join('\n'))
 }
