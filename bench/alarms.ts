@@ -7,7 +7,7 @@ import type { Fault, ScheduledFault } from '../src/sim/faults.js'
 import { Prng } from '../src/sim/prng.js'
 import { defaultTimers } from '../src/sim/scenario.js'
 import { formatFailure } from '../src/sim/trace.js'
-import { eventsOf, type Setting, watchCluster } from '../test/support/watched-cluster.js'
+import { eventsOf, type Setting, watchCluster } from '../test/support/sim/watched-cluster.js'
 import { markdownTable } from './page.js'
 import { record } from './record.js'
 

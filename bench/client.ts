@@ -4,9 +4,9 @@
 
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
-import { IpcClient } from '../src/ipc/client.js'
-import { Child } from '../test/support/child.js'
-import { compileClient } from '../test/support/clients.js'
+import { IpcClient } from '../src/runtime/ipc/client.js'
+import { Child } from '../test/support/processes/child.js'
+import { compileClient } from '../test/support/testbed/clients.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'

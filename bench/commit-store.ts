@@ -6,9 +6,9 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { replicate } from '../src/client/replicated.js'
-import { startNode } from '../src/client/start.js'
 import type { GroupEvent } from '../src/index.js'
+import { replicate } from '../src/library/replication/replicate.js'
+import { startNode } from '../src/library/start.js'
 import { publish, type Subscriber, subscribe } from './publishing.js'
 import { clockMs, median } from './readings.js'
 

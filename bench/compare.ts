@@ -5,7 +5,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { interopObstacle } from '../test/support/testbed.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 import { firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
 import { DISTURBANCES, type Disturbance } from './comparison/disturbances.js'
 import { comparisonTable, objections, type Row, rowText } from './comparison/table.js'

@@ -4,9 +4,9 @@
 // during it. Root, since it makes hosts of namespaces.
 
 import { parseArgs } from 'node:util'
-import { atRest, holdings, letGo, runCrowd } from '../test/support/crowd.js'
-import { ServiceCluster } from '../test/support/service-cluster.js'
-import { interopObstacle } from '../test/support/testbed.js'
+import { atRest, holdings, letGo, runCrowd } from '../test/support/testbed/crowd.js'
+import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 
 const SAMPLE_MS = 20_000
 /** What one round may leave more than the first, of megabytes: V8's reserve, and no growth from round to round. */

@@ -2,10 +2,10 @@
 // directly and by node:crypto, and how many times longer the latter takes. The best of many short rounds, since
 // disturbances only make a round slower. Garbage collection is one of them, which node:crypto causes.
 
-import type { DatagramSecurity } from '../src/crypto/datagram-security.js'
-import { createPacketSecurity } from '../src/crypto/packet-security.js'
-import { createSecurity1x } from '../src/crypto/security-1x.js'
-import { createSecurity2x } from '../src/crypto/security-2x.js'
+import type { DatagramSecurity } from '../src/runtime/crypto/datagram-security.js'
+import { createPacketSecurity } from '../src/runtime/crypto/packet-security.js'
+import { createSecurity1x } from '../src/runtime/crypto/security-1x.js'
+import { createSecurity2x } from '../src/runtime/crypto/security-2x.js'
 import { machine } from './record.js'
 
 const SIZES = [64, 1436]

@@ -7,7 +7,7 @@
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
-import { SHORT_TIMERS } from '../test/support/combination.js'
+import { SHORT_TIMERS } from '../test/support/testbed/combination.js'
 import {
   type Change,
   type CutPattern,
@@ -17,9 +17,9 @@ import {
   membersAgree,
   type NodeReport,
   patternName,
-} from '../test/support/cuts.js'
-import type { PeerKind } from '../test/support/peers.js'
-import { interopObstacle } from '../test/support/testbed.js'
+} from '../test/support/testbed/cuts.js'
+import type { PeerKind } from '../test/support/testbed/peers.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 import { machine, record } from './record.js'
 
 /**

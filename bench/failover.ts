@@ -4,9 +4,9 @@
 
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { Pacemaker } from '../test/support/pacemaker.js'
-import { ServiceCluster } from '../test/support/service-cluster.js'
-import { TickingSite } from '../test/support/ticking-site.js'
+import { TickingSite } from '../test/support/availability/ticking-site.js'
+import { Pacemaker } from '../test/support/testbed/pacemaker.js'
+import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 
 const MS_PER_S = 1000
 const NS_PER_MS = 1_000_000n

@@ -1,8 +1,8 @@
-// Forged packets by the million, on two nodes of knet that seal theirs: what is in test/support/knet-forger.ts, for as
-// long as one likes. Fails at the first one that has an effect, with the seed that shows it again.
+// Forged packets by the million, on two nodes of knet that seal theirs: what is in test/support/engine/knet-forger.ts,
+// for as long as one likes. Fails at the first one that has an effect, with the seed that shows it again.
 
 import { parseArgs } from 'node:util'
-import { attackKnet, FORGERIES } from '../test/support/knet-forger.js'
+import { attackKnet, FORGERIES } from '../test/support/engine/knet-forger.js'
 
 const PROGRESS_INTERVAL_MS = 10_000
 

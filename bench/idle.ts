@@ -5,8 +5,8 @@
 
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { installCpgload } from '../test/support/peers.js'
-import { interopObstacle, pause, Testbed, until } from '../test/support/testbed.js'
+import { installCpgload } from '../test/support/testbed/peers.js'
+import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { besideGoal, MEMORY_GOAL } from './goals.js'
 import { markdownTable } from './page.js'
 import { processorSeconds, residentMegabytes } from './readings.js'

@@ -4,9 +4,9 @@
 
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
-import { Child } from '../test/support/child.js'
-import { compileClient } from '../test/support/clients.js'
-import { EchoProcess } from '../test/support/ipc-echo-process.js'
+import { Child } from '../test/support/processes/child.js'
+import { EchoProcess } from '../test/support/runtime/ipc-echo-process.js'
+import { compileClient } from '../test/support/testbed/clients.js'
 import { besideGoal, ROUND_TRIP_GOAL } from './goals.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'

@@ -3,8 +3,13 @@
 // which they are installed. --write records the tables in docs/performance.md.
 
 import { parseArgs } from 'node:util'
-import { createLegacyRing, type LegacyRing, type LegacyVersion, legacySkip } from '../test/support/legacy-peers.js'
-import { converged } from '../test/support/peers.js'
+import {
+  createLegacyRing,
+  type LegacyRing,
+  type LegacyVersion,
+  legacySkip,
+} from '../test/support/testbed/legacy-peers.js'
+import { converged } from '../test/support/testbed/peers.js'
 import { bytesTitle, type LoadedRing, type LoadRow, measureLoad, type PathRow, pathTable } from './load-table.js'
 import { expectQuiet } from './quiet.js'
 import { recordTable } from './record.js'

@@ -2,7 +2,7 @@
 // because only ratios of one run mean anything. Goes in: a running ring of each engine. Comes out: a table of one of
 // them beside another.
 
-import type { LoadReport, Peer } from '../test/support/peers.js'
+import type { LoadReport, Peer } from '../test/support/testbed/peers.js'
 import { besideGoal, type PathGoals } from './goals.js'
 import { markdownTable } from './page.js'
 import { median, processorSeconds } from './readings.js'

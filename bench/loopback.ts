@@ -3,11 +3,11 @@
 //
 // The figures are for comparing drivers and changes to them; between hosts the network costs more than any of this.
 
-import { DgramDriver } from '../src/client/dgram-driver.js'
-import { RingLoop } from '../src/executive/loop.js'
-import type { DriverOptions } from '../src/net/driver.js'
-import { FakeNode, MemoryRingId, unicastTransport } from '../test/support/fake-node.js'
-import { freeUdpPort } from '../test/support/free-port.js'
+import { DgramDriver } from '../src/library/embedded/dgram-driver.js'
+import { RingLoop } from '../src/runtime/executive/loop.js'
+import type { DriverOptions } from '../src/runtime/net/driver.js'
+import { freeUdpPort } from '../test/support/processes/free-port.js'
+import { FakeNode, MemoryRingId, unicastTransport } from '../test/support/runtime/fake-node.js'
 
 const FRAME = new Uint8Array(1400)
 /** A token alone, a token visit of max_messages, the most that one segmented send takes. */

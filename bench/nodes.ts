@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { interopObstacle, pause } from '../test/support/testbed.js'
+import { interopObstacle, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'

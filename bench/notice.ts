@@ -4,7 +4,7 @@
 // --write records the table in docs/failure-detection.md.
 
 import { parseArgs } from 'node:util'
-import { interopObstacle, pause } from '../test/support/testbed.js'
+import { interopObstacle, pause } from '../test/support/testbed/testbed.js'
 import { choices, firstLine, itemsOf, methodLine, parsed, refuse, wholeNumber } from './command-line.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'

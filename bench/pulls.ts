@@ -4,10 +4,10 @@
 
 import { mkdirSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { SHORT_TIMERS } from '../test/support/combination.js'
-import { ReplicaCluster, type ReplicaHostKind } from '../test/support/replica-process-cluster.js'
-import { raiseStorm } from '../test/support/replica-process-faults.js'
-import { interopObstacle } from '../test/support/testbed.js'
+import { ReplicaCluster, type ReplicaHostKind } from '../test/support/replication/replica-process-cluster.js'
+import { raiseStorm } from '../test/support/replication/replica-process-faults.js'
+import { SHORT_TIMERS } from '../test/support/testbed/combination.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 
 const { values: options } = parseArgs({
   options: {

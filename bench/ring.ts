@@ -5,7 +5,7 @@
 // addresses. --write records the tables in docs/performance.md.
 
 import { parseArgs } from 'node:util'
-import type { Crypto } from '../test/support/knet-ring.js'
+import type { Crypto } from '../test/support/testbed/knet-ring.js'
 import { goalsOf, type MeasuredPath } from './goals.js'
 import { bytesTitle, measureLoad, type PathRow, pathTable } from './load-table.js'
 import { expectQuiet } from './quiet.js'

@@ -2,10 +2,10 @@
 // load. On machines without root or the C engine: the embedded engine alone, on loopback addresses.
 
 import { join } from 'node:path'
-import { type Crypto, cryptoLines, writeKey } from '../test/support/knet-ring.js'
-import { createLoopback } from '../test/support/loopback.js'
-import { converged, createCluster, type Peer } from '../test/support/peers.js'
-import { interopObstacle } from '../test/support/testbed.js'
+import { createLoopback } from '../test/support/daemon/loopback.js'
+import { type Crypto, cryptoLines, writeKey } from '../test/support/testbed/knet-ring.js'
+import { converged, createCluster, type Peer } from '../test/support/testbed/peers.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 import type { LoadedRing } from './load-table.js'
 
 const FORMATION_MS = 30_000

@@ -3,9 +3,9 @@
 // others again. Anyone can run it. --write records the table in docs/performance.md.
 
 import { parseArgs } from 'node:util'
-import type { Lock } from '../src/client/apps/locks.js'
-import { startNode } from '../src/client/start.js'
-import { Fifo } from '../src/ipc/fifo.js'
+import { Fifo } from '../src/base/fifo.js'
+import type { Lock } from '../src/library/coordination/locks/api.js'
+import { startNode } from '../src/library/start.js'
 import { markdownTable } from './page.js'
 import { recordTable } from './record.js'
 

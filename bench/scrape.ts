@@ -4,8 +4,8 @@
 // docs/performance.md.
 
 import { parseArgs } from 'node:util'
-import { converged, createCluster } from '../test/support/peers.js'
-import { interopObstacle, until } from '../test/support/testbed.js'
+import { converged, createCluster } from '../test/support/testbed/peers.js'
+import { interopObstacle, until } from '../test/support/testbed/testbed.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'

@@ -8,7 +8,7 @@ import { defaultTimers, generateScenario, LARGEST_CLUSTER, type Scenario } from 
 import { Simulation } from '../src/sim/simulation.js'
 import { formatFailure } from '../src/sim/trace.js'
 import { wireOfHost } from '../src/sim/wire.js'
-import { IDLE } from '../test/support/watched-cluster.js'
+import { IDLE } from '../test/support/sim/watched-cluster.js'
 import { markdownTable } from './page.js'
 import { record } from './record.js'
 

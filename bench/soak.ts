@@ -5,8 +5,8 @@
 
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { OurPeer } from '../test/support/peers.js'
-import { interopObstacle, pause, Testbed, until } from '../test/support/testbed.js'
+import { OurPeer } from '../test/support/testbed/peers.js'
+import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { markdownTable } from './page.js'
 import { median, residentMegabytes } from './readings.js'
 import { recordTable } from './record.js'

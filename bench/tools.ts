@@ -4,8 +4,8 @@
 
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { ServiceCluster } from '../test/support/service-cluster.js'
-import { interopObstacle } from '../test/support/testbed.js'
+import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
+import { interopObstacle } from '../test/support/testbed/testbed.js'
 import { besideGoal, TOOL_GOAL } from './goals.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'

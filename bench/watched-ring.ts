@@ -4,7 +4,7 @@
 
 import { freemem, totalmem } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import { type Host, Testbed, until } from '../test/support/testbed.js'
+import { type Host, Testbed, until } from '../test/support/testbed/testbed.js'
 import { type InstalledRing, MembershipLog } from './membership-log.js'
 
 export const TRANSPORTS = ['knet', 'udpu'] as const

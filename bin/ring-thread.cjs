@@ -1,2 +1,2 @@
 // The thread of the ring, which the daemon and programs with the engine inside start.
-require('./start.cjs')(['executive/worker'], () => {})
+require('./start.cjs')(['runtime/executive/worker'], () => {})

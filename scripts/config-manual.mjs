@@ -62,7 +62,7 @@ export function manual() {
   return `${BEFORE}${body.join('\n')}\n${AFTER}`
 }
 
-const BEFORE = `.\\" Written by scripts/generate-config-doc.mjs from src/config/schema.ts. Change the table, not this file.
+const BEFORE = `.\\" Written by scripts/generate-config-doc.mjs from src/engine/config/schema.ts. Change the table, not this file.
 .Dd December 18, 2026
 .Dt COROSYNC.CONF 5
 .Os corosync-ts

@@ -49,7 +49,7 @@ export function markdown() {
   return `${INTRODUCTION}\n${body.join('\n\n')}\n`
 }
 
-const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/config/schema.ts. Change the table, not this file. -->
+const INTRODUCTION = `<!-- Written by scripts/generate-config-doc.mjs from src/engine/config/schema.ts. Change the table, not this file. -->
 
 # corosync.conf
 

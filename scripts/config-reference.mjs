@@ -1,6 +1,6 @@
-// The table of keys (src/config/schema.ts, which has to be compiled first) as a reader wants it: in sections, in words.
-// Two documents are made of it, by generate-config-doc.mjs.
-import { SCHEMA } from '../dist/src/config/schema.js'
+// The table of keys (src/engine/config/schema.ts, which has to be compiled first) as a reader wants it: in sections, in
+// words. Two documents are made of it, by generate-config-doc.mjs.
+import { SCHEMA } from '../dist/src/engine/config/schema.js'
 
 /** Title, introduction, and the paths that belong there (the first match wins). Introductions are Markdown. */
 const SECTIONS = [

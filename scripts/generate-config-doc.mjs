@@ -1,5 +1,5 @@
-// Writes docs/configuration.md and man/corosync.conf.5 from the table of keys (src/config/schema.ts), which has to be
-// compiled first. With --check it writes nothing and fails when a document is not what the table gives.
+// Writes docs/configuration.md and man/corosync.conf.5 from the table of keys (src/engine/config/schema.ts), which has
+// to be compiled first. With --check it writes nothing and fails when a document is not what the table gives.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,7 +1,6 @@
-// Joins the modules of each program below bin/ into one file, dist/programs/NAME.js, and lets V8 compile it. Such a file
-// is a function for bin/start.cjs, with the positions of its modules beside it. Run by the build, after the sources are
-// compiled.
-// usage: node scripts/programs.mjs
+// Joins the modules of each program below bin/ into one file, dist/programs/NAME.js, and lets V8 compile it. Such a
+// file is a function for bin/start.cjs, with the positions of its modules beside it. Run by the build, after the
+// sources are compiled. usage: node scripts/programs.mjs
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // Finds test files by what a person calls them. A test is named by the path of its source without the ending:
-// test/unit/totem/absent.
+// test/unit/engine/totem/absent.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 
@@ -41,8 +41,8 @@ function testsOfSource(root, source, tests) {
 
 /**
  * The tests that `name` means, by their names: a file or folder below test/ or of src/, else whole words of a path
- * (totem, unit/totem/absent), else any part of it. Interoperation tests need root and minutes, so they are found only by
- * a name that no other test has.
+ * (totem, unit/totem/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
+ * by a name that no other test has.
  */
 export function findTests(root, name) {
   const tests = allTests(root)

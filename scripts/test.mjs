@@ -1,7 +1,8 @@
 // Runs tests with node's own test runner, and says what was skipped and why. Tests are named by tier (unit, sim, mixed,
-// interop), by a part of their path (totem/absent), or by the source file that they check (src/totem/absent.ts). Without
-// names, all but interop run. Options go to the runner. Where CI=true, an interoperation test that was skipped is a
-// failure: nobody would notice otherwise. Only tests with a peer that no package installs may lack it.
+// interop), by a part of their path (engine/totem/absent), or by the source file that they check
+// (src/engine/totem/absent.ts). Without names, all but interop run. Options go to the runner. Where CI=true, an
+// interoperation test that was skipped is a failure: nobody would notice otherwise. Only tests with a peer that no
+// package installs may lack it.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -15,7 +16,10 @@ import { findTests, namesLike } from './test-files.mjs'
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 /** At most this number of files are listed before they run. */
 const LISTED = 20
-/** Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not set'. */
+/**
+ * Each names the installed tree of a peer that no package has. Without it, tests are skipped with 'VARIABLE is not
+ * set'.
+ */
 const OPTIONAL_PEERS = ['COROSYNC_LEGACY_14', 'COROSYNC_LEGACY_24']
 const names = []
 const options = []
@@ -61,7 +65,9 @@ if (found.some(files => files.length === 0)) process.exit(1)
 const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
 const withInterop = files.some(file => file.startsWith('test/interop/'))
-/** Also for tests on real rings: each has hosts of its own, and most of its time it waits for a timeout of the protocol. */
+/**
+ * Also for tests on real rings: each has hosts of its own, and most of its time it waits for a timeout of the protocol.
+ */
 const FILES_AT_A_TIME = 2
 const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
 const outcomesFile = join(folder, 'outcomes')

@@ -1,19 +1,22 @@
 // The public entry point of the package. One explicit list.
 
-export type { ModelDescription } from './amf/describe-model.js'
-export type { AmfModel } from './amf/model.js'
-export type { AmfOverview } from './amf/overview.js'
-export type { EvsConfiguration } from './apps/evs.js'
-export type { Availability, AvailabilityOptions } from './client/amf/availability.js'
-export {
-  type ComponentHandlers,
-  type ManagedComponent,
-  type ManagedWork,
-  managedComponent,
-  type QuiescedWork,
-} from './client/amf/managed-component.js'
-export type { ByteOptions, JsonOptions } from './client/apps/applications.js'
-export type { EventChannel, PublishOptions, ReceivedEvent, SubscribeOptions } from './client/apps/channels.js'
+export { CsError, type CsErrorCode } from './base/cs-errors.js'
+export type { LogLevel, Subsystem } from './base/log-types.js'
+export type { NodeLinkStatus, NodeStatus, RingStatusText } from './base/wire/cfg-ipc.js'
+export type { AmfModel } from './engine/config/amf/model.js'
+export type { ConfigProblem } from './engine/config/index.js'
+export type { MapType, MapValue } from './engine/config/map.js'
+export type { Availability, AvailabilityOptions } from './library/availability/api.js'
+export type { ModelDescription } from './library/availability/manager/describe-model.js'
+export type { AmfOverview } from './library/availability/manager/overview.js'
+export type { Cluster, ClusterEvents, ProcessGroups } from './library/cluster.js'
+export { type ConnectOptions, connect } from './library/connect.js'
+export type {
+  EventChannel,
+  PublishOptions,
+  ReceivedEvent,
+  SubscribeOptions,
+} from './library/coordination/channels/api.js'
 export type {
   ElectionOptions,
   Lead,
@@ -23,15 +26,12 @@ export type {
   LockHolder,
   LockInfo,
   LockOptions,
-} from './client/apps/locks.js'
-export type { EntryChange, EntryOptions, MapTracking, ReadOptions, SharedMap } from './client/apps/maps.js'
-export type { Job, JobInfo, JobQueue, QueueInfo, TakeOptions } from './client/apps/queues.js'
-export type { WaitOptions } from './client/apps/waiting.js'
-export type { Bytes } from './client/arguments.js'
-export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './client/cfg.js'
-export type { Cluster, ClusterEvents, ProcessGroups } from './client/cluster.js'
-export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './client/cmap.js'
-export { type ConnectOptions, connect } from './client/connect.js'
+} from './library/coordination/locks/api.js'
+export type { EntryChange, EntryOptions, MapTracking, ReadOptions, SharedMap } from './library/coordination/maps/api.js'
+export type { Job, JobInfo, JobQueue, QueueInfo, TakeOptions } from './library/coordination/queues/api.js'
+export type { Bytes } from './library/core/arguments.js'
+export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'
+export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './library/core/cmap.js'
 export {
   AlreadyJoinedError,
   ClosedError,
@@ -51,8 +51,8 @@ export {
   ResultUnknownError,
   SlowConsumerError,
   WaitTimeoutError,
-} from './client/errors.js'
-export type { Tracking } from './client/event-stream.js'
+} from './library/core/errors.js'
+export type { Tracking } from './library/core/event-stream.js'
 export type {
   GroupEvent,
   GroupMember,
@@ -64,10 +64,8 @@ export type {
   RingEvent,
   SafeGroupEvent,
   UncertainEvent,
-} from './client/events.js'
-export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './client/evs.js'
-export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './client/group.js'
-export type { NodeDescription } from './client/node-description.js'
+} from './library/core/events.js'
+export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './library/core/group.js'
 export type {
   Quorum,
   QuorumDecision,
@@ -75,22 +73,7 @@ export type {
   QuorumTrackEvent,
   QuorumTrackOptions,
   RingId,
-} from './client/quorum.js'
-export type { AppliedCommand } from './client/replica-history.js'
-export type { ReplicaObstacle } from './client/replica-obstacle.js'
-export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './client/replicated.js'
-export {
-  type ProcessExit,
-  type RestartEvent,
-  type SuperviseOptions,
-  type SupervisionEnd,
-  supervise,
-  type WarningEvent,
-} from './client/sam.js'
-export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './client/sam-child.js'
-export type { Supervision } from './client/sam-supervision.js'
-export { ConfigurationError, type StartOptions, startNode } from './client/start.js'
-export type { CommandMeta, Discarded, ReplicaState, ReplicasChange, StateMachine } from './client/state-machine.js'
+} from './library/core/quorum.js'
 export type {
   ExpectedVotesChange,
   QuorumDevice,
@@ -100,11 +83,39 @@ export type {
   VoterMembership,
   VoterState,
   VoteTrackEvent,
-} from './client/votequorum.js'
-export { type Witness, type WitnessOptions, witness } from './client/witness.js'
-export type { ConfigProblem } from './config/index.js'
-export type { MapType, MapValue } from './config/map.js'
-export type { LogRecord } from './log/record.js'
-export type { LogLevel, Subsystem } from './log/types.js'
-export { CsError, type CsErrorCode } from './services/errors.js'
-export type { NodeLinkStatus, NodeStatus, RingStatusText } from './wire/cfg-ipc.js'
+} from './library/core/votequorum.js'
+export type { WaitOptions } from './library/core/wait-options.js'
+export type { NodeDescription } from './library/embedded/node-description.js'
+export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './library/evs/api.js'
+export type { EvsConfiguration } from './library/evs/state.js'
+export {
+  type ComponentHandlers,
+  type ManagedComponent,
+  type ManagedWork,
+  managedComponent,
+  type QuiescedWork,
+} from './library/managed-component.js'
+export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
+export type { AppliedCommand } from './library/replication/machine/history.js'
+export type {
+  CommandMeta,
+  Discarded,
+  ReplicaState,
+  ReplicasChange,
+  StateMachine,
+} from './library/replication/machine/types.js'
+export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
+export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
+export type { ByteOptions, JsonOptions } from './library/services.js'
+export { ConfigurationError, type StartOptions, startNode } from './library/start.js'
+export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './library/supervision/child.js'
+export {
+  type ProcessExit,
+  type RestartEvent,
+  type SuperviseOptions,
+  type SupervisionEnd,
+  supervise,
+  type WarningEvent,
+} from './library/supervision/supervise.js'
+export type { Supervision } from './library/supervision/supervision.js'
+export type { LogRecord } from './runtime/log/record.js'

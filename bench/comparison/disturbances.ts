@@ -3,7 +3,7 @@
 // Each one leaves at least one daemon running without a break. Afterwards the trial repairs the network and waits for
 // the ring to recover. Durations keep clear of the default timeouts: three nodes remove a silent node after 7.3 to 8 s.
 
-import { pause } from '../../test/support/testbed.js'
+import { pause } from '../../test/support/testbed/testbed.js'
 import type { DisturbedRing, Firewall, Setup } from './disturbed-ring.js'
 
 type Fault = (ring: DisturbedRing) => void | Promise<void>

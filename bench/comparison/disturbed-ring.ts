@@ -3,9 +3,9 @@
 // It remembers how to undo each fault of the network, so that `repair()` restores all of it.
 
 import { readFileSync, writeFileSync } from 'node:fs'
-import { compileClient } from '../../test/support/clients.js'
-import { installCpgload } from '../../test/support/peers.js'
-import { type Host, type HostProcess, pause, until, type Way } from '../../test/support/testbed.js'
+import { compileClient } from '../../test/support/testbed/clients.js'
+import { installCpgload } from '../../test/support/testbed/peers.js'
+import { type Host, type HostProcess, pause, until, type Way } from '../../test/support/testbed/testbed.js'
 import { clockMs } from '../readings.js'
 import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watched-ring.js'
 import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'

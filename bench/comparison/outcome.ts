@@ -2,7 +2,7 @@
 // In: each node's events and the times at which its daemon was stopped or paused. Out: the figures of one trial.
 // No I/O. All times are in milliseconds of the monotonic clock.
 
-/** One line of test/support/clients/views.c. */
+/** One line of test/support/testbed/clients/views.c. */
 export interface ClientEvent {
   readonly atMs: number
   readonly kind: 'quorate' | 'inquorate' | 'left' | 'disconnected'

@@ -1,7 +1,7 @@
 // Runs disturbances on fresh rings. In: a batch of trials. Out: the outcome of each, or why it has none.
 // All rings of a batch form, then all are disturbed, then all end, so that no ring forms during a measurement.
 
-import { pause } from '../../test/support/testbed.js'
+import { pause } from '../../test/support/testbed/testbed.js'
 import { clockMs } from '../readings.js'
 import { AFTERMATH_MS, type Engine } from '../watched-ring.js'
 import type { Disturbance } from './disturbances.js'

@@ -1,7 +1,12 @@
 // The tree of corosync-amf for people: applications with who does their work, then the units and what is wrong with
 // them. In: the overview. Out: lines.
 
-import type { AmfOverview, ServiceGroupInfo, ServiceInstanceInfo, ServiceUnitInfo } from '../amf/overview.js'
+import type {
+  AmfOverview,
+  ServiceGroupInfo,
+  ServiceInstanceInfo,
+  ServiceUnitInfo,
+} from '../library/availability/manager/overview.js'
 
 interface Lockable {
   readonly administrative: string

@@ -2,12 +2,12 @@
 // out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
 
 import { resolve } from 'node:path'
-import type { AmfOverview } from '../amf/overview.js'
-import type { Availability } from '../client/amf/availability.js'
-import type { Cluster } from '../client/cluster.js'
-import { connect } from '../client/connect.js'
-import { NoQuorumError } from '../client/errors.js'
-import { SHARED_GROUP_PREFIX } from '../services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
+import type { Availability } from '../library/availability/api.js'
+import type { AmfOverview } from '../library/availability/manager/overview.js'
+import type { Cluster } from '../library/cluster.js'
+import { connect } from '../library/connect.js'
+import { NoQuorumError } from '../library/core/errors.js'
 import { availabilityLines, localTime } from './amf-lines.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { Failure, statusOf, type Terminal } from './tool.js'

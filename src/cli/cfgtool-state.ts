@@ -1,8 +1,8 @@
 // What corosync-cfgtool shows of links, redundant rings and nodes (spec: tools 3 and 9). In: the daemon's answers. Out:
 // lines in the form of the C program of each generation, or JSON.
 
-import { transportInForce } from '../config/transport-in-force.js'
-import type { NodeStatus, RingStatusText } from '../wire/cfg-ipc.js'
+import type { NodeStatus, RingStatusText } from '../base/wire/cfg-ipc.js'
+import { transportInForce } from '../engine/config/transport-in-force.js'
 import type { DaemonClient } from './daemon-client.js'
 import { errorOf, type Terminal } from './tool.js'
 

@@ -1,7 +1,7 @@
 // corosync-cfgtool: shows links and nodes, reloads the configuration, stops nodes. Its options, words and exit
 // codes are those of the C program (spec: tools 3), and `--json` prints the state for programs (docs/observing.md).
 
-import { RELOAD_ERROR_KEY } from '../services/cfg/reload.js'
+import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
 import { readClusterState, type StateWishes, showState, wireOf } from './cfgtool-state.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'

@@ -2,7 +2,7 @@
 // The C program of this name checks ours, and ours those of the C program.
 
 import { crc32 } from 'node:zlib'
-import { HOST_LITTLE_ENDIAN, readU32, writeU32 } from '../wire/cursor.js'
+import { HOST_LITTLE_ENDIAN, readU32, writeU32 } from '../base/wire/cursor.js'
 
 /** Size in the sender's byte order, checksum with its high byte first. */
 const HEADER_BYTES = 8

@@ -1,9 +1,9 @@
 // Values of the map as corosync-cmapctl prints and reads them (spec: tools 4.1, 4.2). In: values and texts. Out: texts
 // and values, or what is wrong in the words of the C program.
 
-import type { MapChange } from '../client/cmap.js'
-import { findStoredKey, ignoredWord } from '../config/keys.js'
-import type { MapValue } from '../config/map.js'
+import { findStoredKey, ignoredWord } from '../engine/config/keys.js'
+import type { MapValue } from '../engine/config/map.js'
+import type { MapChange } from '../library/core/cmap.js'
 
 const BACKSLASH = 0x5c
 

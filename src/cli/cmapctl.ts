@@ -2,9 +2,9 @@
 // those of the C program (spec: tools 4), and `--json` prints for programs (docs/observing.md).
 
 import { readFileSync } from 'node:fs'
-import { ConfigurationMap, type MapChange } from '../client/cmap.js'
-import { errorText } from '../config/errors.js'
-import { textFileText, withPlainBlanks } from '../wire/text-file.js'
+import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'
+import { errorText } from '../engine/config/errors.js'
+import { ConfigurationMap, type MapChange } from '../library/core/cmap.js'
 import {
   changeJson,
   type KeyAndValue,

@@ -3,7 +3,7 @@
 // log files and changes into the state directory.
 
 import { closeSync, openSync } from 'node:fs'
-import { ExitCode } from '../config/exit-codes.js'
+import { ExitCode } from '../engine/config/exit-codes.js'
 import {
   effectiveTable,
   failureLines,
@@ -14,11 +14,11 @@ import {
   type ReportLine,
   successLines,
   unusedKeyWarnings,
-} from '../config/index.js'
-import { HOST_FILES, resolveHost } from '../executive/host.js'
-import { withHostCrypto } from '../executive/host-crypto.js'
-import { terminalLine } from '../log/format.js'
-import { DEFAULT_LOGGING } from '../log/settings.js'
+} from '../engine/config/index.js'
+import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
+import { withHostCrypto } from '../runtime/executive/host-crypto.js'
+import { terminalLine } from '../runtime/log/format.js'
+import { DEFAULT_LOGGING } from '../runtime/log/settings.js'
 import { effectiveVotes, votesAtStart } from './effective-votes.js'
 
 export interface TestOptions {

@@ -2,8 +2,10 @@
 // that it can go into a file. What changes, what is left out and what is still to do go to standard error, and so do
 // the mistakes that `corosync -t` finds in the new file.
 
-import { numericAddress } from '../config/addresses.js'
-import { parseText } from '../config/grammar.js'
+import { textBytes } from '../base/wire/text.js'
+import { textFileBytes } from '../base/wire/text-file.js'
+import { numericAddress } from '../engine/config/addresses.js'
+import { parseText } from '../engine/config/grammar.js'
 import {
   failureLines,
   type HostInfo,
@@ -14,11 +16,9 @@ import {
   problemLines,
   type TranslationNote,
   translateConfiguration,
-} from '../config/index.js'
-import { HOST_FILES, resolveHost } from '../executive/host.js'
-import { nameOfAddress } from '../executive/name-service.js'
-import { textBytes } from '../wire/text.js'
-import { textFileBytes } from '../wire/text-file.js'
+} from '../engine/config/index.js'
+import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
+import { nameOfAddress } from '../runtime/executive/name-service.js'
 import { votesAtStart } from './effective-votes.js'
 
 /** Names are a convenience here: without them the notes ask for them. */

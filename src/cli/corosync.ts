@@ -1,9 +1,9 @@
 // The program `corosync`: parses the command line, and then tests or translates a configuration, or starts the daemon.
 
-import { ExitCode } from '../config/exit-codes.js'
 import { parseCommandLine } from '../daemon/options.js'
 import { start } from '../daemon/start.js'
 import { versionText } from '../daemon/version.js'
+import { ExitCode } from '../engine/config/exit-codes.js'
 import { testConfigurationHere } from './corosync-test-config.js'
 import { translateHere } from './corosync-translate.js'
 import { showDaemonCommandLine } from './daemon-command-line.js'

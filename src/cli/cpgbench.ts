@@ -1,8 +1,8 @@
 // cpgbench: how many messages a second a group gets, for sizes up to those that are sent in one piece (spec: tools 10).
 // Its output is that of the C engine's test program.
 
-import type { Cluster } from '../client/cluster.js'
-import { connect } from '../client/connect.js'
+import type { Cluster } from '../library/cluster.js'
+import { connect } from '../library/connect.js'
 import { GroupLoad, roundLine, roundSeconds } from './load-rounds.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

@@ -1,8 +1,8 @@
 // corosync-cpgtool: the closed process groups of the cluster and who is in them. Its options, words and exit codes are
 // those of the C program (spec: tools 5), and `--json` prints for programs (docs/observing.md).
 
-import { GroupDirectory } from '../client/group-directory.js'
-import { textBytes } from '../wire/text.js'
+import { textBytes } from '../base/wire/text.js'
+import { GroupDirectory } from '../library/core/group-directory.js'
 import { escapedBytes } from './cmapctl-values.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt } from './getopt.js'

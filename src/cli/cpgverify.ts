@@ -3,8 +3,8 @@
 // engine's test program.
 
 import { randomInt } from 'node:crypto'
-import type { Cluster } from '../client/cluster.js'
-import { connect } from '../client/connect.js'
+import type { Cluster } from '../library/cluster.js'
+import { connect } from '../library/connect.js'
 import { checkedMessage, checkMessage } from './checked-message.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { errorOf, Failure, statusOf, type Terminal } from './tool.js'

@@ -1,4 +1,4 @@
-import type { Quorum, QuorumMembership } from '../client/quorum.js'
+import type { Quorum, QuorumMembership } from '../library/core/quorum.js'
 
 /** The membership as it is; undefined when the tracking ends before the daemon has told one. */
 export async function currentMembership(quorum: Quorum): Promise<QuorumMembership | undefined> {

@@ -1,8 +1,8 @@
 // Access to the daemon of this host, as most tools need it: its configuration service and its map.
 
-import { ClusterConfiguration } from '../client/cfg.js'
-import { ConfigurationMap } from '../client/cmap.js'
-import type { ServiceAccess } from '../client/service-link.js'
+import { ClusterConfiguration } from '../library/core/cfg.js'
+import { ConfigurationMap } from '../library/core/cmap.js'
+import type { ServiceAccess } from '../library/core/service-client.js'
 import { toolAccess } from './tool.js'
 
 /** Connected at the first call. */

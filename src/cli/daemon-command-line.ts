@@ -2,7 +2,7 @@
 // monitoring scripts identify a daemon by the first word. Child processes and `process.execPath` are not affected.
 
 import { basename } from 'node:path'
-import { replaceCommandLine } from '../sys/command-line.js'
+import { replaceCommandLine } from '../base/sys/command-line.js'
 
 const NAME = 'corosync'
 

@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { NoticeRoute, PreparedNotice } from '../executive/death-notice.js'
+import type { NoticeRoute, PreparedNotice } from '../runtime/executive/death-notice.js'
 
 /** The pause before each copy. Three copies survive ordinary packet loss. */
 const PAUSES_MS = [0, 20, 80]

@@ -1,10 +1,10 @@
 // What `corosync -t` says about votes. Which settings of the file go together is for the service
 // that counts the votes to say, so it is asked. In: a configuration. Out: what becomes of its votes, and why.
 
-import { ExitCode } from '../config/exit-codes.js'
-import type { Configuration, ConfigWarning, EffectiveValue, ValueOrigin } from '../config/types.js'
-import { LiveMap } from '../services/cmap/live-map.js'
-import { readFeatures, readSettings, type SettingsContext } from '../services/votequorum/settings.js'
+import { ExitCode } from '../engine/config/exit-codes.js'
+import type { Configuration, ConfigWarning, EffectiveValue, ValueOrigin } from '../engine/config/types.js'
+import { LiveMap } from '../engine/services/cmap/live-map.js'
+import { readFeatures, readSettings, type SettingsContext } from '../engine/services/votequorum/settings.js'
 
 /** How to correct what prevents the start, by a part of the message. */
 const CORRECTIONS: readonly (readonly [key: string, part: string, help: string])[] = [

@@ -1,8 +1,8 @@
 // evsbench: the load, and the output, of the program of this name of corosync 1.x (spec: tools 10). Its evs service is
 // gone since 2.0: the messages go to closed process groups.
 
-import type { Cluster } from '../client/cluster.js'
-import { connect } from '../client/connect.js'
+import type { Cluster } from '../library/cluster.js'
+import { connect } from '../library/connect.js'
 import { GroupLoad, roundLine, roundSeconds } from './load-rounds.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

@@ -3,29 +3,30 @@
 // topics are available.
 
 import { readFileSync } from 'node:fs'
-import { ConfigurationMap } from '../client/cmap.js'
-import { daemonAccess, daemonOptions } from '../client/daemon-access.js'
-import { ClusterError } from '../client/errors.js'
-import { Quorum } from '../client/quorum.js'
-import { VoteQuorum } from '../client/votequorum.js'
-import { whyClearText } from '../config/clear-text.js'
-import { transportInForce } from '../config/transport-in-force.js'
-import { hostAnswers } from '../executive/host-answers.js'
-import { recordedObjects } from '../log/flight-text.js'
-import { departureOf, refusalOf } from '../observe/departure.js'
-import { explainAbsence, type JoiningFacts } from '../observe/explain-joining.js'
-import { explainLinks } from '../observe/explain-links.js'
+import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
+import { whyClearText } from '../engine/config/clear-text.js'
+import { transportInForce } from '../engine/config/transport-in-force.js'
+import { ConfigurationMap } from '../library/core/cmap.js'
+import { ClusterError } from '../library/core/errors.js'
+import { Quorum } from '../library/core/quorum.js'
+import { VoteQuorum } from '../library/core/votequorum.js'
+import { daemonAccess, daemonOptions } from '../library/remote/daemon-access.js'
+import { hostAnswers } from '../runtime/executive/host-answers.js'
+import { recordedObjects } from '../runtime/log/flight-text.js'
+import { departureOf, refusalOf } from '../runtime/observe/departure.js'
+import { explainAbsence, type JoiningFacts } from '../runtime/observe/explain-joining.js'
+import { explainLinks } from '../runtime/observe/explain-links.js'
 import {
   cutLines,
   formingSentence,
   groundLine,
   membershipEvidence,
   membershipSentence,
-} from '../observe/explain-membership.js'
-import { explainMtu, type MtuReport } from '../observe/explain-mtu.js'
-import { type Explanation, explainQuorum, type QuorumFacts, quorumData } from '../observe/explain-quorum.js'
-import { explainRings } from '../observe/explain-rings.js'
-import { explainTimers, type TimerFacts, timerData } from '../observe/explain-timers.js'
+} from '../runtime/observe/explain-membership.js'
+import { explainMtu, type MtuReport } from '../runtime/observe/explain-mtu.js'
+import { type Explanation, explainQuorum, type QuorumFacts, quorumData } from '../runtime/observe/explain-quorum.js'
+import { explainRings } from '../runtime/observe/explain-rings.js'
+import { explainTimers, type TimerFacts, timerData } from '../runtime/observe/explain-timers.js'
 import {
   EXPLAIN_FILE_TOTEM,
   EXPLAIN_FORMING,
@@ -33,17 +34,16 @@ import {
   EXPLAIN_MTU,
   EXPLAIN_REFUSALS,
   EXPLAIN_ROTATION,
-} from '../observe/keys.js'
+} from '../runtime/observe/keys.js'
 import {
   type FormingRing,
   MEMBERSHIP_SCHEMA,
   type MembershipRecord,
   type Refusal,
-} from '../observe/membership-record.js'
-import { type ProposalFacts, proposalLines, proposeTimers, type Watchdog } from '../observe/propose-timers.js'
-import { explainStrangers, refusalsOf } from '../observe/refused-packets.js'
-import { sentence } from '../observe/words.js'
-import { type FlightData, readFlightData } from '../wire/flight-data.js'
+} from '../runtime/observe/membership-record.js'
+import { type ProposalFacts, proposalLines, proposeTimers, type Watchdog } from '../runtime/observe/propose-timers.js'
+import { explainStrangers, refusalsOf } from '../runtime/observe/refused-packets.js'
+import { sentence } from '../runtime/observe/words.js'
 import { wireOf } from './cfgtool-state.js'
 import { currentMembership } from './current-membership.js'
 import { DaemonClient } from './daemon-client.js'

@@ -2,7 +2,7 @@
 // codes are those of the C program (spec: tools 2).
 
 import { closeSync, openSync, readSync } from 'node:fs'
-import { errorText } from '../config/errors.js'
+import { errorText } from '../engine/config/errors.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { FileReplacement } from './replace-file.js'
 import { Failure, type Terminal } from './tool.js'

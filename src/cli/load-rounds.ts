@@ -1,9 +1,9 @@
 // What the programs that measure a group's throughput share: rounds of a given time, in each of which messages of one
 // size are sent as fast as the ring takes them, and the line that says what came of it (spec: tools 10).
 
-import type { Cluster } from '../client/cluster.js'
-import type { Member } from '../client/events.js'
-import type { Group, JoinOptions } from '../client/group.js'
+import type { Cluster } from '../library/cluster.js'
+import type { Member } from '../library/core/events.js'
+import type { Group, JoinOptions } from '../library/core/group.js'
 import { getopt } from './getopt.js'
 import { Failure, type Terminal } from './tool.js'
 

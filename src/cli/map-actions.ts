@@ -1,10 +1,10 @@
 // The actions that corosync-cmapctl and the older corosync-objctl share: set, delete, and watch until the user quits.
 
 import { createInterface } from 'node:readline'
-import type { ConfigurationMap, MapChange } from '../client/cmap.js'
-import type { ClusterError } from '../client/errors.js'
-import type { MapValue } from '../config/map.js'
-import { CsError } from '../services/errors.js'
+import { CsError } from '../base/cs-errors.js'
+import type { MapValue } from '../engine/config/map.js'
+import type { ConfigurationMap, MapChange } from '../library/core/cmap.js'
+import type { ClusterError } from '../library/core/errors.js'
 import { errorOf, Failure, type Terminal } from './tool.js'
 
 export async function setKey(map: ConfigurationMap, key: string, value: MapValue): Promise<void> {

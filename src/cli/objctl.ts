@@ -4,12 +4,12 @@
 // the counters of the ring are in the tree as well, under their names of then.
 
 import { readFileSync } from 'node:fs'
-import { ConfigurationMap } from '../client/cmap.js'
-import { errorText } from '../config/errors.js'
-import { findKey } from '../config/keys.js'
-import type { MapValue } from '../config/map.js'
-import { CsError } from '../services/errors.js'
-import { textFileText } from '../wire/text-file.js'
+import { CsError } from '../base/cs-errors.js'
+import { textFileText } from '../base/wire/text-file.js'
+import { errorText } from '../engine/config/errors.js'
+import { findKey } from '../engine/config/keys.js'
+import type { MapValue } from '../engine/config/map.js'
+import { ConfigurationMap } from '../library/core/cmap.js'
 import {
   binaryText,
   changeJson,

@@ -1,8 +1,8 @@
 // Collects the data that corosync-quorumtool prints: quorum, votes, voters and their names. In: the services of the
 // daemon. Out: plain data, which `--json` prints unchanged.
 
-import type { Quorum } from '../client/quorum.js'
-import type { VoteInfo, VoteQuorum } from '../client/votequorum.js'
+import type { Quorum } from '../library/core/quorum.js'
+import type { VoteInfo, VoteQuorum } from '../library/core/votequorum.js'
 import { currentMembership } from './current-membership.js'
 import type { DaemonClient } from './daemon-client.js'
 import { hostNames } from './host-names.js'

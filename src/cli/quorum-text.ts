@@ -1,6 +1,6 @@
 // The status of quorum as the C program prints it (spec: tools 6.1). In: a report. Out: lines.
 
-import { ringText } from '../totem/types.js'
+import { ringText } from '../engine/totem/types.js'
 import type { NameStyle, QuorumReport, Voter } from './quorum-report.js'
 
 export interface ReportStyle extends NameStyle {

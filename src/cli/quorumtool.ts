@@ -2,9 +2,9 @@
 // options, words and exit codes are those of the C program (spec: tools 6), and `--json` prints for programs
 // (docs/observing.md).
 
-import { Quorum } from '../client/quorum.js'
-import { VoteQuorum } from '../client/votequorum.js'
-import { VOTES_MAX } from '../wire/votequorum-ipc.js'
+import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'
+import { Quorum } from '../library/core/quorum.js'
+import { VoteQuorum } from '../library/core/votequorum.js'
 import { DaemonClient } from './daemon-client.js'
 import { getopt, wholeNumber } from './getopt.js'
 import { type NodeNames, readReport } from './quorum-report.js'

@@ -3,10 +3,10 @@
 
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
-import { connect } from '../client/connect.js'
-import type { GroupEvent, Member, MemberChange } from '../client/events.js'
-import { CpgReason } from '../services/cpg/types.js'
-import { ringText } from '../totem/types.js'
+import { CpgReason } from '../engine/services/cpg/types.js'
+import { ringText } from '../engine/totem/types.js'
+import { connect } from '../library/connect.js'
+import type { GroupEvent, Member, MemberChange } from '../library/core/events.js'
 import { getopt } from './getopt.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 

@@ -2,15 +2,15 @@
 // its arguments to an exit status.
 
 import { basename } from 'node:path'
-import { daemonAccess, daemonOptions } from '../client/daemon-access.js'
-import { ClusterError } from '../client/errors.js'
-import type { ServiceAccess } from '../client/service-link.js'
-import { errorText } from '../config/errors.js'
-import { textBytes } from '../wire/text.js'
+import { textBytes } from '../base/wire/text.js'
+import { errorText } from '../engine/config/errors.js'
+import { ClusterError } from '../library/core/errors.js'
+import type { ServiceAccess } from '../library/core/service-client.js'
+import { daemonAccess, daemonOptions } from '../library/remote/daemon-access.js'
 import { nameProcess } from './process-name.js'
 
 export interface Terminal {
-  /** One line, or several; the last newline is added. Bytes that are no UTF-8 stand as in wire/text.ts. */
+  /** One line, or several; the last newline is added. Bytes that are no UTF-8 stand as in base/wire/text.ts. */
   out(text: string): void
   err(text: string): void
 }

@@ -2,9 +2,9 @@
 // that does not say: which nodes decide between halves, whether all are waited for, and a quorum device that is
 // configured but does not run.
 
-import type { ConfigurationMap } from '../client/cmap.js'
-import type { VoteInfo } from '../client/votequorum.js'
-import type { VoteFacts } from '../observe/explain-quorum.js'
+import type { ConfigurationMap } from '../library/core/cmap.js'
+import type { VoteInfo } from '../library/core/votequorum.js'
+import type { VoteFacts } from '../runtime/observe/explain-quorum.js'
 
 type ReadableMap = Pick<ConfigurationMap, 'get'>
 

@@ -4,10 +4,10 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { AGENT_CLOSE_MS } from '../amf/times.js'
-import type { Logger } from '../log/logger.js'
-import type { LogLevel } from '../log/types.js'
-import { inheritedNodeFlags } from '../sys/jit.js'
+import type { LogLevel } from '../base/log-types.js'
+import { inheritedNodeFlags } from '../base/sys/jit.js'
+import { AGENT_CLOSE_MS } from '../library/availability/manager/times.js'
+import type { Logger } from '../runtime/log/logger.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.url))
 const PAUSE_MS = 500

@@ -5,11 +5,11 @@
 //   main thread   an exception, or process.exit: the `exit` handler stops the executive, with a time limit
 // Must not know: what runs inside the executive.
 
-import { ExitCode } from '../config/exit-codes.js'
-import { StallWatch, stallThresholdMs } from '../executive/stall-watch.js'
-import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../executive/types.js'
-import type { Logger } from '../log/logger.js'
-import { shortenedRecord } from '../observe/membership-record.js'
+import { ExitCode } from '../engine/config/exit-codes.js'
+import { StallWatch, stallThresholdMs } from '../runtime/executive/stall-watch.js'
+import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from '../runtime/executive/types.js'
+import type { Logger } from '../runtime/log/logger.js'
+import { shortenedRecord } from '../runtime/observe/membership-record.js'
 import { FlightFiles } from './flight-files.js'
 import { writeFlightRecord } from './flight-record.js'
 import type { LiveConfiguration } from './live-configuration.js'

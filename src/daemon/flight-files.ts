@@ -4,9 +4,9 @@
 
 import { readdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
-import { errorText } from '../config/errors.js'
-import type { Logger } from '../log/logger.js'
-import { readFlightData } from '../wire/flight-data.js'
+import { readFlightData } from '../base/wire/flight-data.js'
+import { errorText } from '../engine/config/errors.js'
+import type { Logger } from '../runtime/log/logger.js'
 
 const LINK = 'fdata'
 /** The last record of each copy; corosync-blackbox waits for it. */

@@ -4,9 +4,9 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { FlightRecorder } from '../log/flight-recorder.js'
-import { logLines, recordedObjects } from '../log/flight-text.js'
-import { MEMBERSHIP_SCHEMA } from '../observe/membership-record.js'
+import type { FlightRecorder } from '../runtime/log/flight-recorder.js'
+import { logLines, recordedObjects } from '../runtime/log/flight-text.js'
+import { MEMBERSHIP_SCHEMA } from '../runtime/observe/membership-record.js'
 import { stampedName } from './flight-files.js'
 
 const RECORD_MODE = 0o600

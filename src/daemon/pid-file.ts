@@ -2,7 +2,7 @@
 // that neither starts while the other is running (spec: config 14.2). In: a path. Out: the held file, or why not.
 
 import { closeSync, constants, ftruncateSync, openSync, unlinkSync, writeSync } from 'node:fs'
-import { asSystemError, errorText } from '../config/errors.js'
+import { asSystemError, errorText } from '../engine/config/errors.js'
 
 const PID_FILE_MODE = 0o640
 

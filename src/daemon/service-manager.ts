@@ -1,7 +1,7 @@
 // Notifies the service manager that started this daemon (systemd) that the node is ready, and that it is running. In:
 // the variables that systemd sets. Without them nothing is sent.
 
-import { openUnixDatagrams, type UnixDatagramSender } from '../sys/unix-datagram.js'
+import { openUnixDatagrams, type UnixDatagramSender } from '../base/sys/unix-datagram.js'
 
 type Environment = Readonly<Record<string, string | undefined>>
 

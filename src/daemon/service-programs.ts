@@ -6,9 +6,9 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { STARTED_PROGRAMS } from '../config/refusals.js'
-import type { ServiceDeclaration } from '../config/types.js'
-import type { Logger } from '../log/logger.js'
+import { STARTED_PROGRAMS } from '../engine/config/refusals.js'
+import type { ServiceDeclaration } from '../engine/config/types.js'
+import type { Logger } from '../runtime/log/logger.js'
 
 /** Directories of system programs, which may be missing from the daemon's PATH. */
 const SYSTEM_DIRECTORIES = ['/usr/local/sbin', '/usr/sbin', '/sbin', '/usr/local/bin', '/usr/bin', '/bin']

@@ -1,9 +1,14 @@
 // The death notice of one incarnation of a simulated node. Nothing is forged here, so the secret is a counter and is
 // its own hash. In: the recipients that the node names. Out: the datagram that the host sends after a crash.
 
-import type { OwnDeathNotice } from '../totem/types.js'
-import { writeU32 } from '../wire/cursor.js'
-import { DEATH_HASH_LENGTH, DEATH_NOTICE_LENGTH, DEATH_SECRET_LENGTH, writeDeathNotice } from '../wire/death-notice.js'
+import { writeU32 } from '../base/wire/cursor.js'
+import {
+  DEATH_HASH_LENGTH,
+  DEATH_NOTICE_LENGTH,
+  DEATH_SECRET_LENGTH,
+  writeDeathNotice,
+} from '../base/wire/death-notice.js'
+import type { OwnDeathNotice } from '../engine/totem/types.js'
 
 /** When the copies leave after the crash. The real sender takes about 60 ms to start. */
 export const NOTICE_COPIES_MS: readonly number[] = [60, 80, 160]

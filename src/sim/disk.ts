@@ -2,7 +2,7 @@
 // be lost, cut short, or found as it was some writes ago (the engine writes without fsync). Reads what a daemon would
 // read.
 
-import { RING_SEQUENCE_LENGTH, readRingSequence, writeRingSequence } from '../node/ring-sequence.js'
+import { RING_SEQUENCE_LENGTH, readRingSequence, writeRingSequence } from '../engine/node/ring-sequence.js'
 
 export type DiskDamage =
   | { readonly kind: 'lost' }

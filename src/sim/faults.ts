@@ -1,7 +1,7 @@
 // What can be done to a cluster: the faults as plain data, so that a schedule can be printed, stored and made smaller,
 // and the function that carries one out (and takes it back after its time). Must not know: what nodes are.
 
-import type { TotemState } from '../totem/types.js'
+import type { TotemState } from '../engine/totem/types.js'
 import { NOTICE_COPIES_MS } from './death-notice.js'
 import { type DiskDamage, describeDamage } from './disk.js'
 import type { EventSchedule } from './event-schedule.js'

@@ -2,10 +2,10 @@
 // holds its input while it is paused or slow, and turns what the node sends into datagrams. In: datagrams, the passing
 // of time, faults; out: the node's output, on the network. Must not know: what a node is beyond SimNode.
 
-import type { LogLevel, LogSink, Subsystem } from '../log/types.js'
-import type { NodeOutput } from '../node/types.js'
-import type { LifeSigns, TotemObserver, TotemState } from '../totem/types.js'
-import { isDeathNotice, nodeIdOfDeathNotice } from '../wire/death-notice.js'
+import type { LogLevel, LogSink, Subsystem } from '../base/log-types.js'
+import { isDeathNotice, nodeIdOfDeathNotice } from '../base/wire/death-notice.js'
+import type { NodeOutput } from '../engine/node/types.js'
+import type { LifeSigns, TotemObserver, TotemState } from '../engine/totem/types.js'
 import { HostClock } from './clock.js'
 import { SimDeathNotice, toyHashOf } from './death-notice.js'
 import { SimDisk } from './disk.js'

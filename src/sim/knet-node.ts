@@ -2,8 +2,8 @@
 // the links of the simulated network. It plays the driver of the endpoint: numbers the paths, and says what the kernel
 // says of them. Must not know: what the node above is, what datagrams hold.
 
-import { KnetEndpoint } from '../knet/endpoint.js'
-import { KNET_PACKET_MAX, type KnetOutput, type KnetPeer, type ProbeResult } from '../knet/types.js'
+import { KnetEndpoint } from '../engine/knet/endpoint.js'
+import { KNET_PACKET_MAX, type KnetOutput, type KnetPeer, type ProbeResult } from '../engine/knet/types.js'
 import type { KeyPhase } from './host-configuration.js'
 import { type KnetPlan, plannedKnetSettings } from './knet-plan.js'
 import type { HostLinks, HostServices, SimNode, SimNodeConfig, SimNodeFactory } from './sim-node.js'

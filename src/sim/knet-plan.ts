@@ -1,8 +1,8 @@
 // What a scenario says about knet where nodes talk by it, and what follows from that: the parameters of links, and how
 // long the way back from faults takes. Must not know: how knet works inside.
 
-import { KNET_PACKET_MAX, type KnetLinkParameters, type KnetSettings, type LinkMode } from '../knet/types.js'
-import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../totem/parameters.js'
+import { KNET_PACKET_MAX, type KnetLinkParameters, type KnetSettings, type LinkMode } from '../engine/knet/types.js'
+import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../engine/totem/parameters.js'
 import type { Prng } from './prng.js'
 
 export interface KnetPlan {
@@ -22,7 +22,7 @@ export interface KnetPlan {
   readonly processTime: boolean
 }
 
-/** As the daemon derives them (config/links.ts). */
+/** As the daemon derives them (engine/config/links.ts). */
 const PONG_COUNT = 2
 const PING_PRECISION = 2048
 /** Measurements of the path MTU, with the default token timeout. */

@@ -2,7 +2,7 @@
 // somebody is missing. As plain data, with the generator and the description. A cluster with such a node need not
 // settle, but what it delivers has to be right.
 
-import type { TotemParameters } from '../totem/parameters.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { Prng } from './prng.js'
 
 /** A host, by index, and what is different there. */

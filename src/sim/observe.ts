@@ -1,9 +1,9 @@
 // Everything that happens in a run, as typed events in the order of virtual time: what the story and the timeline are
 // made from. The simulation makes them only while somebody observes. Must not know: how any of it is shown.
 
-import type { LogLevel, Subsystem } from '../log/types.js'
-import type { TotemEvent } from '../totem/events.js'
-import type { ConfigurationChange, RingIdentity } from '../totem/types.js'
+import type { LogLevel, Subsystem } from '../base/log-types.js'
+import type { TotemEvent } from '../engine/totem/events.js'
+import type { ConfigurationChange, RingIdentity } from '../engine/totem/types.js'
 import type { Violation } from './checker/model.js'
 import type { Fault } from './faults.js'
 

@@ -1,11 +1,11 @@
 // A node that is nothing but the single-ring machine: raw packets in, raw packets out, no process groups, no services.
 // The laboratory runs it to look at the protocol alone, with more packets per second than a whole node could take.
 
-import { Loopback } from '../node/loopback.js'
-import { RingOutput } from '../node/ring-output.js'
-import { TotemLog } from '../node/totem-log.js'
-import { SingleRing } from '../totem/single-ring.js'
-import { packetDataOffset, writePacketHeader, writePieceLength } from '../wire/pg.js'
+import { packetDataOffset, writePacketHeader, writePieceLength } from '../base/wire/pg.js'
+import { Loopback } from '../engine/node/loopback.js'
+import { RingOutput } from '../engine/node/ring-output.js'
+import { TotemLog } from '../engine/node/totem-log.js'
+import { SingleRing } from '../engine/totem/single-ring.js'
 import type { HostServices, SimNode, SimNodeConfig } from './sim-node.js'
 
 export interface RingNodeOptions {

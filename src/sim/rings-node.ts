@@ -1,9 +1,9 @@
-// A node on two redundant rings: any other node of the laboratory, and under it the machine of rrp/, whose rings are
-// the links of the simulated network. It plays the driver of the machine: sends packets on the rings that it names, and
-// hands in what comes on each. Must not know: what the node above is, how rings are judged.
+// A node on two redundant rings: any other node of the laboratory, and under it the machine of engine/rrp/, whose rings
+// are the links of the simulated network. It plays the driver of the machine: sends packets on the rings that it names,
+// and hands in what comes on each. Must not know: what the node above is, how rings are judged.
 
-import { RedundantRings } from '../rrp/redundant-rings.js'
-import { ringLogLine } from '../rrp/words.js'
+import { RedundantRings } from '../engine/rrp/redundant-rings.js'
+import { ringLogLine } from '../engine/rrp/words.js'
 import { plannedRrpParameters, RINGS, type RingsPlan } from './rings-plan.js'
 import type { HostLinks, HostServices, SimNode, SimNodeConfig, SimNodeFactory } from './sim-node.js'
 

@@ -1,12 +1,11 @@
 // What a scenario says about redundant rings where nodes have them, and faults that leave one of two rings whole. Must
 // not know: how the rings work inside.
 
-import type { RrpMode, RrpParameters } from '../rrp/types.js'
-import type { TotemParameters } from '../totem/parameters.js'
+import type { RrpMode, RrpParameters } from '../engine/rrp/types.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
 import { chooseFault } from './choose-fault.js'
 import type { ScheduledFault } from './faults.js'
 import type { Prng } from './prng.js'
-import { type Scenario, SHORT_TIMERS } from './scenario.js'
 
 export interface RingsPlan {
   readonly mode: Exclude<RrpMode, 'none'>
@@ -35,22 +34,24 @@ export function ringsUpMs(totem: TotemParameters): number {
 }
 
 /**
- * The scenario with faults of one ring at a time, now this one, now that, after the cluster has formed. Between two of
- * them all rings are in use again. No configuration may change.
+ * Faults of one ring at a time, from `sinceMs` on. Between two of them all rings are in use again, so no configuration
+ * may change. `scale` stretches their durations.
  */
-export function withOneRingLeft(scenario: Scenario, prng: Prng): Scenario {
-  const { nodeIds, totem, settleMs } = scenario
-  const { tokenTimeoutMs } = totem
-  const scale = tokenTimeoutMs / SHORT_TIMERS.tokenTimeoutMs
-  const sinceMs = Math.max(...scenario.startMs) + settleMs
+export function faultsOfOneRing(
+  prng: Prng,
+  nodes: number,
+  totem: TotemParameters,
+  scale: number,
+  sinceMs: number,
+): { readonly faults: ScheduledFault[]; readonly endMs: number } {
   const faults: ScheduledFault[] = []
   let endMs = sinceMs
   for (let count = 1 + prng.int(8); count > 0; count--) {
-    const fault = chooseFault(prng, nodeIds.length, 'link', scale, RINGS)
+    const fault = chooseFault(prng, nodes, 'link', scale, RINGS)
     if (fault?.kind !== 'link') break
     // No ring outlasts one that is late at every node, and does not fail.
     faults.push({ atMs: endMs, fault: { ...fault, extraMs: 0 } })
-    endMs += fault.forMs + ringsUpMs(totem) + prng.exponential(tokenTimeoutMs)
+    endMs += fault.forMs + ringsUpMs(totem) + prng.exponential(totem.tokenTimeoutMs)
   }
-  return { ...scenario, faults, faultEndMs: endMs, rest: { sinceMs, withinMs: endMs, changes: 0 } }
+  return { faults, endMs }
 }

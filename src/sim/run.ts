@@ -1,6 +1,6 @@
 // The laboratory's front door: runs a seed. Chooses the engine and the wire; everything else follows from the scenario.
 
-import { ClusterNode } from '../node/node.js'
+import { ClusterNode } from '../engine/node/node.js'
 import { KnetNode } from './knet-node.js'
 import { RingNode } from './ring-node.js'
 import { RingsNode } from './rings-node.js'

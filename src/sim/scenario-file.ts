@@ -2,14 +2,14 @@
 // scenario that the simulation can run, or an error that names the field. Conditions, parameters of the protocol and
 // parts of the workload that a file does not mention are as in a quiet run, so that files outlive new ones.
 
-import { MIN_RING_BYTES } from '../ipc/ring-buffer.js'
-import { KNET_LINKS_MAX, KNET_PACKET_MAX, type LinkMode } from '../knet/types.js'
-import { RING_SEQUENCE_LENGTH } from '../node/ring-sequence.js'
-import { CPG_MAX_ATOMIC_LENGTH } from '../services/cpg/types.js'
-import type { TotemParameters } from '../totem/parameters.js'
-import type { TotemState } from '../totem/types.js'
-import { WINDOW_OFFER_MAX } from '../totem/window-offer.js'
-import { LEGACY_NAMES } from '../wire/legacy-behaviour.js'
+import { LEGACY_NAMES } from '../base/wire/legacy-behaviour.js'
+import { KNET_LINKS_MAX, KNET_PACKET_MAX, type LinkMode } from '../engine/knet/types.js'
+import { RING_SEQUENCE_LENGTH } from '../engine/node/ring-sequence.js'
+import { CPG_MAX_ATOMIC_LENGTH } from '../engine/services/cpg/types.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
+import type { TotemState } from '../engine/totem/types.js'
+import { WINDOW_OFFER_MAX } from '../engine/totem/window-offer.js'
+import { MIN_RING_BYTES } from '../runtime/ipc/ring-buffer.js'
 import type { DiskDamage } from './disk.js'
 import { FAULT_KINDS, type FieldKind, fieldKinds } from './fault-fields.js'
 import type { Fault, ScheduledFault } from './faults.js'

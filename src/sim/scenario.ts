@@ -1,17 +1,17 @@
 // A scenario: everything that a run consists of, as plain data, and the generator that makes one from a seed. Equal
 // seeds and options give equal scenarios. Must not know: how a scenario is carried out.
 
-import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../totem/parameters.js'
-import type { TotemState } from '../totem/types.js'
-import { PROCESSOR_COUNT_MAX } from '../wire/generation.js'
-import { LEGACY_NAMES, type LegacyName } from '../wire/legacy-behaviour.js'
+import { PROCESSOR_COUNT_MAX } from '../base/wire/generation.js'
+import { LEGACY_NAMES, type LegacyName } from '../base/wire/legacy-behaviour.js'
+import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../engine/totem/parameters.js'
+import type { TotemState } from '../engine/totem/types.js'
 import { chooseFault } from './choose-fault.js'
 import { type FaultName, KNOWN_FAULTS, type ScheduledFault } from './faults.js'
 import { chooseKnet, chooseNetMtu, type KnetPlan, linksUpMs } from './knet-plan.js'
 import { chooseMisconfigurations, type Misconfiguration } from './misconfiguration.js'
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { Prng } from './prng.js'
-import { chooseRings, RINGS, type RingsPlan, ringsUpMs, withOneRingLeft } from './rings-plan.js'
+import { chooseRings, faultsOfOneRing, RINGS, type RingsPlan, ringsUpMs } from './rings-plan.js'
 import type { SimNodeConfig } from './sim-node.js'
 import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
 
@@ -449,4 +449,13 @@ export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeC
     memberNodeIds: scenario.nodeIds.filter((_, index) => !different?.unlisted?.includes(index)),
     totem: { ...scenario.totem, ...(scenario.passive?.includes(host) ? PASSIVE : {}), ...different?.totem },
   }
+}
+
+/** Replaces the faults of a scenario by faults of one ring at a time, after the cluster has formed. */
+export function withOneRingLeft(scenario: Scenario, prng: Prng): Scenario {
+  const { nodeIds, totem, settleMs } = scenario
+  const scale = totem.tokenTimeoutMs / SHORT_TIMERS.tokenTimeoutMs
+  const sinceMs = Math.max(...scenario.startMs) + settleMs
+  const { faults, endMs } = faultsOfOneRing(prng, nodeIds.length, totem, scale, sinceMs)
+  return { ...scenario, faults, faultEndMs: endMs, rest: { sinceMs, withinMs: endMs, changes: 0 } }
 }

@@ -1,11 +1,11 @@
 // What the simulator asks of the thing it runs on a host. ClusterNode satisfies it as it is; a bare single-ring machine
 // does with a few lines around it. Everything a node may touch comes through HostServices.
 
-import type { NodeOutput } from '../node/types.js'
-import type { CpgConnection, CpgListener } from '../services/cpg/types.js'
-import type { TotemParameters } from '../totem/parameters.js'
-import type { TotemObserver } from '../totem/types.js'
-import type { WireGeneration } from '../wire/generation.js'
+import type { WireGeneration } from '../base/wire/generation.js'
+import type { NodeOutput } from '../engine/node/types.js'
+import type { CpgConnection, CpgListener } from '../engine/services/cpg/types.js'
+import type { TotemParameters } from '../engine/totem/parameters.js'
+import type { TotemObserver } from '../engine/totem/types.js'
 import type { KeyPhase } from './host-configuration.js'
 
 export interface SimNode {

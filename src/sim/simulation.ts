@@ -2,11 +2,11 @@
 // feeds the checkers, and after the end of the faults demands that the cluster settles (L1), delivers (L2) and stays
 // quiet. In: a scenario and a way to make nodes. Out: a result with a hash over everything that happened.
 
-import type { LogLevel, Subsystem } from '../log/types.js'
-import { hashBytes } from '../recorder/payload-hash.js'
-import { PROBE_MS } from '../totem/failure-detector.js'
-import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../totem/types.js'
-import type { WireGeneration } from '../wire/generation.js'
+import type { LogLevel, Subsystem } from '../base/log-types.js'
+import type { WireGeneration } from '../base/wire/generation.js'
+import { PROBE_MS } from '../engine/totem/failure-detector.js'
+import type { ConfigurationChange, RingIdentity, TotemObserver, TotemState } from '../engine/totem/types.js'
+import { hashBytes } from '../runtime/recorder/payload-hash.js'
 import { Checker } from './checker/checker.js'
 import { GroupChecker } from './checker/groups.js'
 import { checkAtRest, checkFrames, checkHalfMessages } from './checker/memory.js'

@@ -2,9 +2,9 @@
 // stretch, which ends when the node's ring or state changes; everything else is a line of its own. Must not know: what
 // is right.
 
-import type { LogLevel } from '../log/types.js'
-import { GATHER_REASONS, type TotemEvent } from '../totem/events.js'
-import { type ConfigurationChange, type RingIdentity, ringText } from '../totem/types.js'
+import type { LogLevel } from '../base/log-types.js'
+import { GATHER_REASONS, type TotemEvent } from '../engine/totem/events.js'
+import { type ConfigurationChange, type RingIdentity, ringText } from '../engine/totem/types.js'
 import type { SimEvent } from './observe.js'
 
 /** What a line is about, so that it can be shown or left out accordingly. */

@@ -2,9 +2,9 @@
 // unforgiving towards packets that were cut, opened before, or sealed with another key, but cheap and the same on every
 // run. Only the beginning of a packet is changed and checked. Keeps no secret.
 
-import type { OpenFailure, PacketSecurity } from '../knet/types.js'
-import { hashBytes } from '../recorder/payload-hash.js'
-import { readU32, writeU32 } from '../wire/cursor.js'
+import { readU32, writeU32 } from '../base/wire/cursor.js'
+import type { OpenFailure, PacketSecurity } from '../engine/knet/types.js'
+import { hashBytes } from '../runtime/recorder/payload-hash.js'
 
 const BLOCK = 16
 const SALT = 4

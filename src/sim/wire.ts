@@ -1,9 +1,9 @@
 // The wire that the hosts of a scenario speak. Members of older rings are ordered by address, so the seed deals out
 // addresses in another order than the node ids.
 
-import type { WireGeneration } from '../wire/generation.js'
-import { createLegacyGeneration } from '../wire/generation-legacy.js'
-import { createGeneration3 } from '../wire/generation3.js'
+import type { WireGeneration } from '../base/wire/generation.js'
+import { createLegacyGeneration } from '../base/wire/generation-legacy.js'
+import { createGeneration3 } from '../base/wire/generation3.js'
 import { Prng } from './prng.js'
 import type { Scenario } from './scenario.js'
 

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
-import { type Activity, TickingSite } from '../support/ticking-site.js'
+import { type Activity, TickingSite } from '../support/availability/ticking-site.js'
+import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 /** With the agents that they start, as corosync.conf says. */
 async function ownAgents(kinds: readonly DaemonKind[]): Promise<ServiceCluster> {

@@ -4,9 +4,9 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { withoutLeftovers } from '../support/flight-samples.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, until } from '../support/testbed.js'
+import { withoutLeftovers } from '../support/captures/flight-samples.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const OURS = fileURLToPath(new URL('../../../bin/corosync-blackbox', import.meta.url))
 const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { oneDirection, SHORT_TIMERS } from '../support/combination.js'
-import { converged, createCluster, type Peer } from '../support/peers.js'
-import { interopSkip, type Testbed, until } from '../support/testbed.js'
+import { oneDirection, SHORT_TIMERS } from '../support/testbed/combination.js'
+import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 
 const TSHARK_MS = 60_000
 /** Fewer datagrams of a node than this would mean that the capture missed the ring. */

@@ -1,17 +1,25 @@
-// The library as a client of a daemon: every scenario of test/support/client-scenarios.ts against a real C daemon.
+// The library as a client of a daemon: every scenario of test/support/testbed/client-scenarios.ts against a real C
+// daemon.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { isStopped } from '../support/stopped.js'
-import { type Host, type HostProcess, interopSkip, type RingConfig, Testbed, until } from '../support/testbed.js'
+import { isStopped } from '../support/processes/stopped.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import {
+  type Host,
+  type HostProcess,
+  interopSkip,
+  type RingConfig,
+  Testbed,
+  until,
+} from '../support/testbed/testbed.js'
 
 const ROOT = new URL('../../../', import.meta.url)
 const EXAMPLE = fileURLToPath(new URL('dist/examples/watch.js', ROOT))
-const PROGRAM = fileURLToPath(new URL('../support/client-scenarios.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../support/testbed/client-scenarios.js', import.meta.url))
 const SCENARIO_MS = 60_000
 /** A user of no rights. */
 const USER = '65534'

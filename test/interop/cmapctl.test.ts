@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { ServiceCluster } from '../support/service-cluster.js'
-import { type CommandResult, type Host, type HostProcess, interopSkip, until } from '../support/testbed.js'
+import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type CommandResult, type Host, type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 const ANSWER_MS = 10_000
 /** Statistics are told to those who track single keys every one and a half seconds. */

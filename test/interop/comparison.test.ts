@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { before, describe, it } from 'node:test'
 import { DISTURBANCES, type Disturbance } from '../../bench/comparison/disturbances.js'
 import { RING_KINDS, runTrials, type Trial, type TrialResult } from '../../bench/comparison/trials.js'
-import { interopSkip } from '../support/testbed.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 /** Disturbances at a time, each with four rings. */
 const JOBS = 6

@@ -3,10 +3,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { HostReplay } from '../support/replay-on-hosts.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
-import { loadTranscript } from '../support/transcript.js'
+import { loadTranscript } from '../support/engine/transcript.js'
+import { HostReplay } from '../support/testbed/replay-on-hosts.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 const TRANSCRIPTS = [
   'basic',

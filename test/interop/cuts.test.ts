@@ -12,8 +12,8 @@ import {
   membersAgree,
   type NodeReport,
   patternName,
-} from '../support/cuts.js'
-import { interopSkip } from '../support/testbed.js'
+} from '../support/testbed/cuts.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 /** Long enough for a busy machine: a token that is lost for want of processor time would be a change as well. */
 const [TOKEN_MS, CONSENSUS_MS] = [1000, 1200]

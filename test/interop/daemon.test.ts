@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { type Host, interopSkip, Testbed, until } from '../support/testbed.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const OURS =
   process.env.INTEROP_OURS === 'c' ? 'corosync' : fileURLToPath(new URL('../../../bin/corosync', import.meta.url))

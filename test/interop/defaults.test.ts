@@ -2,9 +2,9 @@
 // set at all, and with that knet.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { oneDirection } from '../support/combination.js'
-import { converged, createCluster, type Peer } from '../support/peers.js'
-import { interopSkip, type Testbed } from '../support/testbed.js'
+import { oneDirection } from '../support/testbed/combination.js'
+import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { interopSkip, type Testbed } from '../support/testbed/testbed.js'
 
 /** Token 3650 ms, consensus 1.2 times that, a few rounds of gathering. */
 const SETTLE_MS = 30_000

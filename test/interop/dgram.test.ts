@@ -1,4 +1,4 @@
-import { describeCombination, SHORT_TIMERS } from '../support/combination.js'
+import { describeCombination, SHORT_TIMERS } from '../support/testbed/combination.js'
 
 // The driver over node:dgram knows udpu only.
 describeCombination({

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { compileClient } from '../support/clients.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
+import { compileClient } from '../support/testbed/clients.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 const TRIES = 100
 const PROGRAM_MS = 120_000

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cryptoLines, writeKey } from '../support/knet-ring.js'
-import { type DaemonKind, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, pause, type RingConfig, until } from '../support/testbed.js'
+import { cryptoLines, writeKey } from '../support/testbed/knet-ring.js'
+import { type DaemonKind, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, pause, type RingConfig, until } from '../support/testbed/testbed.js'
 
 const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
 const TIMERS = '  token: 120000\n  token_retransmit: 100\n'

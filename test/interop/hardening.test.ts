@@ -3,10 +3,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Client, compileClient } from '../support/clients.js'
-import { atRest, holdings, letGo, runCrowd } from '../support/crowd.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, until } from '../support/testbed.js'
+import { Client, compileClient } from '../support/testbed/clients.js'
+import { atRest, holdings, letGo, runCrowd } from '../support/testbed/crowd.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 /** Nobody, who is in no file of users that a cluster has. */
 const NOBODY = 65534

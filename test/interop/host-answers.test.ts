@@ -2,9 +2,9 @@
 // own firewall refuses does.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { type Host, interopSkip, Testbed } from '../support/testbed.js'
+import { type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
 
-const MODULE = new URL('../../src/executive/host-answers.js', import.meta.url).href
+const MODULE = new URL('../../src/runtime/executive/host-answers.js', import.meta.url).href
 
 describe('a host behind a router', { skip: interopSkip() }, () => {
   let testbed: Testbed

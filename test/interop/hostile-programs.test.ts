@@ -4,10 +4,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { compileClient, LIBRARIES, type Library } from '../support/clients.js'
-import { atRest, letGo } from '../support/crowd.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed.js'
+import { compileClient, LIBRARIES, type Library } from '../support/testbed/clients.js'
+import { atRest, letGo } from '../support/testbed/crowd.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 const GARBAGE_MS = 2000
 const MODES = ['requests', 'unread', 'changing'] as const

@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, afterEach, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { cryptoLines, quickLinks, writeKey } from '../support/knet-ring.js'
-import { SERVICE_TIMERS, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, until } from '../support/testbed.js'
+import { cryptoLines, quickLinks, writeKey } from '../support/testbed/knet-ring.js'
+import { SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const EXPLAIN = fileURLToPath(new URL('../../../bin/corosync-explain', import.meta.url))
 const SEEN_MS = 60_000

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../support/child.js'
-import { freeUdpPort } from '../support/free-port.js'
+import { Child } from '../support/processes/child.js'
+import { freeUdpPort } from '../support/processes/free-port.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')

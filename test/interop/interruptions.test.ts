@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
-import type { Client } from '../support/clients.js'
-import { installCpgload } from '../support/peers.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed.js'
+import type { Client } from '../support/testbed/clients.js'
+import { installCpgload } from '../support/testbed/peers.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 /** A library that waits for an answer looks this often whether its daemon lives (spec: ipc 10.3). */
 const LIVENESS_MS = 2000

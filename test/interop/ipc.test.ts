@@ -6,12 +6,12 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, before, describe, it } from 'node:test'
-import type { IpcStatistics, IpcTransport } from '../../src/ipc/types.js'
-import { Child } from '../support/child.js'
-import { compileClient } from '../support/clients.js'
-import type { EchoOptions } from '../support/ipc-echo.js'
-import { EchoProcess } from '../support/ipc-echo-process.js'
-import { interopSkip, until } from '../support/testbed.js'
+import type { IpcStatistics, IpcTransport } from '../../src/runtime/ipc/types.js'
+import { Child } from '../support/processes/child.js'
+import type { EchoOptions } from '../support/runtime/ipc-echo.js'
+import { EchoProcess } from '../support/runtime/ipc-echo-process.js'
+import { compileClient } from '../support/testbed/clients.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const PROGRAM_MS = 60_000
 const GONE_MS = 5000

@@ -5,11 +5,11 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { oneDirection } from '../support/combination.js'
-import { judgeTraces } from '../support/faults.js'
-import { cryptoLines, quickLinks, type Sealing, writeKey } from '../support/knet-ring.js'
-import { converged, createCluster, type Peer } from '../support/peers.js'
-import { type Host, interopSkip, pause, type Testbed, until } from '../support/testbed.js'
+import { oneDirection } from '../support/testbed/combination.js'
+import { judgeTraces } from '../support/testbed/faults.js'
+import { cryptoLines, quickLinks, type Sealing, writeKey } from '../support/testbed/knet-ring.js'
+import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { type Host, interopSkip, pause, type Testbed, until } from '../support/testbed/testbed.js'
 
 /** Long enough for a busy machine: a ring that changes is the fault of what is tested. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'
@@ -180,7 +180,7 @@ describe('a daemon that does not encrypt, among a C daemon and one that do', { s
   })
 })
 
-const REPLAY = fileURLToPath(new URL('../support/replay-datagrams.js', import.meta.url))
+const REPLAY = fileURLToPath(new URL('../support/captures/replay-datagrams.js', import.meta.url))
 
 /**
  * A ring with C daemons forms anew when somebody sends it the messages of its own beginning: libknet takes old pings

@@ -3,10 +3,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { EditedRing, token, withoutNode } from '../support/edited-ring.js'
-import { dataMtu, linksShown, quickLinks } from '../support/knet-ring.js'
-import { allC, type DaemonKind, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, pause, until } from '../support/testbed.js'
+import { EditedRing, token, withoutNode } from '../support/testbed/edited-ring.js'
+import { dataMtu, linksShown, quickLinks } from '../support/testbed/knet-ring.js'
+import { allC, type DaemonKind, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, pause, until } from '../support/testbed/testbed.js'
 
 /** A link is held for dead after 600 ms; what it loses meanwhile must not cost the token. */
 const TIMERS = '  token: 3000\n  token_coefficient: 0\n  consensus: 3600\n'

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { bothDirections } from '../support/combination.js'
-import { sufferFaults } from '../support/faults.js'
-import { dataMtu, type KnetRing, linksShown, ringConfig, SHRUNK } from '../support/knet-ring.js'
-import { converged, createCluster, type Peer } from '../support/peers.js'
-import { interopSkip, type Testbed } from '../support/testbed.js'
+import { bothDirections } from '../support/testbed/combination.js'
+import { sufferFaults } from '../support/testbed/faults.js'
+import { dataMtu, type KnetRing, linksShown, ringConfig, SHRUNK } from '../support/testbed/knet-ring.js'
+import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { interopSkip, type Testbed } from '../support/testbed/testbed.js'
 
 const ONE_OF_OURS = ['c', 'daemon', 'c'] as const
 const TWO_OF_OURS = ['daemon', 'c', 'daemon'] as const

@@ -1,7 +1,7 @@
 // Our daemon in rings of real 1.4.10 daemons. Each pair of a transport, a security, a number of rings and a place of
 // ours is in one of these rings.
-import { describeLegacyCombination } from '../support/legacy-combination.js'
-import type { LegacyRing } from '../support/legacy-peers.js'
+import { describeLegacyCombination } from '../support/testbed/legacy-combination.js'
+import type { LegacyRing } from '../support/testbed/legacy-peers.js'
 
 const SECURITY = {
   clear: '  secauth: off\n',

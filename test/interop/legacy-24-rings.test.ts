@@ -1,7 +1,7 @@
 // Our daemon in rings of real 2.4.6 daemons. Each transport is in one of these rings with each number of rings, and
 // with three securities; each security is in two.
-import { describeLegacyCombination } from '../support/legacy-combination.js'
-import type { LegacyRing } from '../support/legacy-peers.js'
+import { describeLegacyCombination } from '../support/testbed/legacy-combination.js'
+import type { LegacyRing } from '../support/testbed/legacy-peers.js'
 
 type Cell = readonly [LegacyRing['transport'], 4 | 6, string, LegacyRing['rrp'], 'lowest' | 'highest']
 

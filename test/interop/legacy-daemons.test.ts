@@ -2,7 +2,7 @@
 // usable as peers, in each kind of ring that ours is to join.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { oneDirection } from '../support/combination.js'
+import { oneDirection } from '../support/testbed/combination.js'
 import {
   createLegacyRing,
   type LegacyPeer,
@@ -10,9 +10,9 @@ import {
   type LegacyRingMember,
   legacySkip,
   ringsShow,
-} from '../support/legacy-peers.js'
-import { converged } from '../support/peers.js'
-import type { Testbed } from '../support/testbed.js'
+} from '../support/testbed/legacy-peers.js'
+import { converged } from '../support/testbed/peers.js'
+import type { Testbed } from '../support/testbed/testbed.js'
 
 const CLEAR = '  secauth: off\n'
 const RINGS: readonly [string, LegacyRing][] = [

@@ -1,9 +1,14 @@
 // Votes, voting by membership and orders in rings of our daemon and real ones of corosync 1.4.
 import { appendFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
-import { createLegacyRing, type LegacyPeer, type LegacyRingMember, legacySkip } from '../support/legacy-peers.js'
-import { converged } from '../support/peers.js'
-import { type Testbed, until } from '../support/testbed.js'
+import {
+  createLegacyRing,
+  type LegacyPeer,
+  type LegacyRingMember,
+  legacySkip,
+} from '../support/testbed/legacy-peers.js'
+import { converged } from '../support/testbed/peers.js'
+import { type Testbed, until } from '../support/testbed/testbed.js'
 
 const SETTLE_MS = 15_000
 

@@ -4,11 +4,11 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
-import { compileClient, LIBRARIES } from '../support/clients.js'
-import { LibraryScript } from '../support/library-script.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import type { RingConfig } from '../support/testbed.js'
-import { interopSkip } from '../support/testbed.js'
+import { compileClient, LIBRARIES } from '../support/testbed/clients.js'
+import { LibraryScript } from '../support/testbed/library-script.js'
+import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import type { RingConfig } from '../support/testbed/testbed.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 interface Script {
   readonly name: string

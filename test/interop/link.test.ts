@@ -3,11 +3,11 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import { frameMtu } from '../../src/config/derive.js'
-import type { TransportConfig } from '../../src/net/transport.js'
-import { unicastTransport } from '../support/fake-node.js'
-import { LinkHost, namespacesSkip, plugCable } from '../support/link-hosts.js'
-import type { LinkReport } from '../support/link-process.js'
+import { frameMtu } from '../../src/engine/config/derive.js'
+import type { TransportConfig } from '../../src/runtime/net/transport.js'
+import { unicastTransport } from '../support/runtime/fake-node.js'
+import { LinkHost, namespacesSkip, plugCable } from '../support/runtime/link-hosts.js'
+import type { LinkReport } from '../support/runtime/link-process.js'
 
 const skip = namespacesSkip()
 

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { Pacemaker } from '../support/pacemaker.js'
-import { allC, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
-import { type Activity, TickingSite } from '../support/ticking-site.js'
+import { type Activity, TickingSite } from '../support/availability/ticking-site.js'
+import { Pacemaker } from '../support/testbed/pacemaker.js'
+import { allC, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 describe('the availability manager beside Pacemaker', { skip: interopSkip() }, () => {
   let cluster: ServiceCluster

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
+import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 const LISTEN = '127.0.0.1:9644'
 

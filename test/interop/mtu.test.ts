@@ -4,9 +4,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { quickLinks } from '../support/knet-ring.js'
-import { type DaemonKind, SERVICE_TIMERS, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, type RingConfig, until } from '../support/testbed.js'
+import { quickLinks } from '../support/testbed/knet-ring.js'
+import { type DaemonKind, SERVICE_TIMERS, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, type RingConfig, until } from '../support/testbed/testbed.js'
 
 const SEEN_MS = 90_000
 const tool = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, import.meta.url))

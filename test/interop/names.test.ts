@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { type Host, interopSkip, Testbed, until } from '../support/testbed.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, import.meta.url))
 /** A look-up that waits for the silent server takes 10 s. */

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { quickLinks } from '../support/knet-ring.js'
-import { type Host, interopSkip, Testbed, until } from '../support/testbed.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { quickLinks } from '../support/testbed/knet-ring.js'
+import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, import.meta.url))
 const FORMATION_MS = 20_000

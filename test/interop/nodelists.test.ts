@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { interopSkip, Testbed, until } from '../support/testbed.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const bin = (name: string) => fileURLToPath(new URL(`../../../bin/${name}`, import.meta.url))
 /** Nodes that start together have 15 s to find each other. */

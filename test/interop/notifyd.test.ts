@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { DbusSignals } from '../../src/notifyd/dbus-signals.js'
-import { NotifydLog } from '../../src/notifyd/log.js'
-import { MessageBus, STANDARD_MIBS, TrapManager } from '../support/notifications.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { HostProcess, interopSkip, until } from '../support/testbed.js'
-import { UnixReceiver } from '../support/unix-receiver.js'
+import { DbusSignals } from '../../src/cli/notifyd/dbus-signals.js'
+import { NotifydLog } from '../../src/cli/notifyd/log.js'
+import { UnixReceiver } from '../support/daemon/unix-receiver.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
+import { MessageBus, STANDARD_MIBS, TrapManager } from '../support/tools/notifications.js'
 
 /** Statistics of programs and links are looked at every second and a half. */
 const EVENT_MS = 15_000

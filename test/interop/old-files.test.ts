@@ -6,9 +6,9 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Pacemaker } from '../support/pacemaker.js'
-import { ServiceCluster } from '../support/service-cluster.js'
-import { type Host, interopSkip, until } from '../support/testbed.js'
+import { Pacemaker } from '../support/testbed/pacemaker.js'
+import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type Host, interopSkip, until } from '../support/testbed/testbed.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../bin/corosync', import.meta.url))
 const KEYGEN = `${COROSYNC}-keygen`

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { cryptoLines, writeKey } from '../support/knet-ring.js'
-import { Pacemaker } from '../support/pacemaker.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, pause } from '../support/testbed.js'
+import { cryptoLines, writeKey } from '../support/testbed/knet-ring.js'
+import { Pacemaker } from '../support/testbed/pacemaker.js'
+import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, pause } from '../support/testbed/testbed.js'
 
 for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'])) {
   describe(`Pacemaker on ${ringTitle(kinds)}`, { skip: interopSkip() }, () => {

@@ -8,8 +8,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { brokenLinks, pagesBelow } from '../support/page-links.js'
-import { type CommandResult, type Host, interopSkip, Testbed } from '../support/testbed.js'
+import { type CommandResult, type Host, interopSkip, Testbed } from '../support/testbed/testbed.js'
+import { brokenLinks, pagesBelow } from '../support/tools/page-links.js'
 
 const SCRIPT = fileURLToPath(new URL('../../../scripts/package-deb.sh', import.meta.url))
 const COMMAND_MS = 60_000

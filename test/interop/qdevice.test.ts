@@ -2,8 +2,8 @@
 // service, is lost and comes back.
 
 import { after, before, describe, it } from 'node:test'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
 /** Longest time until a device has noticed, polled and voted; it connects again after up to eight seconds. */
 const VOTE_MS = 40_000

@@ -8,10 +8,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { endTraces } from '../support/faults.js'
-import { converged, createCluster, type OurPeer, type Peer } from '../support/peers.js'
-import { interopSkip, pause, type Testbed } from '../support/testbed.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { endTraces } from '../support/testbed/faults.js'
+import { converged, createCluster, type OurPeer, type Peer } from '../support/testbed/peers.js'
+import { interopSkip, pause, type Testbed } from '../support/testbed/testbed.js'
 
 const LABORATORY = fileURLToPath(new URL('../../../bin/corosync-sim', import.meta.url))
 const LOAD = { group: 'recorded', maxBytes: 4000, perSecond: 50 }

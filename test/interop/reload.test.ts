@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { EditedRing, token, withoutNode } from '../support/edited-ring.js'
-import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, until } from '../support/testbed.js'
+import { EditedRing, token, withoutNode } from '../support/testbed/edited-ring.js'
+import { type DaemonKind, daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'ours'], ['c', 'ours', 'c'])
 const CFGTOOL = fileURLToPath(new URL('../../../bin/corosync-cfgtool', import.meta.url))

@@ -4,10 +4,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { SHORT_TIMERS } from '../support/combination.js'
-import { ReplicaCluster } from '../support/replica-process-cluster.js'
-import { raiseStorm } from '../support/replica-process-faults.js'
-import { interopSkip } from '../support/testbed.js'
+import { ReplicaCluster } from '../support/replication/replica-process-cluster.js'
+import { raiseStorm } from '../support/replication/replica-process-faults.js'
+import { SHORT_TIMERS } from '../support/testbed/combination.js'
+import { interopSkip } from '../support/testbed/testbed.js'
 
 const SEED = 1
 const KILLS = 2

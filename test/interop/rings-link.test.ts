@@ -3,12 +3,12 @@
 
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, describe, it } from 'node:test'
-import type { PlainTransportConfig, RingsTransportConfig } from '../../src/net/transport.js'
-import type { RrpMode } from '../../src/rrp/types.js'
-import { unicastTransport } from '../support/fake-node.js'
-import { LinkHost, namespacesSkip, plugCable } from '../support/link-hosts.js'
-import type { LinkReport } from '../support/link-process.js'
-import { QUICK_RRP } from '../support/made-up-rings.js'
+import type { RrpMode } from '../../src/engine/rrp/types.js'
+import type { PlainTransportConfig, RingsTransportConfig } from '../../src/runtime/net/transport.js'
+import { unicastTransport } from '../support/runtime/fake-node.js'
+import { LinkHost, namespacesSkip, plugCable } from '../support/runtime/link-hosts.js'
+import type { LinkReport } from '../support/runtime/link-process.js'
+import { QUICK_RRP } from '../support/runtime/made-up-rings.js'
 
 const skip = namespacesSkip()
 const PORT = 5405

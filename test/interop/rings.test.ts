@@ -6,8 +6,8 @@ import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { converged, createCluster, type Peer } from '../support/peers.js'
-import { type Host, interopSkip, type Testbed, until } from '../support/testbed.js'
+import { converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { type Host, interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 
 const CFGTOOL = fileURLToPath(new URL('../../../bin/corosync-cfgtool', import.meta.url))
 const KEY = fileURLToPath(new URL('../../../test/data/captures/legacy-testkey.authkey', import.meta.url))

@@ -5,10 +5,10 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
-const PROGRAM = fileURLToPath(new URL('../support/sharing-process.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../support/coordination/sharing-process.js', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const CHANGE_MS = 60_000
 const NODES = [1, 2, 3]

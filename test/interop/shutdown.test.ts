@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import type { Client } from '../support/clients.js'
-import { daemonRings, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, until } from '../support/testbed.js'
+import type { Client } from '../support/testbed/clients.js'
+import { daemonRings, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 /** Node 1 is the one that votes are about. */
 const RINGS = daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['ours', 'c', 'c'])

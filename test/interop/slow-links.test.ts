@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { converged, createCluster, type Peer, type PeerKind } from '../support/peers.js'
-import { interopSkip, type RingConfig, type Testbed } from '../support/testbed.js'
+import { converged, createCluster, type Peer, type PeerKind } from '../support/testbed/peers.js'
+import { interopSkip, type RingConfig, type Testbed } from '../support/testbed/testbed.js'
 
 /** No token is retransmitted, however busy the machine is. */
 const TIMERS = '  token: 10000\n'

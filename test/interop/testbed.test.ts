@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { isStopped } from '../support/stopped.js'
-import { HostProcess, interopSkip, until } from '../support/testbed.js'
+import { isStopped } from '../support/processes/stopped.js'
+import { HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
-const MODULE = new URL('../support/testbed.js', import.meta.url).href
+const MODULE = new URL('../support/testbed/testbed.js', import.meta.url).href
 const PATIENCE_MS = 30_000
 /** Prints the process id of the wrapper of a program that freezes itself. */
 const USER = `

@@ -9,7 +9,7 @@ import type { ScheduledFault } from '../../src/sim/faults.js'
 import { runScenario } from '../../src/sim/run.js'
 import { generateScenario } from '../../src/sim/scenario.js'
 import { TimelineCollector } from '../../src/sim/timeline/collect.js'
-import { Chromium, chromiumMissing } from '../support/chromium.js'
+import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
 
 const skip = chromiumMissing ? 'chromium is not installed' : false
 const HOSTILE = '</script><img src=x onerror="window.broken=1"><b>bold</b>'

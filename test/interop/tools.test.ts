@@ -6,11 +6,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { allC, type DaemonKind, daemonRings, ringTitle } from '../support/service-cluster.js'
-import { interopSkip } from '../support/testbed.js'
-import { QDEVICE, RELOAD, SHUTDOWN, TWO_NODE, UDP, VETO } from '../support/tool-changes.js'
-import { repeat, type ToolSetup } from '../support/tool-clusters.js'
-import { CMAPCTL, CPGTOOL, HEALTHY, NO_PROVIDER, NODES_GO, ONE_NODE, UNPLUGGED } from '../support/tool-setups.js'
+import { allC, type DaemonKind, daemonRings, ringTitle } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+import { QDEVICE, RELOAD, SHUTDOWN, TWO_NODE, UDP, VETO } from '../support/tools/tool-changes.js'
+import { repeat, type ToolSetup } from '../support/tools/tool-clusters.js'
+import { CMAPCTL, CPGTOOL, HEALTHY, NO_PROVIDER, NODES_GO, ONE_NODE, UNPLUGGED } from '../support/tools/tool-setups.js'
 
 const ALL = [
   ONE_NODE,

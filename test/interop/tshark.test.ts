@@ -3,16 +3,16 @@
 // The dissectors (corosync_totemnet on ports 5404 and 5405, corosync_totemsrp behind it) know the layout of corosync
 // 1.x. To them everything else, 3.x included, is opaque data of totemnet. So this shows that nothing we send is taken
 // for a 1.x message, which a short or oddly filled packet could be, and that headers and checksums around it are in
-// order. It cannot show that the fields are right: the captures in test/unit/wire do that. A message of 1.x in the same
-// file, whole and cut, shows that the dissectors were at work and would have complained.
+// order. It cannot show that the fields are right: the captures in test/unit/base/wire do that. A message of 1.x in the
+// same file, whole and cut, shows that the dissectors were at work and would have complained.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { CMAP_MCAST_LENGTH_MAX, writeCmapMcast } from '../../src/wire/cmap.js'
-import * as cpg from '../../src/wire/cpg.js'
+import { CMAP_MCAST_LENGTH_MAX, writeCmapMcast } from '../../src/base/wire/cmap.js'
+import * as cpg from '../../src/base/wire/cpg.js'
 import {
   createCommitToken,
   createMcastHeader,
@@ -21,13 +21,13 @@ import {
   type Processor,
   RETRANSMIT_ENTRIES_MAX,
   type WireGeneration,
-} from '../../src/wire/generation.js'
-import { createGeneration3 } from '../../src/wire/generation3.js'
-import * as pg from '../../src/wire/pg.js'
-import * as sync from '../../src/wire/sync.js'
-import { loadCapture } from '../support/captures.js'
-import { writeCapture } from '../support/pcap.js'
-import { bytes } from '../support/wire-samples.js'
+} from '../../src/base/wire/generation.js'
+import { createGeneration3 } from '../../src/base/wire/generation3.js'
+import * as pg from '../../src/base/wire/pg.js'
+import * as sync from '../../src/base/wire/sync.js'
+import { loadCapture } from '../support/captures/captures.js'
+import { writeCapture } from '../support/captures/pcap.js'
+import { bytes } from '../support/captures/wire-samples.js'
 
 const PORT = 5405
 const TSHARK_TIMEOUT_MS = 60_000

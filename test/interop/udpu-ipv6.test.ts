@@ -1,4 +1,4 @@
-import { describeCombination, SHORT_TIMERS } from '../support/combination.js'
+import { describeCombination, SHORT_TIMERS } from '../support/testbed/combination.js'
 
 const ring = { transport: 'udpu', ip: 6, totem: SHORT_TIMERS } as const
 

@@ -3,9 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Client } from '../support/clients.js'
-import { type DaemonKind, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { interopSkip, pause, until } from '../support/testbed.js'
+import type { Client } from '../support/testbed/clients.js'
+import { type DaemonKind, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip, pause, until } from '../support/testbed/testbed.js'
 
 const RINGS: readonly (readonly DaemonKind[])[] =
   process.env.INTEROP_OURS === 'c'

@@ -5,11 +5,11 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { allC, ringTitle, ServiceCluster } from '../support/service-cluster.js'
-import { type HostProcess, interopSkip, until } from '../support/testbed.js'
+import { allC, ringTitle, ServiceCluster } from '../support/testbed/service-cluster.js'
+import { type HostProcess, interopSkip, until } from '../support/testbed/testbed.js'
 
-const LOCK_PROGRAM = fileURLToPath(new URL('../support/sharing-process.js', import.meta.url))
-const COUNT_PROGRAM = fileURLToPath(new URL('../support/voters-process.js', import.meta.url))
+const LOCK_PROGRAM = fileURLToPath(new URL('../support/coordination/sharing-process.js', import.meta.url))
+const COUNT_PROGRAM = fileURLToPath(new URL('../support/replication/voters-process.js', import.meta.url))
 const SERVICES = fileURLToPath(new URL('../../../bin/corosync-services', import.meta.url))
 const CHANGE_MS = 60_000
 

@@ -1,9 +1,9 @@
 // One mixed ring for `npm test`: a node of ours between two C daemons. The matrix is in test/interop.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { membersOf, oneDirection, SHORT_TIMERS } from '../support/combination.js'
-import { type CPeer, converged, createCluster, type Peer } from '../support/peers.js'
-import { interopSkip, type Testbed, until } from '../support/testbed.js'
+import { membersOf, oneDirection, SHORT_TIMERS } from '../support/testbed/combination.js'
+import { type CPeer, converged, createCluster, type Peer } from '../support/testbed/peers.js'
+import { interopSkip, type Testbed, until } from '../support/testbed/testbed.js'
 
 describe('a node of ours in a ring with two C daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed

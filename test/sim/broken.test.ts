@@ -4,10 +4,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { TotemObserver } from '../../src/engine/totem/types.js'
 import { factoryFor, runScenario } from '../../src/sim/run.js'
 import { generateScenario, type Scenario, type ScenarioOptions } from '../../src/sim/scenario.js'
 import type { HostServices, SimNode, SimNodeConfig, SimNodeFactory } from '../../src/sim/sim-node.js'
-import type { TotemObserver } from '../../src/totem/types.js'
 
 const TYPE_AT = 3
 const JOIN = 3

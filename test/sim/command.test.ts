@@ -181,7 +181,7 @@ describe('corosync-sim replay', () => {
 })
 
 describe('a campaign', () => {
-  const worker = new URL('../support/campaign-worker.js', import.meta.url)
+  const worker = new URL('../support/sim/campaign-worker.js', import.meta.url)
   const options: CampaignOptions = {
     firstSeed: 1,
     lastSeed: 40,

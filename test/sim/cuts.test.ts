@@ -5,11 +5,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { createGeneration3 } from '../../src/base/wire/generation3.js'
 import { factoryFor } from '../../src/sim/run.js'
 import { generateScenario, type Scenario, SHORT_TIMERS } from '../../src/sim/scenario.js'
 import { type RunResult, Simulation } from '../../src/sim/simulation.js'
-import { createGeneration3 } from '../../src/wire/generation3.js'
-import { membersAgree } from '../support/cuts.js'
+import { membersAgree } from '../support/testbed/cuts.js'
 
 const FIRST_SEED = 1
 /** Per pattern and workload; more in a campaign. */

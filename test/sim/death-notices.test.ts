@@ -6,7 +6,7 @@ import { describe, it } from 'node:test'
 import { SimDeathNotice } from '../../src/sim/death-notice.js'
 import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { formatFailure } from '../../src/sim/trace.js'
-import { eventsOf, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
 const LONG = 1e6
 const NETWORKS: readonly (readonly [string, Partial<Setting>])[] = [

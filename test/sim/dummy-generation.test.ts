@@ -4,7 +4,7 @@ import { Prng } from '../../src/sim/prng.js'
 import { runScenario, runSeed } from '../../src/sim/run.js'
 import { generateScenario, type Scenario } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
-import { createDummyGeneration, dummyOrder } from '../support/dummy-generation.js'
+import { createDummyGeneration, dummyOrder } from '../support/engine/dummy-generation.js'
 
 const FIRST_SEED = 700_001
 const SEEDS = 30

@@ -10,7 +10,7 @@ import { defaultTimers, generateScenario, type Scenario } from '../../src/sim/sc
 import { Simulation } from '../../src/sim/simulation.js'
 import { formatFailure } from '../../src/sim/trace.js'
 import { wireOfHost } from '../../src/sim/wire.js'
-import { eventsOf, IDLE, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+import { eventsOf, IDLE, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
 const LONG = 1e6
 const WITH_KEY = { removesSilentHosts: true }

@@ -2,8 +2,11 @@
 // that are broken on purpose are found.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { readU32 } from '../../src/base/wire/cursor.js'
+import type { WireGeneration } from '../../src/base/wire/generation.js'
+import { LEGACY_NAMES, type LegacyName } from '../../src/base/wire/legacy-behaviour.js'
 import { formatFuzzFailure, fuzz } from '../../src/cli/sim/fuzz.js'
-import { hashBytes } from '../../src/recorder/payload-hash.js'
+import { hashBytes } from '../../src/runtime/recorder/payload-hash.js'
 import { attackWires } from '../../src/sim/fuzz/attack-wires.js'
 import { Attacker } from '../../src/sim/fuzz/attacker.js'
 import { Captures, EVERYBODY } from '../../src/sim/fuzz/captures.js'
@@ -19,9 +22,6 @@ import { QUIET_NETWORK } from '../../src/sim/network.js'
 import { Prng } from '../../src/sim/prng.js'
 import { TraceHash } from '../../src/sim/trace.js'
 import { wireOfHost } from '../../src/sim/wire.js'
-import { readU32 } from '../../src/wire/cursor.js'
-import type { WireGeneration } from '../../src/wire/generation.js'
-import { LEGACY_NAMES, type LegacyName } from '../../src/wire/legacy-behaviour.js'
 
 const PACKETS = 100_000
 

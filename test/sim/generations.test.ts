@@ -1,10 +1,10 @@
 // Whole clusters on the wires of 1.4 and 2.4, with all faults. Long campaigns: `corosync-sim run --wire 1.4`.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { LEGACY_NAMES } from '../../src/base/wire/legacy-behaviour.js'
 import { runScenario, runSeed } from '../../src/sim/run.js'
 import { generateScenario } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
-import { LEGACY_NAMES } from '../../src/wire/legacy-behaviour.js'
 
 const FIRST_SEED = 800_001
 const SEEDS = 12

@@ -8,7 +8,7 @@ import type { KnetPlan } from '../../src/sim/knet-plan.js'
 import { runScenario } from '../../src/sim/run.js'
 import { generateScenario, type Scenario, SHORT_TIMERS } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
-import { runSeeds } from '../support/seeds.js'
+import { runSeeds } from '../support/sim/seeds.js'
 
 const NODES = 3
 const EVERYBODY = [0, 1, 2]

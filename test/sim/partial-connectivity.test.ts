@@ -7,7 +7,7 @@ import type { Fault, ScheduledFault } from '../../src/sim/faults.js'
 import { Prng } from '../../src/sim/prng.js'
 import { SHORT_TIMERS } from '../../src/sim/scenario.js'
 import { formatFailure } from '../../src/sim/trace.js'
-import { eventsOf, type Seen, type Setting, watchCluster } from '../support/watched-cluster.js'
+import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
 const SEEDS = Number(process.env.CUT_SEEDS ?? 30)
 const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs

@@ -3,12 +3,12 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { createGeneration3 } from '../../src/base/wire/generation3.js'
 import { FAULT_NAMES } from '../../src/sim/faults.js'
 import { judge, report, violationsOf } from '../../src/sim/recordings/check.js'
 import { generateScenario, type ScenarioOptions } from '../../src/sim/scenario.js'
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
-import { createGeneration3 } from '../../src/wire/generation3.js'
-import { livesOf, type Recording, recordRun } from '../support/recorded-run.js'
+import { livesOf, type Recording, recordRun } from '../support/sim/recorded-run.js'
 
 const SEEDS = 8
 const PARTIAL_SEEDS = 6

@@ -3,16 +3,16 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, mock } from 'node:test'
-import { ReplicaCore } from '../../src/client/replica-core.js'
-import type { CpgListener } from '../../src/services/cpg/types.js'
+import { createGeneration3 } from '../../src/base/wire/generation3.js'
+import type { CpgListener } from '../../src/engine/services/cpg/types.js'
+import { ReplicaCore } from '../../src/library/replication/optimistic/replica.js'
 import { factoryFor } from '../../src/sim/run.js'
 import { generateScenario, type ReplicaPlan, type Scenario } from '../../src/sim/scenario.js'
 import type { SimNodeFactory } from '../../src/sim/sim-node.js'
 import { Simulation } from '../../src/sim/simulation.js'
 import { formatFailure } from '../../src/sim/trace.js'
 import { type Applied, AuditedMachine, KeyValueStore } from '../../src/sim/workload/machines.js'
-import { createGeneration3 } from '../../src/wire/generation3.js'
-import { runMutant } from '../support/mutant.js'
+import { runMutant } from '../support/mutants/mutant.js'
 
 const FIRST_SEED = 810_001
 /** Scenarios per kind; more in a campaign. */
@@ -177,7 +177,7 @@ describe('the laboratory notices replicas', () => {
 
   it('that begin again when one without a state joins (R3)', async () => {
     const mutation = {
-      file: 'client/replica-election',
+      file: 'library/replication/optimistic/election',
       original: 'return best?.status;',
       replacement: 'return statuses.every(({ held }) => held) ? best?.status : undefined;',
     }

@@ -2,12 +2,12 @@
 // that the answer does not name as unknown has delivered the message.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { CpgConnection, CpgListener } from '../../src/services/cpg/types.js'
+import type { LegacyName } from '../../src/base/wire/legacy-behaviour.js'
+import type { CpgConnection, CpgListener } from '../../src/engine/services/cpg/types.js'
+import type { TotemObserver } from '../../src/engine/totem/types.js'
 import { factoryFor, runScenario } from '../../src/sim/run.js'
 import { generateScenario } from '../../src/sim/scenario.js'
 import type { SimNode, SimNodeFactory } from '../../src/sim/sim-node.js'
-import type { TotemObserver } from '../../src/totem/types.js'
-import type { LegacyName } from '../../src/wire/legacy-behaviour.js'
 
 /** Each with so many seeds. */
 const WIRES = { 3: 50, '2.4': 10, '1.4': 10 } as const

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { SharingHistory } from '../support/sharing-history.js'
+import { SharingHistory } from '../support/coordination/sharing-history.js'
 
 const HISTORIES = 80
 

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 import { createCounts, runVotequorumSeed } from '../../src/sim/votequorum/campaign.js'
 import { SIGHTS } from '../../src/sim/votequorum/run.js'
 import { runWholeSeed } from '../../src/sim/votequorum/whole.js'
-import { BREAKS, MUTANTS } from '../support/votequorum-mutants.js'
+import { BREAKS, MUTANTS } from '../support/mutants/votequorum-mutants.js'
 
 const HISTORIES = 1500
 const SCENARIOS = 10

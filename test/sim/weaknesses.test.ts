@@ -3,7 +3,6 @@
 // corosync/corosync.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ASSEMBLY_SIZE_MAX } from '../../src/pg/reassembly.js'
 import {
   CPG_DOWN_LIST_LENGTH,
   CPG_MCAST_HEADER_LENGTH,
@@ -15,15 +14,16 @@ import {
   writeCpgMcastHeader,
   writeCpgPartialMcastHeader,
   writeCpgProc,
-} from '../../src/wire/cpg.js'
-import { writeU32 } from '../../src/wire/cursor.js'
-import { createCommitEntry, createCommitToken, createJoin, createOrfToken } from '../../src/wire/generation.js'
-import { createGeneration3 } from '../../src/wire/generation3.js'
-import { GROUP_SERVICES, GROUP_SYNC } from '../../src/wire/pg.js'
-import { messageId, ServiceId, writeServiceHeader } from '../../src/wire/service.js'
-import { SERVICE_BUILD_LENGTH, writeServiceBuild } from '../../src/wire/sync.js'
-import { grouped, packetOf } from '../support/messages.js'
-import { Victim } from '../support/victim.js'
+} from '../../src/base/wire/cpg.js'
+import { writeU32 } from '../../src/base/wire/cursor.js'
+import { createCommitEntry, createCommitToken, createJoin, createOrfToken } from '../../src/base/wire/generation.js'
+import { createGeneration3 } from '../../src/base/wire/generation3.js'
+import { GROUP_SERVICES, GROUP_SYNC } from '../../src/base/wire/pg.js'
+import { messageId, ServiceId, writeServiceHeader } from '../../src/base/wire/service.js'
+import { SERVICE_BUILD_LENGTH, writeServiceBuild } from '../../src/base/wire/sync.js'
+import { ASSEMBLY_SIZE_MAX } from '../../src/engine/pg/reassembly.js'
+import { grouped, packetOf } from '../support/engine/messages.js'
+import { Victim } from '../support/sim/victim.js'
 
 const ORDERS = [true, false] as const
 // Offsets of counts in the 3.x messages (spec: totem 2).

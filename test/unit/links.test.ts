@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { brokenLinks, pagesBelow } from '../support/page-links.js'
+import { brokenLinks, pagesBelow } from '../support/tools/page-links.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 

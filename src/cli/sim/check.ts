@@ -3,8 +3,8 @@
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { StringDecoder } from 'node:string_decoder'
-import { FormatError } from '../../recorder/format.js'
-import { type Life, TraceReader } from '../../recorder/reader.js'
+import { FormatError } from '../../runtime/recorder/format.js'
+import { type Life, TraceReader } from '../../runtime/recorder/reader.js'
 import { judge, report, violationsOf } from '../../sim/recordings/check.js'
 import { TraceError } from '../../sim/recordings/verdict.js'
 

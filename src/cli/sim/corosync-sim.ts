@@ -2,6 +2,7 @@
 
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { LEGACY_NAMES, type LegacyName } from '../../base/wire/legacy-behaviour.js'
 import {
   FAULT_NAMES,
   FAULT_SETS,
@@ -22,7 +23,6 @@ import {
   TRANSPORTS,
 } from '../../sim/scenario.js'
 import type { StoryDetail } from '../../sim/story.js'
-import { LEGACY_NAMES, type LegacyName } from '../../wire/legacy-behaviour.js'
 import { nameProcess } from '../process-name.js'
 import { UsageError } from '../usage-error.js'
 import { runCampaign } from './campaign.js'

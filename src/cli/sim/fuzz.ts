@@ -3,9 +3,9 @@
 
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
 import { type FuzzFailure, FuzzSession, type SessionOptions, type Temper } from '../../sim/fuzz/session.js'
 import { LABELS, OUTCOMES, Summary } from '../../sim/fuzz/summary.js'
-import type { LegacyName } from '../../wire/legacy-behaviour.js'
 
 export interface FuzzOptions {
   readonly seed: number

@@ -2,12 +2,12 @@
 // it sees, and sends when told to. In: options, signals. Out: a recording, and 0 when it ended in order, 3 when the
 // daemon cannot be used or has gone.
 
-import { REASON_NAMES } from '../../recorder/format.js'
-import { createLoadMessage, loadMessageBytes } from '../../recorder/load-message.js'
-import { MemberRecorder, type RecordedChange } from '../../recorder/member-recorder.js'
-import { EventPoll } from '../../sys/epoll.js'
-import { Epoll } from '../../sys/layout.js'
-import { type CpgLibraryAddress, CpgLibraryError, CsCode, Libcpg } from '../../sys/libcpg.js'
+import { EventPoll } from '../../base/sys/epoll.js'
+import { Epoll } from '../../base/sys/layout.js'
+import { type CpgLibraryAddress, CpgLibraryError, CsCode, Libcpg } from '../../base/sys/libcpg.js'
+import { REASON_NAMES } from '../../runtime/recorder/format.js'
+import { createLoadMessage, loadMessageBytes } from '../../runtime/recorder/load-message.js'
+import { MemberRecorder, type RecordedChange } from '../../runtime/recorder/member-recorder.js'
 
 export interface RecordOptions {
   readonly group: string

@@ -2,10 +2,10 @@
 // and JSON; what a scenario has to be is known in sim/.
 
 import { readFileSync } from 'node:fs'
+import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { DataError } from '../../sim/plain-data.js'
 import type { Scenario } from '../../sim/scenario.js'
 import { readScenario } from '../../sim/scenario-file.js'
-import { textFileText, withPlainBlanks } from '../../wire/text-file.js'
 import { replaceFile } from '../replace-file.js'
 
 /** The file cannot be read or written, or holds no scenario; the message says which, and names the field. */

@@ -2,7 +2,7 @@
 // every group of properties, then lets the model remember it. The events may come from a simulation as it runs, from a
 // test that wrote them by hand, or from a recording. Violations collect in `violations`.
 
-import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
+import type { ConfigurationChange, RingIdentity } from '../../engine/totem/types.js'
 import { checkDelivered, checkNumbered } from './basic.js'
 import { checkConfigurationsAtEnd, checkEverybodyInstalled, checkRegular, checkTransitional } from './configurations.js'
 import { checkDeliveriesAtEnd, checkDeparture, checkNumbering, checkOrder, checkTransitionPlace } from './delivery.js'

@@ -4,8 +4,8 @@
 //
 // A session is one membership of one program in one group, from its join to its end; its pid is unique in the run.
 
-import { type CpgAddress, type CpgMembershipChange, CpgReason } from '../../services/cpg/types.js'
-import type { RingIdentity } from '../../totem/types.js'
+import { type CpgAddress, type CpgMembershipChange, CpgReason } from '../../engine/services/cpg/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
 import { isMessage, MESSAGE_HEADER_LENGTH, readCounter } from '../workload/message.js'
 import type { Process, TraceModel } from './model.js'
 

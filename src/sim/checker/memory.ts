@@ -5,9 +5,9 @@
 // everywhere, none is in use: one that is has been forgotten, and there will be more. Half messages: one per member and
 // phase (before and after a change), each of bounded length.
 
-import { ASSEMBLY_SIZE_MAX } from '../../pg/reassembly.js'
-import { RETRANS_QUEUE_SIZE } from '../../totem/recovery.js'
-import { SORT_QUEUE_SIZE } from '../../totem/sort-queue.js'
+import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
+import { RETRANS_QUEUE_SIZE } from '../../engine/totem/recovery.js'
+import { SORT_QUEUE_SIZE } from '../../engine/totem/sort-queue.js'
 import type { SimNode } from '../sim-node.js'
 import type { Process, TraceModel } from './model.js'
 

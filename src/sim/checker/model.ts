@@ -2,7 +2,7 @@
 // ring, and for every process and ring what it delivered there. Only remembers; whether any of it is right is the
 // business of the files beside this one. Packets are known by their index on the ring: 0 is the first one numbered.
 
-import { type RingIdentity, ringText } from '../../totem/types.js'
+import { type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { RingIds } from './ring-ids.js'
 
 export interface Violation {

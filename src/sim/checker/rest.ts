@@ -3,8 +3,8 @@
 // without, and probe their neighbours. In: the cluster's parameters. Out: how long to wait until the ring has to be
 // quiet, how long to look, and how many datagrams there may be in that time.
 
-import { PROBE_MS } from '../../totem/failure-detector.js'
-import type { TotemParameters } from '../../totem/parameters.js'
+import { PROBE_MS } from '../../engine/totem/failure-detector.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
 import type { NetworkConditions } from '../network.js'
 
 /** The ring is watched for so many hold times. */

@@ -2,7 +2,7 @@
 // disk was damaged may form a ring under an id that it used before. Then the id stands for two rings with different
 // members, and each process means one of them. Knows of memberships and damaged disks only what the trace tells.
 
-import type { RingIdentity } from '../../totem/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
 import type { Process, RingRecord } from './model.js'
 
 /** A disk damaged after so many processes had begun; it still knew numbers up to `remains`. */

@@ -2,7 +2,7 @@
 // what the members had when the token last left them (TokenChecker), and by what they have delivered. Out: violations
 // in the model.
 
-import { seqLess } from '../../totem/sequence.js'
+import { seqLess } from '../../engine/totem/sequence.js'
 import type { Process, RingRecord, TraceModel } from './model.js'
 import type { TokenChecker } from './token.js'
 

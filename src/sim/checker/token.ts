@@ -2,11 +2,11 @@
 // marks, what it numbers and what it lets go of. Out: violations in the model that the other checks use too. Rules that
 // span the ring are kept per ring, the others per processor and ring. Nothing is allocated in a visit.
 
-import { visitShare } from '../../totem/adaptive-window.js'
-import type { TotemParameters } from '../../totem/parameters.js'
-import { seqLess, seqLessOrEqual, seqNext } from '../../totem/sequence.js'
-import type { RingIdentity } from '../../totem/types.js'
-import { type OrfToken, RETRANSMIT_ENTRIES_MAX, sameRingId } from '../../wire/generation.js'
+import { type OrfToken, RETRANSMIT_ENTRIES_MAX, sameRingId } from '../../base/wire/generation.js'
+import { visitShare } from '../../engine/totem/adaptive-window.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
+import { seqLess, seqLessOrEqual, seqNext } from '../../engine/totem/sequence.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
 import type { Process, TraceModel } from './model.js'
 
 /** The parameters that the rules depend on. */

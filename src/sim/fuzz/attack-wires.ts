@@ -1,8 +1,8 @@
 // What an attacker reads and writes with. In: the plan of a ring. Out: a wire generation for each byte order.
 
-import type { WireGeneration } from '../../wire/generation.js'
-import { createLegacyGeneration } from '../../wire/generation-legacy.js'
-import { createGeneration3 } from '../../wire/generation3.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import { createLegacyGeneration } from '../../base/wire/generation-legacy.js'
+import { createGeneration3 } from '../../base/wire/generation3.js'
 import { wireOfHost } from '../wire.js'
 import type { RingPlan } from './ring.js'
 

@@ -9,8 +9,8 @@
 //
 // In: chance, captures. Out: one datagram after another, in a buffer that is used again. Must not know: nodes, judges.
 
-import { WRAPPER } from '../../totem/receive-log.js'
-import { copyRingId, FRAME_SIZE_MAX, PROCESSOR_COUNT_MAX, type WireGeneration } from '../../wire/generation.js'
+import { copyRingId, FRAME_SIZE_MAX, PROCESSOR_COUNT_MAX, type WireGeneration } from '../../base/wire/generation.js'
+import { WRAPPER } from '../../engine/totem/receive-log.js'
 import type { Prng } from '../prng.js'
 import { type Captured, type Captures, EVERYBODY, KINDS, type Kind } from './captures.js'
 import { type Layout, layoutOf, setCount } from './layout.js'

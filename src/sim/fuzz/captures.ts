@@ -13,7 +13,7 @@ import {
   type RingId,
   sameRingId,
   type WireGeneration,
-} from '../../wire/generation.js'
+} from '../../base/wire/generation.js'
 
 /** Kinds of datagrams as the attack counts them: the message types, of which two have two faces. */
 export const KINDS = [

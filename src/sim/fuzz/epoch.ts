@@ -2,7 +2,7 @@
 // the next configuration that each host installs. What was delivered before then is none of their business. In: what
 // nodes tell, programs. Out: violations.
 
-import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
+import type { ConfigurationChange, RingIdentity } from '../../engine/totem/types.js'
 import { Checker } from '../checker/checker.js'
 import { GroupChecker } from '../checker/groups.js'
 import type { Process, Violation } from '../checker/model.js'

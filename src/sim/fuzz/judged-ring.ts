@@ -1,9 +1,9 @@
 // The ring under attack together with its judges: time passes, and the first objection ends the session. In: a plan,
 // the judges of the present round. Out: FuzzFailed. Must not know: what the attack does.
 
-import { ASSEMBLY_SIZE_MAX } from '../../pg/reassembly.js'
-import { SORT_QUEUE_SIZE } from '../../totem/sort-queue.js'
-import type { WireGeneration } from '../../wire/generation.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
+import { SORT_QUEUE_SIZE } from '../../engine/totem/sort-queue.js'
 import { Epoch } from './epoch.js'
 import type { LocalReferee } from './local.js'
 import { FuzzRing, type RingPlan } from './ring.js'

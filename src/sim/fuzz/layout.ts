@@ -2,7 +2,7 @@
 // looking for the first byte that differs. So it holds for every wire generation, in either byte order.
 // In: a wire generation. Out: offsets. Must not know: any layout.
 
-import { writeU32 } from '../../wire/cursor.js'
+import { writeU32 } from '../../base/wire/cursor.js'
 import {
   createCommitEntry,
   createCommitToken,
@@ -11,7 +11,7 @@ import {
   createOrfToken,
   MessageType,
   type WireGeneration,
-} from '../../wire/generation.js'
+} from '../../base/wire/generation.js'
 import type { Kind } from './captures.js'
 
 /** A count in the fixed part of a message, and the length of what it counts. */

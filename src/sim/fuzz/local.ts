@@ -6,7 +6,7 @@
 // and in a regular configuration none left out). Counted: two packets delivered under one number of one ring (D4), and
 // members of one transitional configuration that delivered different numbers of packets (D2).
 
-import { type ConfigurationChange, type RingIdentity, ringText } from '../../totem/types.js'
+import { type ConfigurationChange, type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { GroupChecker } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import type { Referee } from './ring.js'

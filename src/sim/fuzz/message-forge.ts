@@ -2,7 +2,6 @@
 // by field. In: a kind of message, values of fields. Out: its bytes, in the buffer of the datagram that is being made.
 // Must not know: who gets them, and what is wrong with them on purpose.
 
-import { ORDINARY, WRAPPER } from '../../totem/receive-log.js'
 import {
   createCommitEntry,
   createCommitToken,
@@ -14,7 +13,8 @@ import {
   FRAME_SIZE_MAX,
   MessageType,
   type WireGeneration,
-} from '../../wire/generation.js'
+} from '../../base/wire/generation.js'
+import { ORDINARY, WRAPPER } from '../../engine/totem/receive-log.js'
 import type { Prng } from '../prng.js'
 import type { Kind } from './captures.js'
 import type { PayloadForge } from './payload.js'

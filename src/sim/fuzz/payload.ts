@@ -2,7 +2,7 @@
 // true and absurd, and in them messages of the barrier and of every service, known or not. In: chance, names and rings
 // that were seen. Out: bytes behind a multicast header. Must not know: how they get onto the ring.
 
-import { CMAP_MCAST_LENGTH_MAX, CmapReason, writeCmapMcast } from '../../wire/cmap.js'
+import { CMAP_MCAST_LENGTH_MAX, CmapReason, writeCmapMcast } from '../../base/wire/cmap.js'
 import {
   CPG_DOWN_LIST_LENGTH,
   CPG_NAME_MAX,
@@ -15,9 +15,9 @@ import {
   writeCpgMcastHeader,
   writeCpgPartialMcastHeader,
   writeCpgProc,
-} from '../../wire/cpg.js'
-import { writeU16, writeU32 } from '../../wire/cursor.js'
-import { createRingId, type WireGeneration } from '../../wire/generation.js'
+} from '../../base/wire/cpg.js'
+import { writeU16, writeU32 } from '../../base/wire/cursor.js'
+import { createRingId, type WireGeneration } from '../../base/wire/generation.js'
 import {
   GROUP_SERVICES,
   GROUP_SYNC,
@@ -26,10 +26,10 @@ import {
   writeGroupHeader,
   writePacketHeader,
   writePieceLength,
-} from '../../wire/pg.js'
-import { messageId, SERVICE_COUNT_MAX, SERVICE_HEADER_LENGTH, writeServiceHeader } from '../../wire/service.js'
-import { type ServiceWire, serviceWireOf } from '../../wire/service-wire.js'
-import { SERVICE_BUILD_ENTRIES_MAX, SyncMessage, writeBarrier, writeServiceBuild } from '../../wire/sync.js'
+} from '../../base/wire/pg.js'
+import { messageId, SERVICE_COUNT_MAX, SERVICE_HEADER_LENGTH, writeServiceHeader } from '../../base/wire/service.js'
+import { type ServiceWire, serviceWireOf } from '../../base/wire/service-wire.js'
+import { SERVICE_BUILD_ENTRIES_MAX, SyncMessage, writeBarrier, writeServiceBuild } from '../../base/wire/sync.js'
 import type { Values } from './values.js'
 
 /** What a forged packet is about, as the attack counts it. */

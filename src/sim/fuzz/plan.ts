@@ -1,8 +1,8 @@
 // What a ring under attack consists of, chosen by the seed: its members, their byte orders, timers, where it counts
 // from.
 
-import type { TotemParameters } from '../../totem/parameters.js'
-import type { LegacyName } from '../../wire/legacy-behaviour.js'
+import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
 import { QUIET_NETWORK } from '../network.js'
 import type { Prng } from '../prng.js'
 import { NEAR_WRAP, SHORT_TIMERS } from '../scenario.js'

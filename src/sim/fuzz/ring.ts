@@ -2,12 +2,12 @@
 // and a way to hand any node any bytes. In: a plan, a referee who is told everything that nodes tell. Out: what the
 // ring did. Must not know: who attacks, how, and what is right.
 
-import { ClusterNode } from '../../node/node.js'
-import { hashBytes } from '../../recorder/payload-hash.js'
-import type { TotemParameters } from '../../totem/parameters.js'
-import type { ConfigurationChange, RingIdentity, TotemObserver } from '../../totem/types.js'
-import type { WireGeneration } from '../../wire/generation.js'
-import type { LegacyName } from '../../wire/legacy-behaviour.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
+import { ClusterNode } from '../../engine/node/node.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
+import type { ConfigurationChange, RingIdentity, TotemObserver } from '../../engine/totem/types.js'
+import { hashBytes } from '../../runtime/recorder/payload-hash.js'
 import { EventSchedule } from '../event-schedule.js'
 import { carryOut, type Fault, type FaultTarget } from '../faults.js'
 import { type HostEvents, SimHost } from '../host.js'

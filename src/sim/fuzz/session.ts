@@ -13,9 +13,9 @@
 //                                                                   next configuration on all checkers again
 //   all        no exception, nothing written into datagrams, no endless loop, queues and stores within their bounds
 
-import type { WireGeneration } from '../../wire/generation.js'
-import type { LegacyName } from '../../wire/legacy-behaviour.js'
-import { packetLength } from '../../wire/pg.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
+import { packetLength } from '../../base/wire/pg.js'
 import type { GroupChecker } from '../checker/groups.js'
 import { ReplicaChecker } from '../checker/replicas.js'
 import type { SimHost } from '../host.js'

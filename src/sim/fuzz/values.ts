@@ -1,7 +1,7 @@
 // The numbers that a forger writes into messages: between true and absurd, more often near the true ones, because those
 // get further. In: chance, what was captured. Out: node ids, lists of them, ring ids, sequence numbers, integers.
 
-import { writeU32 } from '../../wire/cursor.js'
+import { writeU32 } from '../../base/wire/cursor.js'
 import {
   copyRingId,
   PROCESSOR_COUNT_MAX,
@@ -9,7 +9,7 @@ import {
   RETRANSMIT_ENTRIES_MAX,
   type RingId,
   type WireGeneration,
-} from '../../wire/generation.js'
+} from '../../base/wire/generation.js'
 import type { Prng } from '../prng.js'
 import type { Captures } from './captures.js'
 

@@ -1,7 +1,7 @@
 // The judge of recordings: sorts lives into engines and groups of members, has each kind judged, and writes the report.
 // In: lives as the reader gives them. Out: verdicts, and their text.
 
-import type { EngineLife, Life, MemberLife } from '../../recorder/reader.js'
+import type { EngineLife, Life, MemberLife } from '../../runtime/recorder/reader.js'
 import { judgeEngines } from './engine.js'
 import { judgeMembers } from './member.js'
 import type { TraceViolation, Verdict } from './verdict.js'

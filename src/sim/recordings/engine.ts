@@ -13,9 +13,9 @@
 // What nodes without a recording did is known by its effects only. Their packets count as numbered where the first
 // receiver has them; that nobody saw such a node install, deliver or number something proves nothing.
 
-import type { EngineEvent } from '../../recorder/format.js'
-import type { EngineLife } from '../../recorder/reader.js'
-import { type RingIdentity, ringText } from '../../totem/types.js'
+import { type RingIdentity, ringText } from '../../engine/totem/types.js'
+import type { EngineEvent } from '../../runtime/recorder/format.js'
+import type { EngineLife } from '../../runtime/recorder/reader.js'
 import { Checker } from '../checker/checker.js'
 import { NOBODY, type Process } from '../checker/model.js'
 import { historiesOf, type NodeHistory } from './history.js'

@@ -3,9 +3,9 @@
 // before its first recorded configuration, between two lives, around a gap, and from the last configuration before a
 // recording was cut off.
 
-import type { EndKind, EngineEvent } from '../../recorder/format.js'
-import { type EngineLife, isCutOff } from '../../recorder/reader.js'
-import { ringText } from '../../totem/types.js'
+import { ringText } from '../../engine/totem/types.js'
+import type { EndKind, EngineEvent } from '../../runtime/recorder/format.js'
+import { type EngineLife, isCutOff } from '../../runtime/recorder/reader.js'
 import { TraceError } from './verdict.js'
 
 export interface Stretch {

@@ -3,8 +3,8 @@
 // change may lack it, with what was packed behind it (withoutStraddlers). Messages that no recorder made carry no
 // counter and cannot be told apart; they are counted and not judged.
 
-import { isCutOff, type MemberLife } from '../../recorder/reader.js'
-import { ringText } from '../../totem/types.js'
+import { ringText } from '../../engine/totem/types.js'
+import { isCutOff, type MemberLife } from '../../runtime/recorder/reader.js'
 import { TraceError, type TraceViolation, type Verdict, verdictOn } from './verdict.js'
 
 interface Message {

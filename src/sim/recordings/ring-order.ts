@@ -1,7 +1,7 @@
 // The packets of one ring in the order of their sequence numbers, as far as any recording shows them, and how many of
 // them the merge has passed. Sequence numbers wrap; they are counted from one that was seen.
 
-import type { RingIdentity } from '../../totem/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
 
 /** No ring has more packets under way than its window, a few hundred; a wider hole is no hole but another number. */
 const HOLE_MAX = 1 << 16

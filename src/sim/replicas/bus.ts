@@ -3,7 +3,7 @@
 // and gaps. No Totem, no process groups: thousands of histories a minute. In: single steps, each of one node. Out:
 // events for the programs of the nodes.
 
-import type { ReplicaAddress } from '../../replica/replica-id.js'
+import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
 
 /** What a program in the group is told. */

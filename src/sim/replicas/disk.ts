@@ -2,9 +2,14 @@
 // replica dies is lost, but for a beginning of it. In: writes, moments in which some of them are done. Out: how far the
 // log is stored; after a restart, what there is.
 
-import type { ReplicaImage, ReplicaStorage, SavedReplica, StoredEntry } from '../../replica/journal.js'
-import type { ReplicaId } from '../../replica/replica-id.js'
-import { NO_TERM, type Term } from '../../replica/term.js'
+import type {
+  ReplicaImage,
+  ReplicaStorage,
+  SavedReplica,
+  StoredEntry,
+} from '../../library/replication/consensus/journal.js'
+import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
+import { NO_TERM, type Term } from '../../library/replication/consensus/term.js'
 
 type Write =
   | { readonly kind: 'entry'; readonly stored: StoredEntry }

@@ -1,9 +1,9 @@
 // The disks of all nodes in one history: of which kind they are, who writes where, what goes wrong with them. In:
 // replicas that start and die. Out: directories. Has chance of its own: without disks, a history stays as it was.
 
-import type { CommitCore } from '../../replica/core.js'
-import { type ReplicaId, sameReplica } from '../../replica/replica-id.js'
-import { majorityOf } from '../../replica/voters.js'
+import type { CommitCore } from '../../library/replication/consensus/core.js'
+import { type ReplicaId, sameReplica } from '../../library/replication/consensus/replica-id.js'
+import { majorityOf } from '../../library/replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { SimDirectory } from './disk.js'
 

@@ -1,12 +1,12 @@
 // One program with a replica on the idealised ring. Its state says which one it is, and after how many entries. In:
 // events from its inbox, in its own time. Out: messages; what it committed, to the judge.
 
-import type { AttendanceChange } from '../../replica/attendance.js'
-import { ConfirmedDelivery } from '../../replica/confirmed/delivery.js'
-import type { CommitOutput } from '../../replica/context.js'
-import { CommitCore } from '../../replica/core.js'
-import { type CommittedEntry, EntryKind, type LogEntry } from '../../replica/log.js'
-import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../replica/replica-id.js'
+import type { AttendanceChange } from '../../library/replication/consensus/attendance.js'
+import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
+import type { CommitOutput } from '../../library/replication/consensus/context.js'
+import { CommitCore } from '../../library/replication/consensus/core.js'
+import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/replication/consensus/log.js'
+import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../library/replication/consensus/replica-id.js'
 import type { BusEvent, BusProgram } from './bus.js'
 import type { SimDirectory } from './disk.js'
 import type { CommitJudge, JudgedReplica, StateContent } from './judge.js'

@@ -3,9 +3,9 @@
 // random moment. Then all is repaired, and commands have to be committed again. In: a seed. Out: the first violation,
 // if there is one, and what the history had in it.
 
-import { FIRST_WITNESS } from '../../replica/replica-id.js'
-import { compareTerms } from '../../replica/term.js'
-import { blockingOf, majorityOf } from '../../replica/voters.js'
+import { FIRST_WITNESS } from '../../library/replication/consensus/replica-id.js'
+import { compareTerms } from '../../library/replication/consensus/term.js'
+import { blockingOf, majorityOf } from '../../library/replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { type BusHost, SafeBus } from './bus.js'
 import { SimDisks } from './disks.js'

@@ -1,8 +1,8 @@
 // Makes a timeline out of a run: events in, phases, faults, marks and packets of every lane out, as plain data.
 // Bounded: what exceeds the limits below is left out, and the timeline says so. Must not know: how any of it is drawn.
 
-import type { TotemEvent } from '../../totem/events.js'
-import type { ConfigurationChange } from '../../totem/types.js'
+import type { TotemEvent } from '../../engine/totem/events.js'
+import type { ConfigurationChange } from '../../engine/totem/types.js'
 import { describeDamage } from '../disk.js'
 import { describeFault, type Fault } from '../faults.js'
 import type { SimEvent } from '../observe.js'

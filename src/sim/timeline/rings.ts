@@ -2,7 +2,7 @@
 // among those that no node stands in at that moment, so that what is on the screen together differs, and equal runs
 // look alike. Must not know: how colours look.
 
-import { type RingIdentity, ringText } from '../../totem/types.js'
+import { type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { PALETTE_SIZE, type TimelineRing } from './page/data.js'
 
 /** Each strong and pale. */

@@ -1,9 +1,9 @@
 // What a node with the services votequorum and quorum answers, in the form in which the model does.
 
-import type { LiveMap } from '../../services/cmap/live-map.js'
-import type { QuorumService } from '../../services/quorum/service.js'
-import type { VotequorumService } from '../../services/votequorum/service.js'
-import { NodeFlag } from '../../wire/votequorum.js'
+import { NodeFlag } from '../../base/wire/votequorum.js'
+import type { LiveMap } from '../../engine/services/cmap/live-map.js'
+import type { QuorumService } from '../../engine/services/quorum/service.js'
+import type { VotequorumService } from '../../engine/services/votequorum/service.js'
 import type { NodeAnswer } from './history.js'
 
 /** `results` of requests, and expected votes `told` to a tracker, since the last step. */

@@ -2,12 +2,12 @@
 // order, and every synchronisation goes through its steps. No Totem, no packets, no barriers: thousands of histories a
 // minute. In: a history, step by step. Out: what every node answers. How it goes on real rings: the rest of sim/.
 
-import type { LiveMap } from '../../services/cmap/live-map.js'
-import { QuorumService } from '../../services/quorum/service.js'
-import type { RingPort } from '../../services/types.js'
-import { VotequorumService, type VotequorumServiceOptions } from '../../services/votequorum/service.js'
-import { checkServiceMessage, functionOf } from '../../wire/service.js'
-import { SERVICE_WIRE } from '../../wire/service-wire.js'
+import { checkServiceMessage, functionOf } from '../../base/wire/service.js'
+import { SERVICE_WIRE } from '../../base/wire/service-wire.js'
+import type { LiveMap } from '../../engine/services/cmap/live-map.js'
+import { QuorumService } from '../../engine/services/quorum/service.js'
+import type { RingPort } from '../../engine/services/types.js'
+import { VotequorumService, type VotequorumServiceOptions } from '../../engine/services/votequorum/service.js'
 import { answerOf } from './answers.js'
 import { configMap, reload } from './config-map.js'
 import type { ClusterConfig, NodeAnswer, Step } from './history.js'

@@ -1,8 +1,8 @@
 // A configuration of a history as the configuration map has it, and a reload of another one.
 
-import type { MapValue } from '../../config/map.js'
-import { LiveMap } from '../../services/cmap/live-map.js'
-import { CsError } from '../../services/errors.js'
+import { CsError } from '../../base/cs-errors.js'
+import type { MapValue } from '../../engine/config/map.js'
+import { LiveMap } from '../../engine/services/cmap/live-map.js'
 import type { ClusterConfig } from './history.js'
 
 const RELOAD_IN_PROGRESS = 'config.totemconfig_reload_in_progress'

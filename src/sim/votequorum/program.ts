@@ -1,14 +1,14 @@
 // The one program of a node in a history: it asks, keeps results, and tracks. In: requests. Out: results, expected
 // votes that it was told of.
 
-import type { LiveMap } from '../../services/cmap/live-map.js'
-import { CsError } from '../../services/errors.js'
-import type { Client } from '../../services/library.js'
-import type { VotequorumService } from '../../services/votequorum/service.js'
-import { readS32, readU32 } from '../../wire/cursor.js'
-import { TrackFlag } from '../../wire/quorum-ipc.js'
-import { RESPONSE_HEADER_LENGTH, responseError } from '../../wire/service.js'
-import { VotequorumEvent, VotequorumRequest, writeVotequorumRequest } from '../../wire/votequorum-ipc.js'
+import { CsError } from '../../base/cs-errors.js'
+import { readS32, readU32 } from '../../base/wire/cursor.js'
+import { TrackFlag } from '../../base/wire/quorum-ipc.js'
+import { RESPONSE_HEADER_LENGTH, responseError } from '../../base/wire/service.js'
+import { VotequorumEvent, VotequorumRequest, writeVotequorumRequest } from '../../base/wire/votequorum-ipc.js'
+import type { LiveMap } from '../../engine/services/cmap/live-map.js'
+import type { Client } from '../../engine/services/library.js'
+import type { VotequorumService } from '../../engine/services/votequorum/service.js'
 import type { Request } from './history.js'
 
 const LITTLE = true

@@ -2,7 +2,7 @@
 // nothing but votes decides, what must never happen is looked for without the model. In: a history. Out: the first
 // fault, if there is one, and what the history had in it.
 
-import { QuorumConfigurationError } from '../../services/quorum/provider.js'
+import { QuorumConfigurationError } from '../../engine/services/quorum/provider.js'
 import { IdealCluster, type ServiceFactory } from './cluster.js'
 import { type NodeAnswer, showAnswer, type VoteHistory } from './history.js'
 import { VotequorumModel } from './model.js'

@@ -3,10 +3,7 @@
 // things at random times. In: what a simulated host gives its node. Out: faults. So rings, losses and crashes are real,
 // and the model needs to know nothing of them.
 
-import { ClusterNode } from '../../node/node.js'
-import type { TrackingStore, VotequorumService } from '../../services/votequorum/service.js'
-import { ringText } from '../../totem/types.js'
-import { checkServiceMessage, functionOf, ServiceId, serviceOf } from '../../wire/service.js'
+import { checkServiceMessage, functionOf, ServiceId, serviceOf } from '../../base/wire/service.js'
 import {
   createNodeInfo,
   NodeFlag,
@@ -16,7 +13,10 @@ import {
   readQdeviceReg,
   readReconfigure,
   VotequorumFunction,
-} from '../../wire/votequorum.js'
+} from '../../base/wire/votequorum.js'
+import { ClusterNode } from '../../engine/node/node.js'
+import type { TrackingStore, VotequorumService } from '../../engine/services/votequorum/service.js'
+import { ringText } from '../../engine/totem/types.js'
 import type { Prng } from '../prng.js'
 import type { HostServices, SimNode, SimNodeConfig } from '../sim-node.js'
 import { answerOf } from './answers.js'

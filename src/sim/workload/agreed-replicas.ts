@@ -1,10 +1,10 @@
 // Simulated replicas that answer when a command is applied: the library's core for them, over agreed delivery. What the
 // copies do and what submitters are told goes to the checker of replicas.
 
-import { NoQuorumError } from '../../client/errors.js'
-import { type MemberChange, toMember, toMemberChange } from '../../client/events.js'
-import { ReplicaCore } from '../../client/replica-core.js'
-import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../services/cpg/types.js'
+import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
+import { NoQuorumError } from '../../library/core/errors.js'
+import { type MemberChange, toMember, toMemberChange } from '../../library/core/events.js'
+import { ReplicaCore } from '../../library/replication/optimistic/replica.js'
 import { Copy } from '../checker/replicas.js'
 import type { SimHost } from '../host.js'
 import type { ReplicaPlan } from '../scenario.js'

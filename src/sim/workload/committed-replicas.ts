@@ -1,11 +1,11 @@
 // Simulated replicas that answer when a command is committed: the library's core for them, over safe delivery. What
 // their machines and submitters are told goes to the checker of committed histories.
 
-import { CommittedCore } from '../../client/committed-core.js'
-import { ClusterError } from '../../client/errors.js'
-import { toMember, toMemberChange } from '../../client/events.js'
-import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../services/cpg/types.js'
-import type { RingIdentity } from '../../totem/types.js'
+import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
+import { ClusterError } from '../../library/core/errors.js'
+import { toMember, toMemberChange } from '../../library/core/events.js'
+import { CommittedCore } from '../../library/replication/majority/replica.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'

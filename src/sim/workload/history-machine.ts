@@ -2,7 +2,7 @@
 // told, as a part of its state. So each state says where in the history it stands. In: commands, changes of the
 // members. Must not know: replicas, groups, time.
 
-import type { ReplicasChange, StateMachine } from '../../client/state-machine.js'
+import type { ReplicasChange, StateMachine } from '../../library/replication/machine/types.js'
 import type { HistoryPlace } from '../checker/committed.js'
 import { hashText } from '../trace.js'
 import { type Applied, AuditedMachine, type MachineName } from './machines.js'

@@ -2,8 +2,8 @@
 // JSON; out: results and digests of the state. Both keep, as part of the state, the last command of every submitter, so
 // that a command applied twice shows wherever the state has gone. Must not know: replicas, groups, time.
 
-import type { StateMachine } from '../../client/state-machine.js'
-import { hashBytes } from '../../recorder/payload-hash.js'
+import type { StateMachine } from '../../library/replication/machine/types.js'
+import { hashBytes } from '../../runtime/recorder/payload-hash.js'
 import type { Prng } from '../prng.js'
 import { hashText } from '../trace.js'
 

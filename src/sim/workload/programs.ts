@@ -1,8 +1,8 @@
 // The workload of whole nodes: programs that join closed process groups, send messages of every size singly and in
 // bursts, leave, or die. What they ask for and what they are told goes to the checker of groups.
 
-import { CPG_MAX_ATOMIC_LENGTH, type CpgConnection } from '../../services/cpg/types.js'
-import { CsError, type CsErrorCode } from '../../services/errors.js'
+import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { CPG_MAX_ATOMIC_LENGTH, type CpgConnection } from '../../engine/services/cpg/types.js'
 import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import { LONGEST_MESSAGE, MESSAGE_HEADER_LENGTH, randomPlace, writeMessage } from './message.js'

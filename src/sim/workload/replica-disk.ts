@@ -1,10 +1,10 @@
 // The disk of a node as one replica has it. It writes in its own time; what it has not written when the replica ends is
 // lost. In: what the replica's core stores. Out: how far that is on disk.
 
-import type { StateDirectory } from '../../client/committed-core.js'
-import type { ReplicaImage, SavedReplica, StoredEntry } from '../../replica/journal.js'
-import type { ReplicaId } from '../../replica/replica-id.js'
-import type { Term } from '../../replica/term.js'
+import type { ReplicaImage, SavedReplica, StoredEntry } from '../../library/replication/consensus/journal.js'
+import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
+import type { Term } from '../../library/replication/consensus/term.js'
+import type { StateDirectory } from '../../library/replication/majority/replica.js'
 import type { SimHost } from '../host.js'
 import type { SimDirectory } from '../replicas/disk.js'
 import type { WorkloadContext } from './types.js'

@@ -1,8 +1,8 @@
 // Sends for one simulated replica what its core has to send, as a program would: not from within the event that woke
 // it, and again after a while when the node takes nothing. Joins the group first.
 
-import { CPG_DELIVER_INITIAL_TOTEM_CONF, type CpgConnection } from '../../services/cpg/types.js'
-import { CsError } from '../../services/errors.js'
+import { CsError } from '../../base/cs-errors.js'
+import { CPG_DELIVER_INITIAL_TOTEM_CONF, type CpgConnection } from '../../engine/services/cpg/types.js'
 import type { SimHost } from '../host.js'
 import type { WorkloadContext } from './types.js'
 

@@ -1,8 +1,8 @@
 // What a program is told by its node, on the way to the checker of groups, the trace and the story. In: events of one
 // connection; must not know: what kind of program it is.
 
-import type { CpgAddress, CpgListener, CpgMembershipChange } from '../../services/cpg/types.js'
-import { ringText } from '../../totem/types.js'
+import type { CpgAddress, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
+import { ringText } from '../../engine/totem/types.js'
 import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import type { WorkloadContext } from './types.js'

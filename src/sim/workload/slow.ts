@@ -1,10 +1,13 @@
 // The workload of slow programs: they talk to their node as programs of the library do, through a channel, and take
 // what comes late, a little at a time. Between the node, which hands everything over at once, and such a program stands
-// the executive's side of the channel (executive/local-members.ts): a ring, then a queue, then the end of the
+// the executive's side of the channel (runtime/executive/local-members.ts): a ring, then a queue, then the end of the
 // membership. S6: a program gets, in order, everything that its node told it, until it is told that it was cut off; and
 // it is cut off when, and only when, more than the bound was waiting. What the node tells goes to the checker of
 // groups, as for any program: nobody else may feel anything of it.
 
+import { CsError } from '../../base/cs-errors.js'
+import type { CpgConnection, CpgListener } from '../../engine/services/cpg/types.js'
+import { LocalMembers } from '../../runtime/executive/local-members.js'
 import {
   CHANNEL_WORDS,
   ChannelWord,
@@ -14,12 +17,9 @@ import {
   encodeNodeIds,
   MAX_RECORD_BYTES,
   RequestKind,
-} from '../../executive/channel.js'
-import { LocalMembers } from '../../executive/local-members.js'
-import { RingReader, RingWriter } from '../../ipc/ring-buffer.js'
-import { hashBytes } from '../../recorder/payload-hash.js'
-import type { CpgConnection, CpgListener } from '../../services/cpg/types.js'
-import { CsError } from '../../services/errors.js'
+} from '../../runtime/executive/mailbox.js'
+import { RingReader, RingWriter } from '../../runtime/ipc/ring-buffer.js'
+import { hashBytes } from '../../runtime/recorder/payload-hash.js'
 import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import type { SlowPlan } from '../scenario.js'

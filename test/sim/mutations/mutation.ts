@@ -1,6 +1,6 @@
 // One row of the table of mutations: a way to break the engine, and the property under which the laboratory catches it.
 
-import type { Replacement } from '../../support/mutant-hooks.js'
+import type { Replacement } from '../../support/mutants/mutant-hooks.js'
 import type { SCENARIOS } from './scenarios.js'
 
 export interface Mutation extends Replacement {

@@ -5,9 +5,9 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { runMutant } from '../../support/mutant.js'
-import { mutate } from '../../support/mutant-hooks.js'
-import type { MutantFinding } from '../../support/mutant-worker.js'
+import { runMutant } from '../../support/mutants/mutant.js'
+import { mutate } from '../../support/mutants/mutant-hooks.js'
+import type { MutantFinding } from '../../support/mutants/mutant-worker.js'
 import { COMMITTED } from './committed.js'
 import { CONFIGURATIONS } from './configurations.js'
 import { GROUPS } from './groups.js'
@@ -45,7 +45,7 @@ const SAME_ENGINE: Mutation = {
   words: 'nothing is changed but the words',
   on: 'torn',
   within: 10,
-  file: 'totem/receive-log',
+  file: 'engine/totem/receive-log',
   original: 'if (frame !== null && members.includes(frame.origin))',
   replacement: 'if (members.includes(frame?.origin ?? 0) && frame)',
 }

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { askMutant } from '../../support/mutant.js'
-import type { ReplicaMutantAnswer } from '../../support/replica-mutant-worker.js'
+import { askMutant } from '../../support/mutants/mutant.js'
+import type { ReplicaMutantAnswer } from '../../support/replication/replica-mutant-worker.js'
 import { BROKEN_RULES } from './rules.js'
 import { BROKEN_VIEW_RULES } from './view-rules.js'
 
-const WORKER = fileURLToPath(new URL('../../support/replica-mutant-worker.js', import.meta.url))
+const WORKER = fileURLToPath(new URL('../../support/replication/replica-mutant-worker.js', import.meta.url))
 
 /** Much more than the slowest needs on a busy machine. */
 const TIMEOUT_MS = 300_000

@@ -2,7 +2,7 @@
 
 import type { BrokenRule } from './rules.js'
 
-const FILE = 'replica/confirmed/delivery'
+const FILE = 'library/replication/consensus/confirmed/delivery'
 
 export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   {
@@ -67,7 +67,7 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
     words: 'silent replicas hold up the others',
     shown: 'a stopped program that remembers, and others that restart empty',
     deliveries: ['agreed'],
-    file: 'replica/confirmed/view',
+    file: 'library/replication/consensus/confirmed/view',
     original: 'const isSilent = !member.isHeard',
     replacement: 'const isSilent = false',
   },
@@ -75,7 +75,7 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
     words: 'a replica that was left out gets no more time than before',
     shown: 'messages of a replica that take long',
     deliveries: ['agreed'],
-    file: 'replica/confirmed/roster',
+    file: 'library/replication/consensus/confirmed/roster',
     original: 'Math.min(2 * this.patienceWith(replica), MAX_PATIENCE)',
     replacement: '1',
   },
@@ -104,14 +104,14 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   {
     words: 'places count on when others join',
     shown: 'members that come, go and stop in any order',
-    file: 'replica/confirmed/view',
+    file: 'library/replication/consensus/confirmed/view',
     original: 'member.confirmed -= shift;',
     replacement: '',
   },
   {
     words: 'a process counts as the one that had its address before',
     shown: 'members that come, go and stop in any order',
-    file: 'replica/confirmed/roster',
+    file: 'library/replication/consensus/confirmed/roster',
     original: 'return !this.#incarnations.has(key) || this.#incarnations.get(key) === replica.incarnation;',
     replacement: 'return true;',
   },

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { type Cluster, connect } from '../../../src/index.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { amfModel } from '../../support/amf-models.js'
-import { Child } from '../../support/child.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import { amfModel } from '../../support/availability/amf-models.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { Child } from '../../support/processes/child.js'
 
 const AMF = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
 const PREFIX = `corosync-amf-${process.pid}-`

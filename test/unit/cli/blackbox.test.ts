@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { blackbox } from '../../../src/cli/blackbox.js'
-import { FlightRecorder } from '../../../src/log/flight-recorder.js'
-import { flightSample } from '../../support/flight-samples.js'
-import { runTool } from '../../support/run-tool.js'
+import { FlightRecorder } from '../../../src/runtime/log/flight-recorder.js'
+import { flightSample } from '../../support/captures/flight-samples.js'
+import { runTool } from '../../support/tools/run-tool.js'
 
 const own = { ...process.env }
 let folder = ''

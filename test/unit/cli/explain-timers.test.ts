@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { explain } from '../../../src/cli/explain.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { runTool } from '../../support/run-tool.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { runTool } from '../../support/tools/run-tool.js'
 
 const EXPLAIN = fileURLToPath(new URL('../../../../bin/corosync-explain', import.meta.url))
 

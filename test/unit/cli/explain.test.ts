@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { explain } from '../../../src/cli/explain.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { runTool } from '../../support/run-tool.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { runTool } from '../../support/tools/run-tool.js'
 
 const HOURS = 5 * 3_600_000
 

@@ -6,14 +6,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, beforeEach, describe, it } from 'node:test'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { hostNames } from '../../../src/cli/host-names.js'
 import type { QuorumReport, Voter } from '../../../src/cli/quorum-report.js'
 import { type ReportStyle, reportLines, voterLines } from '../../../src/cli/quorum-text.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
-import type { VoteInfo } from '../../../src/client/votequorum.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { runTool } from '../../support/run-tool.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import type { VoteInfo } from '../../../src/library/core/votequorum.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { runTool } from '../../support/tools/run-tool.js'
 
 const DEVICE = { name: 'Device', votes: 0, registered: false, alive: false, castsVote: false, masterWins: false }
 const STYLE: ReportStyle = {

@@ -23,7 +23,7 @@ import { replaceFile } from '../../../src/cli/replace-file.js'
 import { saveScenario } from '../../../src/cli/sim/scenario-file.js'
 import { writeStateFile } from '../../../src/cli/sim/state-file.js'
 import { PidFile } from '../../../src/daemon/pid-file.js'
-import { runTool } from '../../support/run-tool.js'
+import { runTool } from '../../support/tools/run-tool.js'
 
 let folder: string
 let file: string

@@ -6,6 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { type Cluster, connect } from '../../../src/index.js'
 import {
   SA_AIS_OK,
@@ -16,10 +17,9 @@ import {
   saCkptInitialize,
   saUseCluster,
 } from '../../../src/sa.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { Child } from '../../support/child.js'
-import { freeTcpPort } from '../../support/free-port.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { Child } from '../../support/processes/child.js'
+import { freeTcpPort } from '../../support/processes/free-port.js'
 
 const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
 const PREFIX = `corosync-services-${process.pid}-`

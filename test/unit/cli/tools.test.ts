@@ -14,8 +14,8 @@ import { keygen } from '../../../src/cli/keygen.js'
 import { notifyd } from '../../../src/cli/notifyd.js'
 import { quorumtool } from '../../../src/cli/quorumtool.js'
 import type { Tool } from '../../../src/cli/tool.js'
-import { runTool } from '../../support/run-tool.js'
-import { type Block, commandWords, loadToolTranscript } from '../../support/tool-transcript.js'
+import { runTool } from '../../support/tools/run-tool.js'
+import { type Block, commandWords, loadToolTranscript } from '../../support/tools/tool-transcript.js'
 
 const TOOLS: Readonly<Record<string, Tool>> = {
   'corosync-cfgtool': cfgtool,

@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { configurationText } from '../../../src/client/node-description.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { Child } from '../../support/child.js'
-import { freeUdpPort } from '../../support/free-port.js'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { configurationText } from '../../../src/library/embedded/node-description.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 const WAIT_MS = 30_000

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { check } from '../../../src/cli/sim/check.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { Child } from '../../support/child.js'
-import { freeUdpPort } from '../../support/free-port.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const corosync = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
-const rash = fileURLToPath(new URL('../../support/real-corosync.js', import.meta.url))
+const rash = fileURLToPath(new URL('../../support/daemon/real-corosync.js', import.meta.url))
 const READY = /Completed service synchronization, ready to provide service\./
 /** From the wish to the end of the process, on a busy machine. */
 const END_MS = 3000

@@ -13,11 +13,11 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
+import { readFlightData } from '../../../src/base/wire/flight-data.js'
 import { FlightFiles } from '../../../src/daemon/flight-files.js'
-import { FlightRecorder } from '../../../src/log/flight-recorder.js'
-import { Logger } from '../../../src/log/logger.js'
-import { DEFAULT_LOGGING } from '../../../src/log/settings.js'
-import { readFlightData } from '../../../src/wire/flight-data.js'
+import { FlightRecorder } from '../../../src/runtime/log/flight-recorder.js'
+import { Logger } from '../../../src/runtime/log/logger.js'
+import { DEFAULT_LOGGING } from '../../../src/runtime/log/settings.js'
 
 const EARLIER = 'fdata-2025-11-20T11:37:15-4711'
 

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { release } from 'node:os'
 import { describe, it } from 'node:test'
-import { hostOpenSsl } from '../../../src/sys/host-openssl.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { knetDaemon, opensslPolicy, WAIT_MS } from '../../support/knet-daemon.js'
+import { hostOpenSsl } from '../../../src/base/sys/host-openssl.js'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { knetDaemon, opensslPolicy, WAIT_MS } from '../../support/daemon/knet-daemon.js'
 
 const NO_BINDING = isSupportedPlatform() ? false : 'needs the binding'
 const NO_OPENSSL = NO_BINDING || (hostOpenSsl() === undefined && "needs the host's OpenSSL 3")
@@ -71,7 +71,7 @@ describe('a daemon under --jitless', { skip: NO_BINDING }, () => {
 
   const hasMdwe = release().localeCompare('6.3', 'en', { numeric: true }) >= 0
   it('serves clients where memory cannot become executable', { skip: !hasMdwe && 'needs Linux 6.3' }, async t => {
-    const deny = new URL('../../support/deny-write-execute.js', import.meta.url)
+    const deny = new URL('../../support/daemon/deny-write-execute.js', import.meta.url)
     const { start, reload } = await knetDaemon(t, '', { NODE_OPTIONS: `--jitless --import ${deny}` })
     const daemon = await start(NSS)
     assert.match(daemon.stderr, /warning .*MemoryDenyWriteExecute\), so it has no SIGBUS handler/)

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { absoluteLogFiles, LiveConfiguration } from '../../../src/daemon/live-configuration.js'
-import { LogFilter } from '../../../src/log/filter.js'
-import { Logger } from '../../../src/log/logger.js'
-import type { MapEntry } from '../../../src/services/cfg/types.js'
-import { configured } from '../../support/config-host.js'
+import type { MapEntry } from '../../../src/engine/services/cfg/types.js'
+import { LogFilter } from '../../../src/runtime/log/filter.js'
+import { Logger } from '../../../src/runtime/log/logger.js'
+import { configured } from '../../support/engine/config-host.js'
 
 let folder: string
 let logger: Logger

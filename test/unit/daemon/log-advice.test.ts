@@ -6,9 +6,9 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { securedDatagrams } from '../../support/legacy-captures.js'
-import { READY, SingleDaemon } from '../../support/single-daemon.js'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { securedDatagrams } from '../../support/captures/legacy-captures.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const SENDER = '127.0.0.2'
@@ -25,7 +25,7 @@ describe('a daemon with fileline and function_name', { skip }, () => {
     const { child } = await started(t, { more: 'logging {\nfileline: on\nfunction_name: on\n}\n' })
     for (const [folder, origin, text] of [
       ['daemon', 'start.js:banner', 'Corosync built-in features'],
-      ['node', 'totem-log.js:write', 'A new membership'],
+      ['engine/node', 'totem-log.js:write', 'A new membership'],
     ] as const) {
       const line = new RegExp(`\\] ${origin}:(\\d+) ${text}`).exec(child.stderr)?.[1]
       assert.ok(line !== undefined, child.stderr)

@@ -8,11 +8,11 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
 import { ConfigurationError, startNode } from '../../../src/index.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { Child } from '../../support/child.js'
-import { freeUdpPort } from '../../support/free-port.js'
-import { READY } from '../../support/single-daemon.js'
+import { READY } from '../../support/daemon/single-daemon.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const TOO_MANY = /The nodelist has 385 nodes; a ring can have 384/
 /** Only a failing test waits this long. */

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, wri
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { lockFile } from '../../../src/base/sys/thread.js'
 import { PidFile } from '../../../src/daemon/pid-file.js'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { lockFile } from '../../../src/sys/thread.js'
 
 let folder: string
 let path: string
@@ -55,7 +55,7 @@ describe('its lock', { skip: isSupportedPlatform() ? false : 'needs the binding'
     const tryLock = () => {
       const program = `
         import { openSync } from 'node:fs'
-        import { lockFile } from ${JSON.stringify(new URL('../../../src/sys/thread.js', import.meta.url).href)}
+        import { lockFile } from ${JSON.stringify(new URL('../../../src/base/sys/thread.js', import.meta.url).href)}
         process.stdout.write(String(lockFile(openSync(process.argv[1], 'r+'))))`
       return spawnSync(process.execPath, ['--input-type=module', '-e', program, path], { encoding: 'utf8' }).stdout
     }

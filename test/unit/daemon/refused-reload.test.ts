@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { knetDaemon, type Lines, opensslPolicy, WAIT_MS } from '../../support/knet-daemon.js'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { knetDaemon, type Lines, opensslPolicy, WAIT_MS } from '../../support/daemon/knet-daemon.js'
 
 const ERROR_KEY = 'config.reload_error_message'
 

@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { programPath, ServicePrograms } from '../../../src/daemon/service-programs.js'
-import { Logger } from '../../../src/log/logger.js'
-import { DEFAULT_LOGGING } from '../../../src/log/settings.js'
-import { Child } from '../../support/child.js'
+import { Logger } from '../../../src/runtime/log/logger.js'
+import { DEFAULT_LOGGING } from '../../../src/runtime/log/settings.js'
+import { Child } from '../../support/processes/child.js'
 
-const scriptedDaemon = fileURLToPath(new URL('../../support/scripted-daemon.js', import.meta.url))
+const scriptedDaemon = fileURLToPath(new URL('../../support/daemon/scripted-daemon.js', import.meta.url))
 const PLACE = { file: 'corosync.conf', line: 1, column: 1 }
 
 /** Ends when it is told to, with a word in the file `story`. */

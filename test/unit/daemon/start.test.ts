@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { isSupportedPlatform } from '../../../src/sys/layout.js'
-import { Child } from '../../support/child.js'
-import { UnixReceiver } from '../../support/unix-receiver.js'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
+import { Child } from '../../support/processes/child.js'
 
-const program = fileURLToPath(new URL('../../support/scripted-corosync.js', import.meta.url))
+const program = fileURLToPath(new URL('../../support/daemon/scripted-corosync.js', import.meta.url))
 const isRoot = process.geteuid?.() === 0
 const NOBODY = 65534
 const END_TIMEOUT_MS = 10_000

@@ -7,8 +7,8 @@ import { connect, createServer, type Socket } from 'node:net'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 import { FRESH_MS, STATUS_CONNECTIONS_MAX, StatusServer } from '../../../src/daemon/status-server.js'
-import type { NodeSnapshot } from '../../../src/observe/snapshot.js'
-import { RECORD, SNAPSHOT } from '../../support/snapshot.js'
+import type { NodeSnapshot } from '../../../src/runtime/observe/snapshot.js'
+import { RECORD, SNAPSHOT } from '../../support/tools/snapshot.js'
 
 function freePort(): Promise<number> {
   return new Promise(resolve => {

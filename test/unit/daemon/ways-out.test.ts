@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { readFlightData } from '../../../src/base/wire/flight-data.js'
 import { LEAVE_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../../src/daemon/daemon.js'
-import { readFlightData } from '../../../src/wire/flight-data.js'
-import { Child } from '../../support/child.js'
-import type { Script } from '../../support/scripted-executive.js'
+import type { Script } from '../../support/daemon/scripted-executive.js'
+import { Child } from '../../support/processes/child.js'
 
-const program = fileURLToPath(new URL('../../support/scripted-daemon.js', import.meta.url))
+const program = fileURLToPath(new URL('../../support/daemon/scripted-daemon.js', import.meta.url))
 /** Time for a process to start and end on a busy machine. */
 const SLACK_MS = 4000
 

@@ -5,8 +5,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../../support/child.js'
-import { freeUdpPort } from '../../support/free-port.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const SOURCES = ['failover.ts', 'failover/node.ts', 'failover/counter.ts']

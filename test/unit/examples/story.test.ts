@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../../support/child.js'
-import { freeUdpPort } from '../../support/free-port.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
 
 const EXAMPLES = new URL('../../../examples/', import.meta.url)
 const STORY = fileURLToPath(new URL('story.js', EXAMPLES))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import { Checker } from '../../../src/sim/checker/checker.js'
-import type { RingIdentity } from '../../../src/totem/types.js'
 
 const NO_RING: RingIdentity = { nodeId: 0, seq: 0 }
 

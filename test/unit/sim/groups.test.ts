@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type CpgAddress, CpgReason, type CpgReasonCode } from '../../../src/services/cpg/types.js'
+import { type CpgAddress, CpgReason, type CpgReasonCode } from '../../../src/engine/services/cpg/types.js'
 import { Checker } from '../../../src/sim/checker/checker.js'
 import { GroupChecker, type Session } from '../../../src/sim/checker/groups.js'
 import { writeMessage } from '../../../src/sim/workload/message.js'

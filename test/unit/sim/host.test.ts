@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { createGeneration3 } from '../../../src/base/wire/generation3.js'
 import { EventSchedule } from '../../../src/sim/event-schedule.js'
 import { type HostEvents, SimHost } from '../../../src/sim/host.js'
 import { type Datagram, Network, QUIET_NETWORK } from '../../../src/sim/network.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { SHORT_TIMERS } from '../../../src/sim/scenario.js'
 import type { HostServices, SimNode } from '../../../src/sim/sim-node.js'
-import { createGeneration3 } from '../../../src/wire/generation3.js'
 
 const NODE_IDS = [1, 2]
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Process } from '../../../src/sim/checker/model.js'
 import { SafeChecker } from '../../../src/sim/checker/safe.js'
-import { RING, Rotation } from '../../support/rotation.js'
+import { RING, Rotation } from '../../support/sim/rotation.js'
 
 class SafeRotation extends Rotation {
   readonly safe = new SafeChecker(this.checker.model, this.tokens)

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { LEGACY_NAMES } from '../../../src/base/wire/legacy-behaviour.js'
 import { loadScenario } from '../../../src/cli/sim/scenario-file.js'
 import { QUIET_NETWORK } from '../../../src/sim/network.js'
 import { DataError } from '../../../src/sim/plain-data.js'
 import { generateScenario, SHORT_TIMERS, TRANSPORTS } from '../../../src/sim/scenario.js'
 import { readScenario } from '../../../src/sim/scenario-file.js'
-import { LEGACY_NAMES } from '../../../src/wire/legacy-behaviour.js'
 
 // biome-ignore lint/suspicious/noExplicitAny: what a test does to it is wrong on purpose
 type Wrong = any

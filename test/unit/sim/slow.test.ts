@@ -3,16 +3,16 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { LocalMembers } from '../../../src/executive/local-members.js'
-import type { CpgListener } from '../../../src/services/cpg/types.js'
-import { CsError } from '../../../src/services/errors.js'
+import { CsError } from '../../../src/base/cs-errors.js'
+import { createGeneration3 } from '../../../src/base/wire/generation3.js'
+import type { CpgListener } from '../../../src/engine/services/cpg/types.js'
+import { LocalMembers } from '../../../src/runtime/executive/local-members.js'
 import { factoryFor } from '../../../src/sim/run.js'
 import type { SlowPlan } from '../../../src/sim/scenario.js'
 import { generateScenario } from '../../../src/sim/scenario.js'
 import { Simulation } from '../../../src/sim/simulation.js'
 import { SlowProgram } from '../../../src/sim/workload/slow.js'
 import type { WorkloadContext } from '../../../src/sim/workload/types.js'
-import { createGeneration3 } from '../../../src/wire/generation3.js'
 
 const PLAN: SlowPlan = { takeMs: 100, takeEvents: 1, ringBytes: 1024, maxQueuedBytes: 10_000 }
 

@@ -1,9 +1,9 @@
 // The story of a run: what is told at once, what is summed up, and when the sums are told.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { TotemEvent } from '../../../src/engine/totem/events.js'
 import type { SimEvent, SimEventBody } from '../../../src/sim/observe.js'
 import { Narrator, type StoryDetail } from '../../../src/sim/story.js'
-import type { TotemEvent } from '../../../src/totem/events.js'
 
 const RING = { nodeId: 1, seq: 0x14 }
 

@@ -4,7 +4,7 @@ import type { Process } from '../../../src/sim/checker/model.js'
 import { quietOf } from '../../../src/sim/checker/rest.js'
 import { QUIET_NETWORK } from '../../../src/sim/network.js'
 import { SHORT_TIMERS } from '../../../src/sim/scenario.js'
-import { RING, Rotation } from '../../support/rotation.js'
+import { RING, Rotation } from '../../support/sim/rotation.js'
 
 /** The rules of the token that were broken; one of its rings is installed twice, which C3 would not have. */
 function violated(write: (rotation: Rotation, first: Process, second: Process) => void): string[] {

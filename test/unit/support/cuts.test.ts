@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { encodeEvent, encodeHeader, type MemberEvent } from '../../../src/recorder/format.js'
-import type { MemberLife } from '../../../src/recorder/reader.js'
-import { changesOf, inOneRing, membersAgree, patternName, serviceOf } from '../../support/cuts.js'
-import { livesOf } from '../../support/recorded-run.js'
+import { encodeEvent, encodeHeader, type MemberEvent } from '../../../src/runtime/recorder/format.js'
+import type { MemberLife } from '../../../src/runtime/recorder/reader.js'
+import { livesOf } from '../../support/sim/recorded-run.js'
+import { changesOf, inOneRing, membersAgree, patternName, serviceOf } from '../../support/testbed/cuts.js'
 
 describe('configuration changes in a log', () => {
   const c = [

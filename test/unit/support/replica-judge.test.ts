@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { KeyValueCommand } from '../../../src/sim/workload/machines.js'
-import { judgeRecords } from '../../support/replica-process-judge.js'
-import { digestOf } from '../../support/replica-process-machine.js'
-import type { ReplicaRecord } from '../../support/replica-process-records.js'
+import { judgeRecords } from '../../support/replication/replica-process-judge.js'
+import { digestOf } from '../../support/replication/replica-process-machine.js'
+import type { ReplicaRecord } from '../../support/replication/replica-process-records.js'
 
 const ENTRIES = ['1: a', 'members {}', '2: b']
 

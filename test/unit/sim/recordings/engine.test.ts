@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { check } from '../../../../src/cli/sim/check.js'
-import { type EngineEvent, encodeEvent, encodeHeader } from '../../../../src/recorder/format.js'
+import { type EngineEvent, encodeEvent, encodeHeader } from '../../../../src/runtime/recorder/format.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'corosync-check-'))
 after(() => rmSync(folder, { recursive: true, force: true }))

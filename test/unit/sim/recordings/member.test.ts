@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type EndKind, encodeEvent, encodeHeader, type MemberEvent } from '../../../../src/recorder/format.js'
+import { type EndKind, encodeEvent, encodeHeader, type MemberEvent } from '../../../../src/runtime/recorder/format.js'
 import { judge, report } from '../../../../src/sim/recordings/check.js'
 import type { TraceViolation } from '../../../../src/sim/recordings/verdict.js'
-import { livesOf } from '../../../support/recorded-run.js'
+import { livesOf } from '../../../support/sim/recorded-run.js'
 
 /**
  * Lines: "R ring member...", "S counter" (sent), "D node pid counter bytes ok|bad", "M member... | left... |

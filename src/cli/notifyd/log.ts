@@ -1,0 +1,34 @@
+// The log of corosync-notifyd: the system's log and, if requested, the terminal. Each line names its level.
+
+import type { LogLevel } from '../../base/log-types.js'
+import { openUnixDatagrams } from '../../base/sys/unix-datagram.js'
+import { cutLine, printable, syslogEnvelope } from '../../runtime/log/format.js'
+import { SYSLOG_SOCKET, Syslog } from '../../runtime/log/targets.js'
+
+const PROGRAM = 'notifyd'
+
+export class NotifydLog {
+  readonly #print: ((line: string) => void) | undefined
+  #syslog: Syslog | undefined
+
+  /** `print` takes lines for the terminal. */
+  constructor(print: ((line: string) => void) | undefined) {
+    this.#print = print
+  }
+
+  say(level: LogLevel, text: string): void {
+    const line = cutLine(`[${level}] ${printable(text)}`)
+    this.#print?.(line)
+    if (this.#syslog === undefined) {
+      const port = openUnixDatagrams(SYSLOG_SOCKET)
+      if (port === undefined) return
+      this.#syslog = new Syslog(port)
+    }
+    this.#syslog.write(syslogEnvelope(Date.now(), level, 'daemon', process.pid, line, PROGRAM))
+  }
+
+  close(): void {
+    this.#syslog?.close()
+    this.#syslog = undefined
+  }
+}

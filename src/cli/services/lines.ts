@@ -1,0 +1,175 @@
+// The list of corosync-services for people. In: what programs share. Out: lines. Of many things, it has those that
+// somebody waits for or works on, and says how many others there are.
+
+import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
+import type { SharedOverview, UncertainService } from './overview.js'
+import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from './sa-overview.js'
+
+/** Of a kind. */
+const THINGS_MAX = 20
+/** Of the programs that have one thing, or wait for it. */
+const PROGRAMS_MAX = 5
+
+interface Thing {
+  readonly line: string
+  /** Who waits for it, or works on it. */
+  readonly details: readonly string[]
+}
+
+/** Leaves out what is too much for a person, and knows whether it did. */
+class Excerpt {
+  readonly #isWhole: boolean
+  isComplete = true
+
+  constructor(isWhole: boolean) {
+    this.#isWhole = isWhole
+  }
+
+  /** `more`: how many are left out. */
+  cut<Item>(items: readonly Item[], most: number): { readonly shown: readonly Item[]; readonly more: number } {
+    if (this.#isWhole || items.length <= most) return { shown: items, more: 0 }
+    this.isComplete = false
+    return { shown: items.slice(0, most), more: items.length - most }
+  }
+
+  join(programs: readonly string[]): string {
+    const { shown, more } = this.cut(programs, PROGRAMS_MAX)
+    return `${shown.join(', ')}${more === 0 ? '' : ` and ${more} more`}`
+  }
+}
+
+/** Only what has that name; undefined: everything. */
+export function onlyNamed(overview: SharedOverview, name: string | undefined): SharedOverview {
+  if (name === undefined) return overview
+  const kinds = Object.entries(overview).map(([kind, things]) => {
+    return [kind, kind === 'uncertain' ? things : things.filter((thing: { name: string }) => thing.name === name)]
+  })
+  return Object.fromEntries(kinds)
+}
+
+/** `name`: all things have it, and are told in full. */
+export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
+  const excerpt = new Excerpt(name !== undefined)
+  let isEmpty = overview.uncertain.length === 0
+  for (const [kind, things] of kindsOf(overview, excerpt)) {
+    const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))
+    // Their order changes only if some are left out.
+    const { shown, more } = excerpt.cut(things.length > THINGS_MAX ? byInterest : things, THINGS_MAX)
+    for (const { line, details } of shown) {
+      yield `${kind} ${line}`
+      const told = excerpt.cut(details, PROGRAMS_MAX)
+      for (const detail of told.shown) yield `  ${detail}`
+      if (told.more > 0) yield `  and ${told.more} more`
+    }
+    if (more > 0) yield `${kind}: ${more} more`
+    isEmpty &&= things.length === 0
+  }
+  if (!excerpt.isComplete) yield 'The list is complete with --json, or with the name of one thing.'
+  if (isEmpty) yield name === undefined ? 'nothing is shared' : `nothing of the name '${name}' is shared`
+}
+
+/** One for each reason. */
+export function doubtLines(uncertain: readonly UncertainService[]): readonly string[] {
+  const services = new Map<string, string[]>()
+  for (const { service, isKnown, reason } of uncertain) {
+    const key = `${isKnown ? 'may be out of date' : 'unknown'}: ${reason}`
+    services.set(key, [...(services.get(key) ?? []), service])
+  }
+  return Array.from(services, ([words, names]) => `${names.join(', ')}: ${words}`)
+}
+
+function isQuiet({ details }: Thing): boolean {
+  return details.length === 0
+}
+
+function* kindsOf(
+  overview: SharedOverview,
+  excerpt: Excerpt,
+): Generator<readonly [kind: string, things: readonly Thing[]]> {
+  yield ['lock', overview.locks.map(lock => lockThing('held by', lock, excerpt))]
+  yield ['election', overview.elections.map(election => lockThing('led by', election, excerpt))]
+  yield [
+    'queue',
+    overview.queues.map(({ name, jobs, taken, waiting }) => ({
+      line: `${name}: ${counted(jobs.length, 'job')} left, ${taken.length} in work`,
+      details: [
+        ...taken.map(job => `${describe(job)} has job ${job.id}, attempt ${job.attempts}`),
+        ...waiting.map(program => `${describe(program)} waits`),
+      ],
+    })),
+  ]
+  yield ['map', overview.maps.map(({ name, entries }) => plain(`${name}: ${counted(entries, 'entry', 'entries')}`))]
+  yield [
+    'channel',
+    overview.channels.map(({ name, programs, retained }) =>
+      plain(`${name}: ${counted(programs, 'program')}, ${counted(retained, 'retained event')}`),
+    ),
+  ]
+  yield [
+    'checkpoint',
+    overview.checkpoints.map(({ name, sections, openings }) =>
+      plain(`${name}: ${counted(sections, 'section')}, ${opened(openings)}`),
+    ),
+  ]
+  yield ['lock resource', overview.lockResources.map(resource => resourceThing(resource, excerpt))]
+  yield [
+    'event channel',
+    overview.eventChannels.map(({ name, openings, retained }) =>
+      plain(`${name}: ${opened(openings)}, ${counted(retained, 'retained event')}`),
+    ),
+  ]
+  yield ['message queue', overview.messageQueues.map(queue => plain(messageQueueLine(queue)))]
+  yield [
+    'message group',
+    overview.messageGroups.map(({ name, policy, queues }) =>
+      plain(`${name}: ${policy}, ${queues.length === 0 ? 'no queues' : `queues ${excerpt.join(queues)}`}`),
+    ),
+  ]
+}
+
+function plain(line: string): Thing {
+  return { line, details: [] }
+}
+
+function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: Excerpt): Thing {
+  return {
+    line: `${name}: ${how} ${excerpt.join(holders.map(describe))}`,
+    details: waiting.map(program => `${describe(program)} waits`),
+  }
+}
+
+function resourceThing({ name, openings, holders, waiting, orphans }: LockResourceInfo, excerpt: Excerpt): Thing {
+  const parts = [
+    ...(holders.length === 0 ? [] : [`held by ${excerpt.join(holders.map(describeLock))}`]),
+    ...Object.entries(orphans).flatMap(([mode, count]) => (count === 0 ? [] : [counted(count, `${mode} orphan`)])),
+  ]
+  return {
+    line: `${name}: ${parts.length === 0 ? `free, ${opened(openings)}` : parts.join(', ')}`,
+    details: waiting.map(lock => `${describeLock(lock)} waits`),
+  }
+}
+
+function messageQueueLine({ name, messages, openedBy, closedAt }: MessageQueueInfo): string {
+  const user = openedBy === undefined ? `closed since ${closedAt?.toISOString()}` : `read by ${programText(openedBy)}`
+  return `${name}: ${counted(messages, 'message')}, ${user}`
+}
+
+function describe({ nodeId, pid, since }: LockHolder): string {
+  return `process ${pid} on node ${nodeId} since ${since.toISOString()}`
+}
+
+function describeLock(lock: SaLockInfo): string {
+  return `${programText(lock)} (${lock.mode}, requested ${lock.requestedAt.toISOString()})`
+}
+
+function programText({ nodeId, pid }: SaProgram): string {
+  return `${pid === undefined ? 'a program' : `process ${pid}`} on node ${nodeId}`
+}
+
+function opened(times: number): string {
+  return `opened ${counted(times, 'time')}`
+}
+
+function counted(count: number, one: string, several = `${one}s`): string {
+  return `${count} ${count === 1 ? one : several}`
+}

@@ -1,0 +1,117 @@
+// What programs of the cluster share at this moment, for a person who wants to know who holds what. Services that
+// nobody uses are not begun for it. Without a majority, it has what this node knows.
+
+import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import type { Cluster } from '../../library/cluster.js'
+import { usedService } from '../../library/coordination/backend/service-replica.js'
+import { type LockInfo, lockInfosOf } from '../../library/coordination/locks/api.js'
+import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
+import type { MapTable } from '../../library/coordination/maps/state.js'
+import { type QueueInfo, queueInfoOf } from '../../library/coordination/queues/api.js'
+import type { QueueTable } from '../../library/coordination/queues/state.js'
+import { NoQuorumError } from '../../library/core/errors.js'
+import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
+import type { ChannelTable } from '../../library/saforum/evt/state.js'
+import type { LckTable } from '../../library/saforum/lck/state.js'
+import type { MsgTable } from '../../library/saforum/msg/state.js'
+import type { Applications } from '../../library/services.js'
+import {
+  type CheckpointInfo,
+  type EventChannelInfo,
+  type LockResourceInfo,
+  lockResourceInfosOf,
+  type MessageGroupInfo,
+  type MessageQueueInfo,
+  messageGroupInfosOf,
+  messageQueueInfosOf,
+} from './sa-overview.js'
+
+export interface SharedOverview {
+  readonly locks: readonly LockInfo[]
+  /** The holder of each leads, the others wait. */
+  readonly elections: readonly LockInfo[]
+  readonly queues: readonly (QueueInfo & { readonly name: string })[]
+  readonly maps: readonly { readonly name: string; readonly entries: number }[]
+  /** `retained`: events for programs that subscribe later. */
+  readonly channels: readonly { readonly name: string; readonly programs: number; readonly retained: number }[]
+  // Of the SA Forum.
+  readonly checkpoints: readonly CheckpointInfo[]
+  readonly lockResources: readonly LockResourceInfo[]
+  readonly eventChannels: readonly EventChannelInfo[]
+  readonly messageQueues: readonly MessageQueueInfo[]
+  readonly messageGroups: readonly MessageGroupInfo[]
+  /** Services of which this node does not know the present state. */
+  readonly uncertain: readonly UncertainService[]
+}
+
+export interface UncertainService {
+  readonly service: string
+  /** True: the list has a state that may be out of date. False: it has nothing. */
+  readonly isKnown: boolean
+  readonly reason: string
+}
+
+/** `cluster`: that of `applications`. */
+export async function overviewOf(cluster: Cluster, applications: Applications): Promise<SharedOverview> {
+  const groups = new Map<string, number>()
+  for (const { group } of await cluster.cpg.processes()) groups.set(group, (groups.get(group) ?? 0) + 1)
+  const uncertain: UncertainService[] = []
+  /** Undefined if nobody uses the service, or nothing is known of it. */
+  async function read<Table>(service: string): Promise<Table | undefined> {
+    if (!groups.has(`${SHARED_GROUP_PREFIX}${service}`)) return undefined
+    await applications.service(service)
+    const replica = usedService(cluster, service)!
+    try {
+      return await replica.sync()
+    } catch (error) {
+      if (!(error instanceof NoQuorumError)) throw error
+      const known = await replica.open().catch(() => undefined)
+      uncertain.push({ service, isKnown: known !== undefined, reason: error.reason })
+      return known
+    }
+  }
+  // Together: without a majority, each takes some seconds.
+  const [locks, queues, maps, events, checkpoints, saLocks, saEvents, saMessages] = await Promise.all([
+    read<LockTable>('locks'),
+    read<QueueTable>('queues'),
+    read<MapTable>('maps'),
+    read<MapTable>('events'),
+    read<CheckpointTable>('sa checkpoints'),
+    read<LckTable>('sa locks'),
+    read<ChannelTable>('sa events'),
+    read<MsgTable>('sa messages'),
+  ])
+  return {
+    locks: listOf(locks, table => lockInfosOf(table, LockKind.LOCK)),
+    elections: listOf(locks, table => lockInfosOf(table, LockKind.ELECTION)),
+    queues: listOf(queues, table => table.names.map(name => ({ name, ...queueInfoOf(table, name) }))),
+    maps: listOf(maps, sizesOf),
+    channels: channelsOf(groups, listOf(events, sizesOf)),
+    checkpoints: listOf(checkpoints, table => [...table.named()]),
+    lockResources: listOf(saLocks, lockResourceInfosOf),
+    eventChannels: listOf(saEvents, table => [...table.named()]),
+    messageQueues: listOf(saMessages, messageQueueInfosOf),
+    messageGroups: listOf(saMessages, messageGroupInfosOf),
+    uncertain: uncertain.sort((a, b) => a.service.localeCompare(b.service)),
+  }
+}
+
+function listOf<Table, Info>(table: Table | undefined, list: (table: Table) => readonly Info[]): readonly Info[] {
+  return table === undefined ? [] : list(table)
+}
+
+function sizesOf(table: MapTable): SharedOverview['maps'] {
+  return table.names.map(name => ({ name, entries: table.entries(name).size }))
+}
+
+/** `groups`: how many programs are in each. `events`: those that are retained. */
+function channelsOf(groups: ReadonlyMap<string, number>, events: SharedOverview['maps']): SharedOverview['channels'] {
+  const joined = [...groups].filter(([group]) => group.startsWith(CHANNEL_GROUP_PREFIX))
+  const programs = new Map(joined.map(([group, members]) => [group.slice(CHANNEL_GROUP_PREFIX.length), members]))
+  const retained = new Map(events.map(({ name, entries }) => [name, entries]))
+  return [...new Set([...programs.keys(), ...retained.keys()])].map(name => ({
+    name,
+    programs: programs.get(name) ?? 0,
+    retained: retained.get(name) ?? 0,
+  }))
+}

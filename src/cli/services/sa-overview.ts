@@ -1,0 +1,99 @@
+// What programs share through services of the SA Forum, for a person who wants to know who holds what. In: states of
+// these services. Out: lists.
+
+import { dateOf } from '../../library/coordination/backend/service-replica.js'
+import { FIRST_CONNECTION } from '../../library/coordination/state/connections.js'
+import { type Owner, processOf } from '../../library/coordination/state/tickets.js'
+import type { LckLock } from '../../library/saforum/lck/locks.js'
+import type { LckTable } from '../../library/saforum/lck/state.js'
+import type { MsgPolicy } from '../../library/saforum/msg/commands.js'
+import type { MsgTable } from '../../library/saforum/msg/state.js'
+
+export interface SaProgram {
+  readonly nodeId: number
+  /** Undefined for a program of an earlier version that uses the host of shared services on its machine. */
+  readonly pid: number | undefined
+}
+
+export interface SaLockInfo extends SaProgram {
+  readonly mode: 'exclusive' | 'shared'
+  /** When it asked for the lock, by the clock of its node. */
+  readonly requestedAt: Date
+}
+
+export interface LockResourceInfo {
+  readonly name: string
+  /** How often it is open. */
+  readonly openings: number
+  readonly holders: readonly SaLockInfo[]
+  readonly waiting: readonly SaLockInfo[]
+  /** Locks that have outlived their programs, until somebody purges them. */
+  readonly orphans: { readonly exclusive: number; readonly shared: number }
+}
+
+export interface EventChannelInfo {
+  readonly name: string
+  readonly openings: number
+  /** Events for programs that subscribe later. */
+  readonly retained: number
+}
+
+export interface MessageQueueInfo {
+  readonly name: string
+  readonly messages: number
+  readonly bytes: number
+  /** The program that receives its messages. Undefined while it is closed. */
+  readonly openedBy: SaProgram | undefined
+  readonly closedAt: Date | undefined
+}
+
+export interface MessageGroupInfo {
+  readonly name: string
+  readonly policy: MsgPolicy
+  /** Names of its members. */
+  readonly queues: readonly string[]
+}
+
+export interface CheckpointInfo {
+  readonly name: string
+  readonly sections: number
+  readonly openings: number
+}
+
+export function lockResourceInfosOf(table: LckTable): readonly LockResourceInfo[] {
+  return Array.from(table.resources, ({ name, opens, holders, waiting, exclusiveOrphans, sharedOrphans }) => ({
+    name,
+    openings: opens.size,
+    holders: Array.from(holders, lockOf),
+    waiting: Array.from(waiting, lockOf),
+    orphans: { exclusive: exclusiveOrphans, shared: sharedOrphans },
+  }))
+}
+
+export function messageQueueInfosOf(table: MsgTable): readonly MessageQueueInfo[] {
+  return Array.from(table.queues, ({ name, areas, opener, closeTime }) => ({
+    name,
+    messages: areas.reduce((sum, { messages }) => sum + messages.length, 0),
+    bytes: areas.reduce((sum, { used }) => sum + used, 0),
+    openedBy: opener === undefined ? undefined : programOf(opener.owner, opener.connection),
+    closedAt: opener === undefined ? dateOf(closeTime) : undefined,
+  }))
+}
+
+export function messageGroupInfosOf(table: MsgTable): readonly MessageGroupInfo[] {
+  return Array.from(table.groups, ({ name, policy, members }) => ({
+    name,
+    policy,
+    queues: members.map(queue => queue.name),
+  }))
+}
+
+function lockOf({ owner, number, open, isExclusive }: LckLock): SaLockInfo {
+  const program = programOf(owner, open.connection.number)
+  return { ...program, mode: isExclusive ? 'exclusive' : 'shared', requestedAt: dateOf(number) }
+}
+
+/** `connection`: the program's own number. */
+function programOf({ nodeId, pid }: Owner, connection: number): SaProgram {
+  return { nodeId, pid: pid < FIRST_CONNECTION ? pid : processOf(connection) }
+}

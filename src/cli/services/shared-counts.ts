@@ -1,0 +1,72 @@
+// How much programs share, for metrics and the status page of the daemon on this machine. In: the services of a
+// cluster. Out: keys of its configuration map.
+
+import { SHARED_COUNTS, SHARED_TIME_KEY, type SharedCounts, sharedCountKey } from '../../base/wire/shared-counts.js'
+import type { Cluster } from '../../library/cluster.js'
+import { usedService } from '../../library/coordination/backend/service-replica.js'
+import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
+import type { MapTable } from '../../library/coordination/maps/state.js'
+import type { QueueTable } from '../../library/coordination/queues/state.js'
+import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
+import type { ChannelTable } from '../../library/saforum/evt/state.js'
+import type { LckTable } from '../../library/saforum/lck/state.js'
+import type { MsgTable } from '../../library/saforum/msg/state.js'
+import { messageQueueInfosOf } from './sa-overview.js'
+
+const MS_PER_S = 1000
+
+/** As far as this program knows. */
+function countsOf(cluster: Cluster): SharedCounts {
+  const counts = Object.fromEntries(SHARED_COUNTS.map(name => [name, 0])) as Record<keyof SharedCounts, number>
+  function read<Table>(service: string, count: (table: Table) => void): void {
+    const replica = usedService(cluster, service)
+    if (replica !== undefined) count(replica.machine)
+  }
+  read<LockTable>('locks', table => {
+    const { holders, waiting } = table.count(LockKind.LOCK)
+    counts.locks = holders
+    counts.lock_waiters = waiting
+    counts.leaders = table.count(LockKind.ELECTION).holders
+  })
+  read<QueueTable>('queues', table => {
+    counts.jobs = table.jobs
+  })
+  read<MapTable>('maps', table => {
+    counts.map_entries = entriesOf(table)
+  })
+  read<MapTable>('events', table => {
+    counts.retained_events = entriesOf(table)
+  })
+  read<LckTable>('sa locks', table => {
+    for (const { holders, waiting, sharedOrphans, exclusiveOrphans } of table.resources) {
+      counts.locks += holders.size
+      counts.lock_waiters += waiting.size
+      counts.orphaned_locks += sharedOrphans + exclusiveOrphans
+    }
+  })
+  read<ChannelTable>('sa events', table => {
+    for (const { retained } of table.named()) counts.retained_events += retained
+  })
+  read<CheckpointTable>('sa checkpoints', table => {
+    counts.checkpoints = [...table.named()].length
+  })
+  read<MsgTable>('sa messages', table => {
+    for (const { messages } of messageQueueInfosOf(table)) counts.messages += messages
+  })
+  return counts
+}
+
+function entriesOf(table: MapTable): number {
+  return table.names.reduce((sum, name) => sum + table.entries(name).size, 0)
+}
+
+export async function tellSharedCounts(cluster: Cluster): Promise<void> {
+  const counts = countsOf(cluster)
+  for (const name of SHARED_COUNTS) await cluster.cmap.set(sharedCountKey(name), { type: 'u32', value: counts[name] })
+  await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) })
+}
+
+/** There is no host any more. */
+export async function forgetSharedCounts(cluster: Cluster): Promise<void> {
+  await cluster.cmap.delete(SHARED_TIME_KEY)
+}

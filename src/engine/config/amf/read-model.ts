@@ -1,0 +1,286 @@
+// Makes a model out of the text of amf.conf. In: text. Out: the model, or everything that is wrong with it, each with
+// its line. What a value means beyond its own object is checked in check-model.ts.
+
+import { checkAmfModel } from './check-model.js'
+import { AmfSyntaxError, parseAmf } from './grammar.js'
+import {
+  type AmfApplication,
+  type AmfModel,
+  type AmfNode,
+  type CommandName,
+  type Component,
+  type ComponentCapability,
+  type ComponentCommand,
+  type ComponentServiceInstance,
+  ERROR_RECOVERIES,
+  type ErrorRecovery,
+  type Healthcheck,
+  type RedundancyModel,
+  type ServiceGroup,
+  type ServiceInstance,
+  type ServiceUnit,
+} from './model.js'
+import { type AmfProblem, ObjectReader } from './object-reader.js'
+
+export type AmfReading =
+  | { readonly model: AmfModel; readonly warnings: readonly AmfProblem[] }
+  | { readonly problems: readonly AmfProblem[] }
+
+const REDUNDANCY_MODELS: readonly RedundancyModel[] = ['2n', 'nplusm', 'nway', 'nwayactive', 'noredundancy']
+const CAPABILITIES: readonly ComponentCapability[] = [
+  'x_active_and_y_standby',
+  'x_active_or_y_standby',
+  'one_active_or_y_standby',
+  'one_active_or_one_standby',
+  'x_active',
+  '1_active',
+  'non_preinstantiable',
+]
+/** As openais spelt it. */
+const OLD_RECOVERY = 'no_recomondation'
+
+const COMMANDS: readonly (readonly [CommandName, string])[] = [
+  ['instantiate', 'Instantiate'],
+  ['terminate', 'Terminate'],
+  ['cleanup', 'Cleanup'],
+  ['startMonitor', 'AmStart'],
+  ['stopMonitor', 'AmStop'],
+]
+
+const STARTUP_MS = 5000
+/** Of limits, where the file does not say them. */
+const LIMIT_MS = 60_000
+const LIMIT_MAX = 3
+const ADJUST_AFTER_MS = 60_000
+const ANSWER_MS = 10_000
+const COMMAND_MS = 10_000
+const HEALTHCHECK_KEY_BYTES_MAX = 32
+
+/** `text`: with plain blanks and line feeds (see base/wire/text-file.ts). */
+export function readAmfModel(text: string): AmfReading {
+  const problems: AmfProblem[] = []
+  const warnings: AmfProblem[] = []
+  let model: AmfModel | undefined
+  try {
+    const reader = new ObjectReader(parseAmf(text), problems)
+    const clusters = reader.objects('safAmfCluster', cluster => readCluster(cluster, warnings))
+    reader.finish()
+    if (clusters.length !== 1) reader.report('the file has no cluster, or several', 'write one safAmfCluster = NAME {')
+    model = clusters[0]
+  } catch (error) {
+    if (!(error instanceof AmfSyntaxError)) throw error
+    const { line, message, help } = error
+    problems.push({ line, message, help })
+  }
+  if (model !== undefined && problems.length === 0) problems.push(...checkAmfModel(model))
+  return model === undefined || problems.length > 0 ? { problems } : { model, warnings }
+}
+
+/** Where commands without an absolute path are: of the innermost object that says it. */
+type CommandFolder = string | undefined
+
+function readCluster(reader: ObjectReader, warnings: AmfProblem[]): AmfModel {
+  // Kept by openais, and never used.
+  reader.text('saAmfClusterClmCluster')
+  return {
+    name: reader.name,
+    startupTimeoutMs: reader.whole('saAmfClusterStartupTimeout', STARTUP_MS) || STARTUP_MS,
+    nodes: reader.objects('safAmfNode', readNode),
+    applications: reader.objects('safApp', application => readApplication(application, warnings)),
+  }
+}
+
+function readNode(reader: ObjectReader): AmfNode {
+  return {
+    name: reader.name,
+    clusterNode: reader.text('saAmfNodeClmNode') ?? reader.name,
+    unitFailovers: readLimit(reader, 'saAmfNodeSuFailOverProb', 'saAmfNodeSuFailoverMax'),
+    isRepaired: reader.flag('saAmfNodeAutoRepair', true),
+    rebootsOnInstantiationFailure: reader.flag('saAmfNodeRebootOnInstantiationFailure', false),
+    rebootsOnTerminationFailure: reader.flag('saAmfNodeRebootOnTerminationFailure', false),
+  }
+}
+
+function readLimit(reader: ObjectReader, within: string, max: string): AmfNode['unitFailovers'] {
+  return { withinMs: reader.whole(within, LIMIT_MS), max: reader.whole(max, LIMIT_MAX) }
+}
+
+function readApplication(reader: ObjectReader, warnings: AmfProblem[]): AmfApplication {
+  const folder = reader.text('clccli_path')
+  const groups = reader.objects('safSg', group => readGroup(group, folder, warnings))
+  // Informative only.
+  reader.objects('safCSType', type => type.all('safAmfCSAttrName'))
+  return {
+    name: reader.name,
+    groups,
+    instances: reader.objects('safSi', instance => readInstance(instance, groups, warnings)),
+  }
+}
+
+function readGroup(reader: ObjectReader, outer: CommandFolder, warnings: AmfProblem[]): ServiceGroup {
+  const folder = reader.text('clccli_path') ?? outer
+  const inServiceUnits = reader.whole('saAmfSGNumPrefInserviceSUs', 0) || Number.POSITIVE_INFINITY
+  return {
+    name: reader.name,
+    redundancy: reader.word('saAmfSGRedundancyModel', REDUNDANCY_MODELS, undefined),
+    activeUnits: reader.whole('saAmfSGNumPrefActiveSUs', 1, 1),
+    standbyUnits: reader.whole('saAmfSGNumPrefStandbySUs', 1),
+    inServiceUnits,
+    assignedUnits: reader.whole('saAmfSGNumPrefAssignedSUs', 0) || inServiceUnits,
+    maxActive: reader.whole('saAmfSGMaxActiveSIsperSUs', 0) || Number.POSITIVE_INFINITY,
+    maxStandby: reader.whole('saAmfSGMaxStandbySIsperSUs', 0) || Number.POSITIVE_INFINITY,
+    componentRestarts: readLimit(reader, 'saAmfSGCompRestartProb', 'saAmfSGCompRestartMax'),
+    unitRestarts: readLimit(reader, 'saAmfSGSuRestartProb', 'saAmfSGSuRestartMax'),
+    isAdjusted: reader.flag('saAmfSGAutoAdjust', false),
+    adjustAfterMs: reader.whole('saAmfSGAutoAdjustProb', ADJUST_AFTER_MS),
+    isRepaired: reader.flag('saAmfSGAutoRepair', true),
+    units: reader.objects('safSu', unit => readUnit(unit, folder, warnings)),
+  }
+}
+
+/** 0 stands for no rank, and comes last. */
+function readRank(reader: ObjectReader, key: string): number {
+  return reader.whole(key, 0) || Number.POSITIVE_INFINITY
+}
+
+function readUnit(reader: ObjectReader, outer: CommandFolder, warnings: AmfProblem[]): ServiceUnit {
+  const folder = reader.text('clccli_path') ?? outer
+  const components = reader.objects('safComp', component => readComponent(component, folder))
+  warnOfCount(reader, 'saAmfSUNumComponents', components.length, warnings)
+  return {
+    name: reader.name,
+    node: reader.needed('saAmfSUHostedByNode', 'which safAmfNode it runs on'),
+    rank: readRank(reader, 'saAmfSURank'),
+    isExternal: reader.flag('saAmfSUIsExternal', false),
+    failsWhole: reader.flag('saAmfSUFailover', false),
+    components,
+  }
+}
+
+/** A number that the file could leave out. Old files have wrong ones. */
+function warnOfCount(reader: ObjectReader, key: string, count: number, warnings: AmfProblem[]): void {
+  const said = reader.whole(key, count)
+  if (said === count) return
+  const line = reader.object.attributes.find(attribute => attribute.key === key)?.line ?? 0
+  warnings.push({ line, message: `${key} is ${said}, and there are ${count}`, help: 'correct it, or remove the line' })
+}
+
+function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
+  const folder = reader.text('clccli_path') ?? outer
+  const capability = reader.word('saAmfCompCapability', CAPABILITIES, undefined)
+  const most = capability.startsWith('x_') ? Number.POSITIVE_INFINITY : 1
+  const answerMs = reader.whole('saAmfCompDefaultCallbackTimeOut', ANSWER_MS, 1)
+  return {
+    name: reader.name,
+    category: reader.word('saAmfCompCategory', ['sa_aware', 'proxy', 'proxied', 'local'], undefined),
+    capability,
+    types: reader.lines('saAmfCompCsTypes').map(({ text }) => text),
+    maxActive: reader.whole('saAmfCompNumMaxActiveCsi', most, 1),
+    maxStandby: reader.whole('saAmfCompNumMaxStandbyCsi', most, 1),
+    recovery: readRecovery(reader),
+    isRestarted: !reader.flag('saAmfCompDisableRestart', false),
+    proxyInstance: reader.text('saAmfCompProxyCsi'),
+    level: reader.whole('saAmfCompInstantiationLevel', 0),
+    commands: readCommands(reader, folder),
+    environment: readEnvironment(reader),
+    healthchecks: reader.objects('safHealthcheckKey', readHealthcheck),
+    callbacks: {
+      terminate: reader.whole('saAmfCompTerminateCallbackTimeout', answerMs, 1),
+      set: reader.whole('saAmfCompCSISetCallbackTimeout', answerMs, 1),
+      remove: reader.whole('saAmfCompCSIRmvCallbackTimeout', answerMs, 1),
+      quiesce: reader.whole('saAmfCompQuiescingCompleteTimeout', answerMs, 1),
+    },
+    attempts: {
+      atOnce: reader.whole('saAmfCompNumMaxInstantiateWithoutDelay', 2, 1),
+      delayed: reader.whole('saAmfCompNumMaxInstantiateWithDelay', 0),
+      delayMs: reader.whole('saAmfCompDelayBetweenInstantiateAttempts', 0),
+      startMonitor: reader.whole('saAmfCompNumMaxAmStartAttempt', 2, 1),
+      stopMonitor: reader.whole('saAmfCompNumMaxAmStopAttempt', 2, 1),
+    },
+  }
+}
+
+function readRecovery(reader: ObjectReader): ErrorRecovery {
+  const key = 'saAmfCompRecoveryOnError'
+  const [known = 'no_recommendation'] = ERROR_RECOVERIES
+  const word = reader.word(key, [...ERROR_RECOVERIES, OLD_RECOVERY], known)
+  return word === OLD_RECOVERY ? known : word
+}
+
+function readCommands(reader: ObjectReader, folder: CommandFolder): Component['commands'] {
+  const defaultMs = reader.whole('saAmfCompDefaultClcCliTimeout', COMMAND_MS, 1)
+  const commands: Partial<Record<CommandName, ComponentCommand>> = {}
+  for (const [name, word] of COMMANDS) {
+    const key = `saAmfComp${word}Cmd`
+    const path = reader.text(key)
+    const words = reader.text(`${key}Argv`)?.split(/\s+/) ?? []
+    const timeoutMs = reader.whole(`saAmfComp${word}Timeout`, defaultMs, 1)
+    if (path === undefined) continue
+    if (!path.startsWith('/') && folder === undefined) {
+      reader.report(`${key} has no folder: '${path}'`, 'write the whole path, or clccli_path around it')
+    }
+    commands[name] = { path: path.startsWith('/') ? path : `${folder}/${path}`, arguments: words, timeoutMs }
+  }
+  return commands
+}
+
+function readEnvironment(reader: ObjectReader): Component['environment'] {
+  const variables = reader.lines('saAmfCompCmdEnv').flatMap(({ text, line }) => {
+    const equals = text.indexOf('=')
+    if (equals > 0) return [[text.slice(0, equals).trimEnd(), text.slice(equals + 1).trimStart()]]
+    reader.report(`'${text}' is no variable`, 'write NAME=VALUE', line)
+    return []
+  })
+  return Object.fromEntries(variables)
+}
+
+function readHealthcheck(reader: ObjectReader): Healthcheck {
+  if (Buffer.byteLength(reader.name) > HEALTHCHECK_KEY_BYTES_MAX) {
+    reader.report(`the key '${reader.name}' is too long`, `keys have at most ${HEALTHCHECK_KEY_BYTES_MAX} bytes`)
+  }
+  const periodMs = reader.whole('saAmfHealthcheckPeriod', ANSWER_MS, 1)
+  return { key: reader.name, periodMs, maxDurationMs: reader.whole('saAmfHealthcheckMaxDuration', periodMs, 1) }
+}
+
+function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[], warnings: AmfProblem[]): ServiceInstance {
+  const parts = reader.objects('safCsi', readPart)
+  warnOfCount(reader, 'saAmfSINumCSIs', parts.length, warnings)
+  const [only, another] = groups
+  const group = reader.text('saAmfSIProtectedbySG')
+  if (group === undefined && another !== undefined) {
+    reader.report(
+      `saAmfSIProtectedbySG is missing in safSi = ${reader.name}`,
+      'the application has several service groups: say which one',
+    )
+  }
+  return {
+    name: reader.name,
+    group: group ?? only?.name ?? '',
+    rank: readRank(reader, 'saAmfSIRank'),
+    activeAssignments: reader.whole('saAmfSIPrefActiveAssignments', 1, 1),
+    standbyAssignments: reader.whole('saAmfSIPrefStandbyAssignments', 1),
+    parts,
+    rankedUnits: Object.fromEntries(
+      reader.objects('safRankedSu', unit => [unit.name, readRank(unit, 'saAmfRank')] as const),
+    ),
+    dependencies: reader.objects('safDepend', dependency => ({
+      instance: dependency.name,
+      toleranceMs: dependency.whole('saAmfToleranceTime', 0),
+    })),
+  }
+}
+
+function readPart(reader: ObjectReader): ComponentServiceInstance {
+  const attributes = [...reader.namedLines('safCSIAttr')].map(([name, lines]) => [name, lines.map(({ text }) => text)])
+  const dependencies = reader.lines('saAmfCsiDependencies').flatMap(({ text, line }) => {
+    const [, name] = /^saAmfCSIDependency\s*=\s*(\S.*)$/.exec(text) ?? []
+    if (name === undefined) reader.report(`'${text}' is no dependency`, 'write saAmfCSIDependency = NAME', line)
+    return name ?? []
+  })
+  return {
+    name: reader.name,
+    type: reader.needed('saAmfCSTypeName', 'which type of components it is for'),
+    attributes: Object.fromEntries(attributes),
+    dependencies,
+  }
+}

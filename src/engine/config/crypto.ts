@@ -1,0 +1,192 @@
+// The packet security that the file configures (spec: config 4 and 12.1, steps 5 and 6): cipher, hash and key. The key
+// is read even if the transport cannot use it, because the reference reports a bad key first.
+
+import { textBytes } from '../../base/wire/text.js'
+import { whyClearText } from './clear-text.js'
+import { defaultFile } from './default-files.js'
+import { asSystemError, errorText } from './errors.js'
+import { weaknessOfKey } from './key-strength.js'
+import { schemaOf } from './keys.js'
+import type { LoadOptions } from './load.js'
+import type { Settings } from './settings.js'
+import type { Configuration, ConfigWarning, CryptoConfiguration, ValueOrigin } from './types.js'
+
+export const KEY_BYTES_MIN = 128
+export const KEY_BYTES_MAX = 4096
+
+/** Permission bit: all users can read the file. */
+const OTHERS_READ = 0o004
+
+type KeyFiles = Pick<LoadOptions, 'read' | 'modeOf' | 'environment'>
+
+export interface CryptoRequest extends CryptoConfiguration {
+  /** The configuration key that enabled encryption. */
+  readonly because: string
+}
+
+/** Up to 2.x every word but `off` means on, since 3.x every word but `on` means off. */
+function isSecauthOn(settings: Settings): boolean {
+  const word = settings.text('totem.secauth')
+  return settings.legacy ? word !== 'off' : word === 'on'
+}
+
+/** Returns undefined if packets are not encrypted. */
+export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest | undefined {
+  const secauth = isSecauthOn(settings)
+  // In older generations these keys do not choose the cipher; secauth alone decides.
+  const cipher = givenCipher(settings) ?? (secauth ? 'aes256' : 'none')
+  const hash = settings.given('totem.crypto_hash') ?? (secauth ? 'sha256' : impliedHash(settings, cipher))
+  const clear = settings.legacy ? undefined : whyClearText(name => settings.given(`totem.${name}`))
+  if (clear !== undefined) settings.warn(clear, 'totem.secauth')
+  if (cipher === 'none' && hash === 'none') return undefined
+  const because = secauth ? 'totem.secauth' : cipher === 'none' ? 'totem.crypto_hash' : 'totem.crypto_cipher'
+  if (hash === 'none') {
+    settings.fail(
+      settings.origins.has('totem.crypto_hash') ? 'totem.crypto_hash' : 'totem.crypto_cipher',
+      'crypto_cipher requires crypto_hash with value other than none',
+      'add "crypto_hash: sha256"',
+    )
+  }
+  const key = readKey(settings, because, files, { help: missingKeyHelp(settings, because) })
+  return { model: settings.text('totem.crypto_model'), cipher, hash, key, because }
+}
+
+/** The cipher of the file, by the name that every release knows. */
+function givenCipher(settings: Settings): string | undefined {
+  const key = 'totem.crypto_cipher'
+  const name = settings.given(key)
+  const usual = schemaOf(key).words?.aliases?.get(name ?? '')
+  if (usual === undefined) return name
+  settings.warn(`${key}: C nodes up to corosync 3.1.10 refuse the name ${name}. Write ${usual} for them.`, key)
+  return usual
+}
+
+/** Releases after 3.1.10 complete a cipher with sha256, unless the file has secauth. */
+function impliedHash(settings: Settings, cipher: string): string {
+  const isKnet = settings.text('totem.transport') === 'knet'
+  if (cipher === 'none' || !isKnet || settings.given('totem.secauth') !== undefined) return 'none'
+  settings.warn(
+    'totem.crypto_hash is not set, so sha256 is used. C nodes up to corosync 3.1.10 refuse such a file: add "crypto_hash: sha256" for them.',
+    'totem.crypto_cipher',
+  )
+  return 'sha256'
+}
+
+/** For `-t`: a key file on a node that sends clear text suggests that encryption was intended. */
+export function unusedKeyWarnings(configuration: Configuration, files: KeyFiles): ConfigWarning[] {
+  const { crypto, legacyWire, map, wire, transport } = configuration
+  if (((crypto ?? legacyWire?.security)?.key.length ?? 0) > 0) return []
+  const path = keyFilePath(map.getString('totem.keyfile'), files)
+  if (!isVisible(path, files)) return []
+  const disabled = ['crypto_cipher', 'crypto_hash'].filter(name => map.has(`totem.${name}`))
+  const steps = [
+    wire === '3' && transport !== 'knet' ? 'set "transport: knet" and "secauth: on"' : 'set "secauth: on"',
+    ...(disabled.length === 0 ? [] : [`remove ${disabled.join(' and ')}`]),
+  ]
+  const next =
+    wire === '3' ? ' C nodes newer than corosync 3.1.10 encrypt by default, and form no ring with this node.' : ''
+  const message = `The key file ${path} exists but is not used: packets are not encrypted. To encrypt, ${steps.join(' and ')} on every node.${next}`
+  return [{ message, key: 'totem.secauth' }]
+}
+
+/** Whether the file exists, as far as this user can tell. The file itself need not be readable. */
+function isVisible(path: string, { modeOf }: KeyFiles): boolean {
+  try {
+    return (modeOf?.(path) ?? 0) !== 0
+  } catch {
+    return false
+  }
+}
+
+function keyFilePath(keyfile: string | undefined, { environment, read }: KeyFiles): string {
+  return keyfile ?? environment.COROSYNC_TOTEM_AUTHKEY_FILE ?? defaultFile('authkey', read)
+}
+
+/** How to correct a file that asks for encryption with udp or udpu. */
+export function withoutEncryption(settings: Settings): string {
+  const chosen = ['totem.crypto_cipher', 'totem.crypto_hash'].filter(key => (settings.given(key) ?? 'none') !== 'none')
+  const off = chosen.length === 0 ? [] : [`remove ${chosen.map(key => key.slice('totem.'.length)).join(' and ')}`]
+  if (isSecauthOn(settings)) off.push('set "secauth: off"')
+  const knet = settings.legacy
+    ? 'a nodelist and "transport: knet", which encrypts ("corosync --translate" writes such a file)'
+    : '"transport: knet", which encrypts'
+  return `${off.join(' and ')}, or use ${knet}`
+}
+
+function missingKeyHelp(settings: Settings, because: string): string {
+  const asked = settings.origins.has(because) ? 'needs a key file' : 'is on by default in files without a nodelist'
+  return settings.text('totem.transport') === 'knet'
+    ? `${because} ${asked}: create one with corosync-keygen and copy it to every node`
+    : `${because} ${asked}, but udp and udpu are not encrypted here: ${withoutEncryption(settings)}`
+}
+
+interface KeyRule {
+  /** The fixed length of old keys. The rest of a longer key file is ignored, as in corosync 1.4 and 2.4. */
+  readonly bytes?: number
+  /** What to do if there is no key file. */
+  readonly help: string
+}
+
+/** `because`: the configuration key that needs the key. */
+export function readKey(settings: Settings, because: string, files: KeyFiles, rule: KeyRule): Uint8Array {
+  const inline = settings.given('totem.key')
+  const file = settings.given('totem.keyfile')
+  if (file === undefined && inline !== undefined) return inlineKey(settings, inline, files, rule)
+  const path = keyFilePath(file, files)
+  const origin = file === undefined ? because : 'totem.keyfile'
+  let bytes: Uint8Array
+  try {
+    bytes = files.read(path).subarray(0, rule.bytes ?? KEY_BYTES_MAX)
+  } catch (error) {
+    const verb = asSystemError(error).syscall === 'read' ? 'read' : 'open'
+    return settings.fail(origin, `Could not ${verb} ${path}: ${errorText(error)}`, rule.help)
+  }
+  if (bytes.length < KEY_BYTES_MIN) {
+    const minimum = rule.bytes === undefined ? 'minimum ' : ''
+    settings.fail(
+      origin,
+      `Could only read ${bytes.length * 8} bits of ${minimum}${KEY_BYTES_MIN * 8} bits from ${path}.`,
+      `the file needs at least ${KEY_BYTES_MIN} bytes: create a new one with corosync-keygen`,
+    )
+  }
+  settings.note('totem.keyfile', path, file === undefined ? keyFileOrigin(settings, path, files) : undefined)
+  warnAboutKey(settings, origin, bytes, path, files)
+  return bytes
+}
+
+function keyFileOrigin(settings: Settings, path: string, { environment }: KeyFiles): ValueOrigin {
+  const usual = settings.default('totem.keyfile')
+  if (path === usual) return { kind: 'default' }
+  const isNamed = environment.COROSYNC_TOTEM_AUTHKEY_FILE !== undefined
+  return { kind: 'derived', from: isNamed ? 'environment COROSYNC_TOTEM_AUTHKEY_FILE' : `${usual} does not exist` }
+}
+
+function inlineKey(settings: Settings, inline: string, files: KeyFiles, { bytes: exact }: KeyRule): Uint8Array {
+  const text = textBytes(inline)
+  if (exact !== undefined && text.length !== exact) {
+    const help = `the key needs ${exact} characters, but has ${text.length}`
+    settings.fail('totem.key', `key is too ${text.length < exact ? 'short' : 'long'}`, help)
+  }
+  // Since 3.x the terminating NUL is part of the key.
+  const bytes = new Uint8Array(text.length + (exact === undefined ? 1 : 0))
+  bytes.set(text)
+  if (bytes.length < KEY_BYTES_MIN) {
+    const help = `the key needs at least ${KEY_BYTES_MIN - 1} characters, but has ${text.length}`
+    settings.fail('totem.key', 'key is too short', help)
+  }
+  warnAboutKey(settings, 'totem.key', text, settings.place('totem.key').file, files)
+  return bytes
+}
+
+/** Anyone who knows or guesses the key can read and send messages on the ring. */
+function warnAboutKey(settings: Settings, origin: string, key: Uint8Array, path: string, files: KeyFiles): void {
+  const weakness = weaknessOfKey(key)
+  if (weakness !== undefined) {
+    const help = 'Create a new one with corosync-keygen and copy it to every node.'
+    settings.warn(`The encryption key in ${path} is weak: ${weakness}. ${help}`, origin)
+  }
+  const mode = files.modeOf?.(path) ?? 0
+  if ((mode & OTHERS_READ) === 0) return
+  const help = `Restrict it to its owner (chmod go= ${path}), and replace the key if other people use this host.`
+  settings.warn(`The encryption key in ${path} is readable by other users of this host. ${help}`, origin)
+}

@@ -1,0 +1,170 @@
+// Loads a configuration: reads the files, then checks logging, then everything else (spec: config 12.1). The caller
+// provides the access to files, directories and the host; nothing here touches the system.
+
+import { textBytes } from '../../base/wire/text.js'
+import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
+import { errorText } from './errors.js'
+import { ExitCode } from './exit-codes.js'
+import type { HostInfo } from './localnode.js'
+import { readLogging } from './logging.js'
+import type { ConfigMap } from './map.js'
+import { oldSettingsFinding, SET_WIRE, wireAdvice } from './old-settings.js'
+import { createReadState, type ReadState, readIdFile, readMainFile, readServiceFile } from './read.js'
+import { Settings } from './settings.js'
+import { type ConfigProblem, InvalidConfiguration, type LoadResult, type LoggingConfiguration } from './types.js'
+import { stateDirectoryOf, validate } from './validate.js'
+import { generationOf } from './wire-choice.js'
+
+export interface LoadOptions {
+  /** The main file. `uidgid.d` (and, for old files, `service.d`) beside it is read too. */
+  readonly path: string
+  /** Content of a file; throws a system error with a `code`, as `readFileSync` does. */
+  readonly read: (file: string) => Uint8Array
+  /** Names of the regular files in a directory; empty when there is none. */
+  readonly list: (directory: string) => readonly string[]
+  /** Permission bits of a file that was read, for warnings. Without this function they are not checked. */
+  readonly modeOf?: (file: string) => number
+  readonly host: HostInfo
+  readonly environment: Readonly<Record<string, string | undefined>>
+  /** Opens (creates) a log file; throws a system error. Without this function log files are not checked. */
+  readonly openLogFile?: (path: string) => void
+  /** Changes to the state directory; throws a system error. Without this function it is not checked. */
+  readonly enterDirectory?: (path: string) => void
+  /** Receives the values of the files before other values are derived from them, and may change them. */
+  readonly afterReading?: (map: ConfigMap) => void
+  /** The text cannot come from corosync 2, or its protocol is fixed: errors do not suggest totem.wire. */
+  readonly withoutWireAdvice?: boolean
+}
+
+/**
+ * Where the C daemon accepts the files, every value has the bytes that it reads. It refuses most files with no-break
+ * spaces and the like, which editors and web pages leave behind; those are read as if they had plain blanks.
+ */
+export function loadConfiguration(options: LoadOptions): LoadResult {
+  if (!configurationFiles(options).some(file => hasOddBlanks(options.read, file))) return loadText(options, asWritten)
+  const { openLogFile, enterDirectory, afterReading, ...trial } = options
+  return loadText(options, loadText(trial, asWritten).ok ? asWritten : withPlainBlanks)
+}
+
+const asWritten = (text: string): string => text
+
+function configurationFiles({ path, list }: LoadOptions): string[] {
+  const ids = besides(path, 'uidgid.d')
+  return [path, ...list(ids).map(name => `${ids}/${name}`)]
+}
+
+/** A file or directory in the directory of the main file. */
+function besides(path: string, name: string): string {
+  return path.slice(0, path.lastIndexOf('/') + 1) + name
+}
+
+function hasOddBlanks(read: LoadOptions['read'], file: string): boolean {
+  try {
+    const text = textFileText(read(file))
+    return withPlainBlanks(text) !== text
+  } catch {
+    return false
+  }
+}
+
+/** Receives the text of each configuration file and returns the text to read. */
+type Change = (text: string) => string
+
+function loadText(options: LoadOptions, change: Change, state: ReadState = createReadState()): LoadResult {
+  let logging: LoggingConfiguration | undefined
+  try {
+    readFiles(state, options, change)
+    options.afterReading?.(state.map)
+    const settings = new Settings(state, options.path, generationOf(state))
+    logging = readLogging(settings, options.openLogFile)
+    return { ok: true, configuration: validate(settings, state, options, logging) }
+  } catch (error) {
+    if (!(error instanceof InvalidConfiguration)) throw error
+    return {
+      ok: false,
+      problems: withWireAdvice(error.problems, state, options, change),
+      exitCode: error.exitCode,
+      warnings: state.warnings,
+      ...(logging === undefined ? {} : { logging }),
+    }
+  }
+}
+
+/** The advice goes with the last problem, so that it is printed once. It leads the help if it solves that problem. */
+function withWireAdvice(
+  problems: readonly ConfigProblem[],
+  state: ReadState,
+  options: LoadOptions,
+  change: Change,
+): readonly ConfigProblem[] {
+  const last = problems.at(-1)
+  const [finding, note] = [oldSettingsFinding(state), wireAdvice(state)]
+  if (last === undefined || finding === undefined || note === undefined || options.withoutWireAdvice) return problems
+  // The trial does not check log files and the state directory.
+  const remains =
+    /^(logging|system)\./.test(last.key ?? '') ||
+    problemsOnWire24(options, change).some(({ help }) => help === last.help)
+  if (remains || last.help.includes('wire: 2.4')) return problems.with(-1, { ...last, note })
+  return problems.with(-1, { ...last, note: finding, help: `if ${SET_WIRE}; otherwise: ${last.help}` })
+}
+
+function problemsOnWire24(options: LoadOptions, change: Change): readonly ConfigProblem[] {
+  const { openLogFile, enterDirectory, afterReading, ...trial } = options
+  const state = { ...createReadState(), wire: '2.4' }
+  state.map.set('totem.wire', { type: 'str', value: state.wire })
+  const result = loadText(trial, change, state)
+  return result.ok ? [] : result.problems
+}
+
+/** The state directory of a daemon with this file, even if the file is invalid or missing. */
+export function findStateDirectory({
+  path,
+  read,
+  environment,
+}: Pick<LoadOptions, 'path' | 'read' | 'environment'>): string {
+  const state = createReadState()
+  try {
+    readMainFile(state, path, textBytes(withPlainBlanks(textFileText(read(path)))), {
+      userId: () => undefined,
+      groupId: () => undefined,
+    })
+  } catch {
+    // If the file is unreadable, the defaults apply.
+  }
+  return stateDirectoryOf(new Settings(state, path, generationOf(state)), environment)
+}
+
+function readFiles(state: ReadState, options: LoadOptions, change: Change): void {
+  const { path, read, host } = options
+  const end = (problems: readonly ConfigProblem[]): never => {
+    throw new InvalidConfiguration(problems, ExitCode.CONFIGURATION)
+  }
+  const readOne = (file: string): Uint8Array => {
+    try {
+      return textBytes(change(textFileText(read(file))))
+    } catch (error) {
+      return end([
+        {
+          stage: 'parser',
+          file,
+          line: 0,
+          column: 0,
+          message: `Can't read file ${file}: ${errorText(error)}`,
+          help: 'check that the file exists and is readable, or choose another one with -c',
+        },
+      ])
+    }
+  }
+  readMainFile(state, path, readOne(path), host)
+  if (state.problems.length > 0) end(state.problems)
+  for (const file of configurationFiles(options).slice(1)) {
+    readIdFile(state, file, readOne(file), host)
+    if (state.problems.length > 0) end(state.problems)
+  }
+  if (!state.legacy) return
+  const services = besides(path, 'service.d')
+  for (const name of options.list(services)) {
+    const file = `${services}/${name}`
+    readServiceFile(state, file, readOne(file))
+  }
+}

@@ -1,0 +1,660 @@
+// One node's end of knet: sends totem's packets to all peers or to one, and receives theirs, over up to eight links per
+// peer, which it monitors and measures (spec: knet 3, 5, 6). In: packets, datagrams, the time, the kernel's errors for
+// paths. Out: datagrams, packets, log lines. Must not know: sockets, what the packets mean.
+
+import { targetOf, writeTarget } from '../../base/wire/generation3.js'
+import { DropLog } from './drop-log.js'
+import { KnetHost, turnsOfAll } from './host.js'
+import { KnetLink } from './link.js'
+import { addTime, clearHandleStats, clearLinkStats, createHandleStats, createLinkStats, isTimed } from './link-stats.js'
+import { failsafeRoom, probeLength } from './mtu.js'
+import {
+  DATA_HEADER,
+  type DataHeader,
+  KnetType,
+  linkOf,
+  markPong,
+  PING_LENGTH,
+  PROBE_HEADER,
+  packetType,
+  pingIsTimed,
+  pingNumber,
+  pingReadsZstd,
+  pingSent,
+  pongIsMarked,
+  pongStamp,
+  probeSize,
+  readData,
+  rejectPacket,
+  sourceOf,
+  writeAnswer,
+  writePing,
+  writeProbe,
+} from './packets.js'
+import { Refusals } from './refusals.js'
+import { SecuritySlots } from './security-slots.js'
+import { Sender } from './sender.js'
+import {
+  KNET_PACKET_MAX,
+  type KnetEndpointApi,
+  type KnetEndpointOptions,
+  type KnetHostView,
+  type KnetLinkView,
+  type KnetPeer,
+  type KnetSettings,
+  type LinkDown,
+  type PacketCompression,
+  type PacketSecurity,
+  type SentKind,
+} from './types.js'
+
+/** After this number of packets all peers get a ping with the last packet number, so their windows stay in step. */
+const NUMBERS_PER_PING = 8191
+/** A call that is late by this time means that this endpoint was paused: missing answers do not count for that time. */
+const STANDSTILL_MS = 50
+/** Between the pings to a peer that is coming back. The ping interval grows with the cluster: 5.6 s at 32 nodes. */
+const HURRY_MS = 100
+const CONTROL = 0x80
+/** MTU of the loopback link, as status shows it. */
+const LOOPBACK_MTU = 65535
+/** The compression model that not every peer can read. */
+const ZSTD = 7
+
+export class KnetEndpoint implements KnetEndpointApi {
+  readonly stats = createHandleStats()
+  /** For explanations. */
+  readonly refusals = new Refusals()
+  readonly #options: KnetEndpointOptions
+  readonly #slots: SecuritySlots
+  readonly #sender: Sender
+  readonly #nanoseconds: () => number
+  readonly #hostClockUs: number
+  #settings: KnetSettings
+  #hosts: ReadonlyMap<number, KnetHost> = new Map()
+  /** By path, which are small integers. */
+  #links: (KnetLink | undefined)[] = []
+  /** The paths of one packet for all; see host.ts. */
+  #turns: readonly (readonly number[])[] = []
+  #turn = 0
+  #deadline = Number.POSITIVE_INFINITY
+  /** Room in fragments that the log told last. */
+  #toldRoom = 0
+  readonly #header: DataHeader = { number: 0, model: 0, toAll: false, fragments: 0, fragment: 0 }
+  /** A packet for one peer, with its name on it. */
+  readonly #addressed = new Uint8Array(KNET_PACKET_MAX)
+  readonly #ownStats = createLinkStats()
+  readonly #dropLog: DropLog
+
+  constructor(options: KnetEndpointOptions) {
+    const { nodeId, output, log, security, compression } = options
+    this.#options = options
+    this.#settings = options.settings
+    this.#nanoseconds = options.nanoseconds ?? (() => 0)
+    this.#hostClockUs = Math.round((options.hostClockMs ?? 0) * 1000)
+    this.#slots = new SecuritySlots(security, log)
+    this.#sender = new Sender({
+      nodeId,
+      output,
+      security: this.#slots,
+      stats: this.stats,
+      nanoseconds: this.#nanoseconds,
+    })
+    this.#sender.compression = compression
+    this.#sender.room = failsafeRoom(security)
+    this.#dropLog = new DropLog(log)
+    this.#ownStats.up_count = 1
+  }
+
+  get dataMtu(): number {
+    return this.#sender.room
+  }
+
+  // ---- what there is to talk to ----------------------------------------------------------------------------------
+
+  setPeers(now: number, peers: readonly KnetPeer[]): void {
+    const hosts = new Map<number, KnetHost>()
+    const links: (KnetLink | undefined)[] = []
+    for (const peer of peers) {
+      const host = this.#hosts.get(peer.nodeId) ?? new KnetHost(peer.nodeId, this.#options.linkMode, this.#options.log)
+      host.links = peer.paths
+        .flatMap(path => {
+          const parameters = this.#settings.links[path.link]
+          if (parameters === undefined) return []
+          const kept = host.links.find(link => link.path === path.path && link.address === path.address)
+          return [kept ?? new KnetLink(now, path, parameters)]
+        })
+        .sort((a, b) => a.number - b.number)
+      for (const link of host.links) links[link.path] = link
+      hosts.set(peer.nodeId, host)
+    }
+    this.#hosts = hosts
+    this.#links = links
+    for (const host of hosts.values()) this.#choose(host)
+    this.#rechoose()
+    this.#deadline = now
+  }
+
+  setSettings(now: number, settings: KnetSettings): void {
+    const measured = settings.manualMtu !== this.#settings.manualMtu
+    if (measured) this.#options.log('info', 'KNET', `pmtud: MTU manually set to: ${settings.manualMtu}`)
+    this.#settings = settings
+    for (const host of this.#hosts.values()) {
+      for (const link of host.links) {
+        const parameters = settings.links[link.number]
+        if (parameters !== undefined) link.setParameters(parameters, now)
+        if (!link.heartbeat.connected) continue
+        if (measured) link.up(now, settings.manualMtu)
+        else if (settings.manualMtu === 0) link.nextMeasure = Math.min(link.nextMeasure, now + settings.pmtudIntervalMs)
+      }
+      this.#choose(host)
+    }
+    this.#rechoose()
+    this.#deadline = now
+  }
+
+  // ---- keys and compression --------------------------------------------------------------------------------------
+
+  setCompression(compression: PacketCompression | undefined): void {
+    this.#sender.compression = compression
+  }
+
+  loadSecurity(security: PacketSecurity | undefined): void {
+    this.#slots.load(security)
+  }
+
+  activateSecurity(now: number): void {
+    if (!this.#slots.activate()) return
+    // The paths are the same, but what fits through them is not, and probes of other sizes may fit better.
+    for (const link of this.#links) {
+      if (link?.heartbeat.connected && this.#settings.manualMtu === 0) link.nextMeasure = now
+    }
+    this.#rechoose()
+    this.#deadline = now
+  }
+
+  cleanUpSecurity(now: number): void {
+    this.#slots.cleanUp(now)
+  }
+
+  // ---- sending ---------------------------------------------------------------------------------------------------
+
+  unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
+    const host = this.#hosts.get(nodeId)
+    const paths = host?.nextPaths()
+    if (paths === undefined) return false
+    this.#addressed.set(buf.subarray(off, off + len))
+    writeTarget(this.#addressed, 0, nodeId)
+    this.#send(now, this.#addressed, 0, len, host, paths)
+    this.#options.output.flush()
+    return true
+  }
+
+  multicast(now: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#turns.length === 0) return
+    this.#turn = (this.#turn + 1) % this.#turns.length
+    this.#send(now, buf, off, len, undefined, this.#turns[this.#turn]!)
+  }
+
+  /** `to`: undefined for all. */
+  #send(
+    now: number,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+    to: KnetHost | undefined,
+    paths: readonly number[],
+  ): void {
+    const sender = this.#sender
+    if (sender.count() % NUMBERS_PER_PING === 0) this.#pingAll(now)
+    sender.send(buf, off, len, to === undefined, this.#mayCompress(to), paths)
+    this.#ownStats.tx_data_packets++
+    this.#ownStats.tx_data_bytes += len
+    for (let i = 0; i < paths.length; i++) {
+      const stats = this.#links[paths[i]!]!.stats
+      stats.tx_data_packets += sender.fragments
+      stats.tx_data_bytes += sender.sentBytes
+    }
+  }
+
+  /**
+   * A libknet 1.x node without zstd in its configuration crashes when it receives a packet compressed with zstd, and
+   * its configuration may change at any time. So such packets go only to nodes whose pings announce that they can read
+   * them, which only corosync-ts nodes do.
+   */
+  #mayCompress(to: KnetHost | undefined): boolean {
+    if (this.#sender.compression?.outgoing?.id !== ZSTD) return true
+    if (to !== undefined) return to.readsZstd
+    for (const host of this.#hosts.values()) if (host.reachable && !host.readsZstd) return false
+    return true
+  }
+
+  ping(now: number, nodeId: number): void {
+    for (const link of this.#hosts.get(nodeId)?.links ?? []) this.#ping(now, link, true)
+  }
+
+  heardAt(nodeId: number): number {
+    return Math.max(...(this.#hosts.get(nodeId)?.links ?? []).map(link => link.heardAt))
+  }
+
+  #pingAll(now: number): void {
+    for (const link of this.#links) if (link !== undefined) this.#ping(now, link, false)
+  }
+
+  #ping(now: number, link: KnetLink, timed: boolean): void {
+    link.hurryAt = Number.POSITIVE_INFINITY
+    const stamp = link.heartbeat.pinged(now, timed) + this.#hostClockUs
+    const at = this.#sender.begin(PING_LENGTH)
+    const { output, nodeId } = this.#options
+    const { number, compression } = this.#sender
+    writePing(output.bytes, at, nodeId, link.number, stamp, number, timed, compression?.readsZstd ?? false)
+    link.stats.tx_ping_packets++
+    link.stats.tx_ping_bytes += this.#sender.end(PING_LENGTH, link.paths, 'ping')
+  }
+
+  // ---- receiving -------------------------------------------------------------------------------------------------
+
+  receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    if (len === 0) return
+    const slots = this.#slots
+    const timed = isTimed(this.stats.rx_crypt_packets)
+    const began = timed ? this.#nanoseconds() : 0
+    if (!slots.open(now, buf, off, len, from)) {
+      this.#noteRefusal(now, buf, off, from)
+      this.#dropLog.generations.unreadable(now, buf, off, len, from)
+      return
+    }
+    const { off: start, length, sealed } = slots
+    const reject = rejectPacket(buf, start, length)
+    if (reject !== undefined) {
+      this.refusals.note(now, 'version', from, 0)
+      this.#dropLog.generations.unreadable(now, buf, start, length, from)
+      if (reject === 'short') this.#dropLog.odd(now, 'Packet is too short', from)
+      else if (sealed || !this.#isPeer(from)) this.#dropLog.odd(now, 'Packet version does not match', from)
+      else this.#dropLog.stranger(now, from)
+      return
+    }
+    const host = this.#hosts.get(sourceOf(buf, start))
+    if (host === undefined) {
+      const source = sourceOf(buf, start)
+      this.refusals.note(now, source === this.#options.nodeId ? 'own id' : 'unknown node', from, source)
+      this.#dropLog.odd(now, `Unable to find source host for this packet node=${source}`, from)
+      return
+    }
+    // It is let in for some seconds only. Where this node's keys alone were changed, the sender does not hear this
+    // node.
+    if (slots.behind) this.#noteRefusal(now, buf, start, from)
+    // Peers that were faster forget the old keys soon, and would not hear that this node is ready, too.
+    if (slots.ahead) this.activateSecurity(now)
+    const type = packetType(buf, start)
+    if ((type & CONTROL) !== 0) this.#receiveControl(now, host, buf, start, length, from)
+    else if (type === KnetType.data) {
+      if (sealed) {
+        if (timed) addTime(this.stats, 'rx_crypt', this.stats.rx_crypt_packets, this.#nanoseconds() - began)
+        this.stats.rx_crypt_packets++
+      }
+      this.#receiveData(now, host, buf, start, length, from)
+    } else this.#dropLog.odd(now, `Packet of unknown type ${type}`, from)
+  }
+
+  #receiveControl(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
+    const link = host.link(linkOf(buf, off))
+    if (link === undefined) {
+      this.#dropLog.odd(now, `No link ${linkOf(buf, off)} to node ${host.nodeId}`, from)
+      return
+    }
+    if (this.#settings.blockUnlistedIps && link.address !== from) {
+      this.#reject(now, host, from)
+      return
+    }
+    link.heardAt = now
+    const { stats } = link
+    switch (packetType(buf, off)) {
+      case KnetType.ping:
+        if (len < PING_LENGTH) return
+        stats.rx_ping_packets++
+        stats.rx_ping_bytes += len
+        if (!this.#slots.behind) link.pings++
+        host.readsZstd &&= pingReadsZstd(buf, off)
+        if (host.pinged(now, link, pingSent(buf, off), pingNumber(buf, off), pingIsTimed(buf, off)))
+          host.readsZstd = pingReadsZstd(buf, off)
+        stats.tx_pong_packets++
+        stats.tx_pong_bytes += this.#answer(link, buf, off, PING_LENGTH, 'pong')
+        this.#hurry(now, host, link)
+        break
+      case KnetType.pong:
+        if (len < PING_LENGTH) return
+        stats.rx_pong_packets++
+        stats.rx_pong_bytes += len
+        if (link.heartbeat.ponged(now, pongStamp(buf, off) - this.#hostClockUs)) this.#up(now, host, link)
+        host.isLibknet = !pongIsMarked(buf, off)
+        this.#hurry(now, host, link)
+        break
+      case KnetType.probe:
+        if (len < PROBE_HEADER) return
+        stats.rx_pmtu_packets++
+        stats.rx_pmtu_bytes += len
+        this.#answer(link, buf, off, PROBE_HEADER, 'pmtu')
+        break
+      case KnetType.probeReply:
+        if (len < PROBE_HEADER) return
+        stats.rx_pmtu_packets++
+        stats.rx_pmtu_bytes += len
+        link.discovery.answered(probeSize(buf, off))
+        this.#discover(now, host, link)
+        break
+    }
+  }
+
+  /** Goes to the configured address of the link, wherever the question came from; its length on the wire. */
+  #answer(link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
+    const at = this.#sender.begin(length)
+    writeAnswer(this.#options.output.bytes, at, buf, off, this.#options.nodeId)
+    if (kind === 'pong') markPong(this.#options.output.bytes, at)
+    return this.#sender.end(length, link.paths, kind)
+  }
+
+  #receiveData(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
+    const link = host.linkFrom(from)
+    if (link === undefined) {
+      this.#reject(now, host, from)
+      return
+    }
+    const header = this.#header
+    if (!readData(buf, off, len, header)) {
+      this.#dropLog.odd(now, 'Received a data packet that no corosync node sends', from)
+      return
+    }
+    link.heardAt = now
+    link.stats.rx_data_packets++
+    link.stats.rx_data_bytes += len
+    if (!host.reachable) {
+      // The peer has heard enough of us already, and we have heard of it.
+      if (!link.heartbeat.answered || link.heartbeat.connected || link.isFlapping) {
+        this.#dropLog.odd(now, `Source host ${host.nodeId} not reachable yet. Discarding packet.`, from)
+        return
+      }
+      link.heartbeat.up(now)
+      this.#up(now, host, link)
+    }
+    if (!host.isNew(header.number)) return
+    if (header.fragments === 1) {
+      this.#deliver(now, host, buf, off + DATA_HEADER, len - DATA_HEADER, from)
+    } else if (
+      host.addFragment(header.number, header.fragments, header.fragment, buf, off + DATA_HEADER, len - DATA_HEADER)
+    ) {
+      this.#deliver(now, host, host.defragmenter.bytes, 0, host.defragmenter.length, from)
+    }
+  }
+
+  /** One whole packet; `#header` is that of its last fragment. */
+  #deliver(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
+    const { number, model, toAll } = this.#header
+    host.window.delivered(number)
+    if (model === 0) {
+      this.#handUp(now, buf, off, len, toAll, from)
+      return
+    }
+    const { compression } = this.#sender
+    const { stats } = this
+    const timed = isTimed(stats.rx_compressed_packets)
+    const began = timed ? this.#nanoseconds() : 0
+    const length = compression?.decompress(model, buf, off, len) ?? -1
+    if (length <= 0) {
+      const problem =
+        length === -1 ? `Received packet with unknown compress model ${model}` : 'Unable to decompress packet'
+      this.#dropLog.odd(now, problem, from)
+      return
+    }
+    if (timed) addTime(stats, 'rx_compress', stats.rx_compressed_packets, this.#nanoseconds() - began)
+    stats.rx_compressed_packets++
+    stats.rx_compressed_original_bytes += length
+    stats.rx_compressed_size_bytes += len
+    this.#handUp(now, compression!.result, 0, length, toAll, from)
+  }
+
+  #handUp(now: number, buf: Uint8Array, off: number, len: number, toAll: boolean, from: string): void {
+    if (!toAll) {
+      const target = targetOf(buf, off, len)
+      if (target !== 0 && target !== this.#options.nodeId) {
+        this.#dropLog.odd(now, `Packet is not for us but for node ${target}`, from)
+        return
+      }
+    }
+    this.#options.upper.receive(now, buf, off, len, from)
+  }
+
+  #noteRefusal(now: number, buf: Uint8Array, off: number, from: string): void {
+    const { refusal } = this.#slots
+    this.refusals.note(now, refusal, from, refusal === 'unsealed' ? sourceOf(buf, off) : 0)
+  }
+
+  #reject(now: number, { nodeId }: KnetHost, from: string): void {
+    this.refusals.note(now, 'address', from, nodeId)
+    this.#dropLog.rejected(now, from)
+  }
+
+  #isPeer(address: string): boolean {
+    for (const host of this.#hosts.values()) if (host.linkFrom(address) !== undefined) return true
+    return false
+  }
+
+  // ---- links come up and go down ---------------------------------------------------------------------------------
+
+  /** A peer that cannot be reached is heard again. A flapping link must not stall the ring again so soon. */
+  #hurry(now: number, host: KnetHost, link: KnetLink): void {
+    if (host.reachable || link.isFlapping) return
+    link.hurryAt = Math.min(link.hurryAt, now + HURRY_MS)
+    this.#deadline = Math.min(this.#deadline, link.hurryAt)
+  }
+
+  /** libknet keeps its pace. A node whose other links came up sooner would hold up the ring until then. */
+  get #mayHurry(): boolean {
+    for (const { isLibknet, links } of this.#hosts.values()) {
+      if (isLibknet && links.some(({ heartbeat }) => heartbeat.answered)) return false
+    }
+    return true
+  }
+
+  #up(now: number, host: KnetHost, link: KnetLink): void {
+    this.#options.log('info', 'KNET', `rx: host: ${host.nodeId} link: ${link.number} is up`)
+    link.up(now, this.#settings.manualMtu)
+    this.#choose(host)
+    this.#rechoose()
+    this.#discover(now, host, link)
+  }
+
+  #down(now: number, host: KnetHost, link: KnetLink, why: LinkDown): void {
+    this.#options.log('info', 'KNET', `link: host: ${host.nodeId} link: ${link.number} is down reason=${why}`)
+    link.goDown(now, why)
+    this.#choose(host)
+    this.#rechoose()
+  }
+
+  pathRefused(now: number, path: number, why: Exclude<LinkDown, 'no-answer'> = 'unreachable'): void {
+    const link = this.#links[path]
+    const host = this.#hostOf(link)
+    if (link === undefined || host === undefined) return
+    link.refused(now, why)
+    const wasUp = link.heartbeat.connected
+    if (wasUp) this.#down(now, host, link, why)
+    if (why !== 'unreachable') return
+    // A link that fails in silence speaks for a paused daemon or a cable, whatever a firewall says on another link.
+    if (host.links.every(each => each.isRefused(now))) this.#options.upper.refused?.(now, host.nodeId)
+    // If the daemon has died, the other links are refused, too.
+    else if (wasUp) this.ping(now, host.nodeId)
+  }
+
+  pathShrunk(now: number, path: number, mtu: number): void {
+    const link = this.#links[path]
+    if (link === undefined || !link.heartbeat.connected || link.mtu === 0 || mtu >= link.mtu) return
+    if (this.#settings.manualMtu > 0 || link.discovery.state !== 'idle') return
+    link.nextMeasure = now
+    this.#deadline = now
+  }
+
+  sendFailed(path: number, kind: SentKind): void {
+    const link = this.#links[path]
+    if (link !== undefined) link.stats[`tx_${kind}_errors`]++
+  }
+
+  /** The kernel had no room for a datagram, and the driver will send it again. */
+  sendRetried(path: number, kind: SentKind): void {
+    const link = this.#links[path]
+    if (link !== undefined) link.stats[`tx_${kind}_retries`]++
+  }
+
+  #hostOf(link: KnetLink | undefined): KnetHost | undefined {
+    if (link !== undefined) for (const host of this.#hosts.values()) if (host.links.includes(link)) return host
+    return undefined
+  }
+
+  #choose(host: KnetHost): void {
+    if (!host.choose()) return
+    const reachable = host.reachable ? 1 : 0
+    this.#options.log('debug', 'TOTEM', `Knet host change callback. nodeid: ${host.nodeId} reachable: ${reachable}`)
+  }
+
+  /** The paths of packets for all, and how much fits through all of them. */
+  #rechoose(): void {
+    this.#turns = turnsOfAll([...this.#hosts.values()])
+    const security = this.#slots.current
+    let room = Number.POSITIVE_INFINITY
+    let measured = true
+    for (const link of this.#links) {
+      if (!link?.usable) continue
+      room = Math.min(room, link.room(security))
+      measured &&= link.mtu > 0
+    }
+    this.#sender.room = room === Number.POSITIVE_INFINITY ? failsafeRoom(security) : room
+    // What holds while a path is being measured, or while there is none, is no news.
+    if (!measured || room === Number.POSITIVE_INFINITY || room === this.#toldRoom) return
+    this.#toldRoom = room
+    this.#options.log('info', 'KNET', `pmtud: Global data MTU changed to: ${room}`)
+  }
+
+  // ---- time ------------------------------------------------------------------------------------------------------
+
+  nextDeadline(): number {
+    return this.#deadline
+  }
+
+  expire(now: number): void {
+    if (now < this.#deadline) return
+    const late = now - this.#deadline
+    for (const host of this.#hosts.values()) {
+      for (const link of host.links) {
+        if (late > STANDSTILL_MS) link.heartbeat.forgive(now, late)
+        this.#expireLink(now, host, link)
+      }
+    }
+    this.#deadline = this.#nextOfAll(now)
+  }
+
+  #expireLink(now: number, host: KnetHost, link: KnetLink): void {
+    const { heartbeat, discovery } = link
+    heartbeat.expire(now)
+    link.judge(now)
+    if (now >= heartbeat.deadline(now, host.isAlone(link) && !link.isOnProbation))
+      this.#down(now, host, link, 'no-answer')
+    const hurries = now >= link.hurryAt
+    if (hurries) link.hurryAt = Number.POSITIVE_INFINITY
+    if (now >= heartbeat.nextPing() || (hurries && this.#mayHurry)) this.#ping(now, link, true)
+    if (discovery.state === 'waiting' && now >= discovery.deadline) {
+      discovery.expired(heartbeat.answeredAt > discovery.askedAt)
+    }
+    this.#discover(now, host, link)
+  }
+
+  #nextOfAll(now: number): number {
+    let next = Number.POSITIVE_INFINITY
+    for (const host of this.#hosts.values()) {
+      for (const link of host.links) {
+        const { heartbeat, discovery } = link
+        const alone = host.isAlone(link) && !link.isOnProbation
+        next = Math.min(next, heartbeat.nextPing(), heartbeat.deadline(now, alone))
+        next = Math.min(next, discovery.deadline, link.nextDiscovery(), link.hurryAt)
+      }
+    }
+    return next
+  }
+
+  /** Does what the measurement of a path wants done now. */
+  #discover(now: number, host: KnetHost, link: KnetLink): void {
+    const { discovery } = link
+    if (now >= link.nextDiscovery()) link.beginDiscovery(now, this.#settings.pmtudIntervalMs, this.#slots.current)
+    while (discovery.state === 'probe') this.#probe(now, link)
+    if (discovery.state === 'done') this.#discovered(now, host, link)
+    this.#deadline = Math.min(this.#deadline, discovery.deadline, link.nextDiscovery())
+  }
+
+  #probe(now: number, link: KnetLink): void {
+    const { discovery, family, stats } = link
+    const length = probeLength(discovery.size, family, this.#slots.current)
+    const at = this.#sender.begin(length)
+    const { output, nodeId } = this.#options
+    writeProbe(output.bytes, at, length, nodeId, link.number, discovery.size)
+    const result = this.#sender.endProbe(length, link.path)
+    if (result === 'sent') {
+      stats.tx_pmtu_packets++
+      stats.tx_pmtu_bytes += discovery.size
+    } else if (result === 'failed') stats.tx_pmtu_errors++
+    discovery.sent(now, result, link.heartbeat.latencyMs)
+  }
+
+  #discovered(now: number, host: KnetHost, link: KnetLink): void {
+    const security = this.#slots.current
+    const before = link.room(security)
+    if (!link.takeDiscovered(now, security)) return
+    const change = `from ${before} to ${link.room(security)}`
+    const about = `host: ${host.nodeId} link: ${link.number}`
+    this.#options.log('info', 'KNET', `pmtud: PMTUD link change for ${about} ${change}`)
+    if (!link.carriesData) {
+      this.#options.log('warning', 'KNET', `pmtud: possible MTU misconfiguration detected. ${about} carries no data`)
+    }
+    this.#choose(host)
+    this.#rechoose()
+  }
+
+  // ---- what can be seen ------------------------------------------------------------------------------------------
+
+  hosts(): readonly KnetHostView[] {
+    const ids = [this.#options.nodeId, ...this.#hosts.keys()].sort((a, b) => a - b)
+    return ids.flatMap(nodeId => this.host(nodeId) ?? [])
+  }
+
+  host(nodeId: number): KnetHostView | undefined {
+    if (nodeId !== this.#options.nodeId) {
+      const host = this.#hosts.get(nodeId)
+      return host && { nodeId, reachable: host.reachable, links: host.links.map(link => this.#view(link)) }
+    }
+    const own: KnetLinkView = {
+      link: 0,
+      enabled: true,
+      connected: true,
+      pings: 0,
+      mtu: LOOPBACK_MTU,
+      stats: this.#ownStats,
+    }
+    return { nodeId, reachable: true, links: [own] }
+  }
+
+  #view(link: KnetLink): KnetLinkView {
+    const { connected } = link.heartbeat
+    return {
+      link: link.number,
+      enabled: true,
+      connected,
+      down: connected ? undefined : link.down,
+      pings: link.pings,
+      mtu: link.shownRoom(this.#slots.current),
+      blackHoleMtu: link.discovery.blackHoleMtu,
+      stats: link.stats,
+    }
+  }
+
+  clearStats(): void {
+    clearHandleStats(this.stats)
+    clearLinkStats(this.#ownStats)
+    for (const link of this.#links) if (link !== undefined) clearLinkStats(link.stats)
+  }
+}

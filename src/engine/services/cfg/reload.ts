@@ -1,0 +1,148 @@
+// Applies a reload to the configuration map, in the order of steps that programs rely on (spec: services 6.4, config
+// 13). In: the new values of this node's file. Out: changes of the map, log lines, a result. Must not know: the origin
+// of the request, how files are read.
+//
+// Unlike in the C daemon, a reload that fails changes nothing, not even the keys that the file lacks. It always leaves
+// its reason in the map, and the in-progress flag is always cleared.
+
+import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import type { LogSink } from '../../../base/log-types.js'
+import { isSecret, unchangeableKeys } from '../../config/keys.js'
+import { type MapValue, sameValue } from '../../config/map.js'
+import type { LiveMap } from '../cmap/live-map.js'
+import type { CfgHost, ConfigurationRead, ValidConfiguration } from './types.js'
+
+export const RELOAD_TOTEM_KEY = 'config.totemconfig_reload_in_progress'
+export const RELOAD_KEY = 'config.reload_in_progress'
+export const RELOAD_STATUS_KEY = 'config.reload_status'
+/** Why the last reload failed on this node; absent after one that succeeded. */
+export const RELOAD_ERROR_KEY = 'config.reload_error_message'
+/** Maximum length of that reason, in characters: it may quote the file, and map values are limited. */
+export const RELOAD_ERROR_MAX = 1024
+
+/** Keys that start like this belong to the file: those that it lacks go. In the order in which they are looked at. */
+const OWNED_PREFIXES = ['logging.', 'totem.', 'nodelist.', 'quorum.', 'uidgid.config.', 'nozzle.']
+
+/** Maximum number of changed keys in the log. */
+export const CHANGES_TOLD_MAX = 20
+/** Written at the start of files that have a nodelist; a reload takes them away, and nothing changes by it. */
+const OF_THE_START = /^totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport)$/
+
+const OF_NODE = 'node '
+
+export interface ReloadOptions {
+  readonly map: LiveMap
+  readonly log: LogSink
+  readonly host: Pick<CfgHost, 'refuses' | 'apply'>
+}
+
+/** From here on the map says that it is about to change. */
+export function beginReload(map: LiveMap): void {
+  map.set(RELOAD_TOTEM_KEY, u8(1))
+}
+
+/** The result is OK or INVALID_PARAM, and the map has settled when this returns. */
+export function finishReload(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
+  const { map } = options
+  if (read.kind === 'unreadable') {
+    fail(`Unable to reload config file: ${read.problem}`, options)
+    map.set(RELOAD_TOTEM_KEY, u8(0))
+    return CsError.INVALID_PARAM
+  }
+  map.set(RELOAD_KEY, u8(1))
+  const result = accept(read, options)
+  map.set(RELOAD_STATUS_KEY, { type: 'i32', value: result })
+  // Votes and logging take their part of the map when the first falls, everything else with the second.
+  map.set(RELOAD_TOTEM_KEY, u8(0))
+  map.set(RELOAD_KEY, u8(0))
+  return result
+}
+
+function fail(reason: string, { map, log }: ReloadOptions): CsErrorCode {
+  log('error', 'CFG', reason)
+  // Tools print the value as it is, on one line.
+  map.set(RELOAD_ERROR_KEY, { type: 'str', value: reason.slice(0, RELOAD_ERROR_MAX).replace(/\p{Cc}/gu, ' ') })
+  return CsError.INVALID_PARAM
+}
+
+function accept(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
+  const { map, log, host } = options
+  if (read.kind !== 'valid') return fail(read.problem, options)
+  const refused = host.refuses(read)
+  if (refused !== undefined) return fail(refused, options)
+  // Not when the reload begins: the tool that requested the previous one may not have read the reason yet.
+  map.delete(RELOAD_ERROR_KEY)
+  const file = new Map(read.file.map(entry => [entry.key, entry.value]))
+  const kept = new Set<string>()
+  for (const key of unchangeableKeys()) {
+    if (!map.has(key) && !file.has(key)) continue
+    kept.add(key)
+    if (differs(map.get(key), file.get(key))) {
+      log('notice', 'CFG', `Modified entry '${key}' in corosync.conf cannot be changed at run-time`)
+    }
+  }
+  const before = owned(map)
+  for (const prefix of OWNED_PREFIXES) {
+    for (const key of map.keys(prefix)) if (!file.has(key) && !kept.has(key)) map.delete(key)
+  }
+  copy(read, kept, map)
+  tellChanges(before, owned(map), log)
+  host.apply(read)
+  return CsError.OK
+}
+
+/** Everything that the file says and that follows from it, in the order of the keys. */
+function copy(read: ValidConfiguration, kept: ReadonlySet<string>, map: LiveMap): void {
+  const all = new Map<string, MapValue>()
+  for (const { key, value } of read.file) all.set(key, value)
+  for (const { key, value } of read.derived) all.set(key, value)
+  for (const key of [...all.keys()].sort()) {
+    const value = all.get(key)
+    if (value !== undefined && !kept.has(key)) map.set(key, value)
+  }
+}
+
+function owned(map: LiveMap): ReadonlyMap<string, MapValue> {
+  return new Map(OWNED_PREFIXES.flatMap(prefix => map.keys(prefix).map(key => [key, map.get(key)!] as const)))
+}
+
+/** Keys of nodes by their id: their places move when one before them goes. */
+function byNodeId(values: ReadonlyMap<string, MapValue>): ReadonlyMap<string, MapValue> {
+  const named = new Map<string, MapValue>()
+  for (const [key, value] of values) {
+    const [, place, name] = /^nodelist\.node\.(\d+)\.(.*)$/.exec(key) ?? []
+    const nodeId = place === undefined ? undefined : values.get(`nodelist.node.${place}.nodeid`)?.value
+    if (key !== 'nodelist.local_node_pos') named.set(nodeId === undefined ? key : `${OF_NODE}${nodeId}: ${name}`, value)
+  }
+  return named
+}
+
+/** Logs the changed keys, which may explain later problems. Nodes come last, because they have many keys. */
+function tellChanges(
+  mapBefore: ReadonlyMap<string, MapValue>,
+  mapAfter: ReadonlyMap<string, MapValue>,
+  log: LogSink,
+): void {
+  const tell = (text: string) => log('notice', 'CFG', `Config reload: ${text}`)
+  const [before, after] = [byNodeId(mapBefore), byNodeId(mapAfter)]
+  const all = [...new Set([...before.keys(), ...after.keys()])]
+    .filter(key => differs(before.get(key), after.get(key)) && (after.has(key) || !OF_THE_START.test(key)))
+    .sort()
+  const changed = [...all.filter(key => !key.startsWith(OF_NODE)), ...all.filter(key => key.startsWith(OF_NODE))]
+  for (const key of changed.slice(0, CHANGES_TOLD_MAX)) {
+    const [old, now] = [before, after].map(values => (isSecret(key) ? '(not shown)' : values.get(key)?.value))
+    if (!after.has(key)) tell(`${key} was removed, was ${old}`)
+    else if (!before.has(key)) tell(`${key} was added, ${now}`)
+    else tell(`${key} changed from ${old} to ${now}`)
+  }
+  if (changed.length > CHANGES_TOLD_MAX) tell(`further changes: ${changed.length - CHANGES_TOLD_MAX}`)
+}
+
+function differs(a: MapValue | undefined, b: MapValue | undefined): boolean {
+  if (a === undefined || b === undefined) return a !== b
+  return !sameValue(a, b)
+}
+
+function u8(value: number): MapValue {
+  return { type: 'u8', value }
+}

@@ -1,0 +1,80 @@
+// A map as programs see it through the service, including the write permissions. There are two: the configuration map
+// and the stats map (stats-map.ts).
+
+import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import type { LogSink } from '../../../base/log-types.js'
+import type { MapValue } from '../../config/map.js'
+import { PROGRAM_KEYS_MAX } from './limits.js'
+import type { LiveMap, MapListener, MapTracker } from './live-map.js'
+
+export interface ProgramMap {
+  get(key: string): MapValue | undefined
+  /** The first key behind `after` (or the first of all) that starts with `prefix`, in byte order. */
+  nextKey(prefix: string, after: string | undefined): string | undefined
+  /** `value` is undefined when what the program sent is none; whether it may write the key goes first. */
+  set(key: string, value: MapValue | undefined): CsErrorCode
+  delete(key: string): CsErrorCode
+  adjust(key: string, step: number): CsErrorCode
+  /** What speaks against such a tracker; OK if nothing. `mask`: bits of MapEvent. */
+  mayTrack(mask: number, prefix: boolean): CsErrorCode
+  track(key: string, listener: MapListener, options: { readonly mask: number; readonly prefix: boolean }): MapTracker
+  /** All that a program gives back at once: each call looks at every tracker that there is. */
+  untrack(...trackers: readonly MapTracker[]): void
+}
+
+/** The configuration map with its read-only keys. */
+export class ProgramLiveMap implements ProgramMap {
+  readonly #map: LiveMap
+  readonly #log: LogSink
+  #fullLogged = false
+
+  constructor(map: LiveMap, log: LogSink = () => {}) {
+    this.#map = map
+    this.#log = log
+  }
+
+  get(key: string): MapValue | undefined {
+    return this.#map.get(key)
+  }
+
+  nextKey(prefix: string, after: string | undefined): string | undefined {
+    return this.#map.nextKey(prefix, after)
+  }
+
+  set(key: string, value: MapValue | undefined): CsErrorCode {
+    if (this.#map.isReadOnly(key)) return CsError.ACCESS
+    if (value === undefined) return CsError.INVALID_PARAM
+    if (this.#map.size >= PROGRAM_KEYS_MAX && !this.#map.has(key)) {
+      this.#logFull(key)
+      return CsError.NO_MEMORY
+    }
+    return this.#map.set(key, value)
+  }
+
+  delete(key: string): CsErrorCode {
+    return this.#map.isReadOnly(key) ? CsError.ACCESS : this.#map.delete(key)
+  }
+
+  /** Once: a program may try again and again. */
+  #logFull(key: string): void {
+    if (this.#fullLogged) return
+    this.#fullLogged = true
+    this.#log('warning', 'CMAP', `Cannot add ${key}: the configuration map has ${PROGRAM_KEYS_MAX} keys, its limit`)
+  }
+
+  adjust(key: string, step: number): CsErrorCode {
+    return this.#map.isReadOnly(key) ? CsError.ACCESS : this.#map.adjust(key, step)
+  }
+
+  mayTrack(): CsErrorCode {
+    return CsError.OK
+  }
+
+  track(key: string, listener: MapListener, options: { readonly mask: number; readonly prefix: boolean }): MapTracker {
+    return this.#map.track(key, listener, options)
+  }
+
+  untrack(...trackers: readonly MapTracker[]): void {
+    this.#map.untrack(...trackers)
+  }
+}

@@ -1,0 +1,128 @@
+// Events of a process group that wait, in their order: fields and bytes in two growing arrays, so that a message costs
+// a copy and no object. In: events with their places in the order of the ring. Out: the oldest one, to a listener.
+
+import { copyBytes } from '../../../base/wire/copy.js'
+import type { CpgListener, CpgPartialType } from './types.js'
+
+/** Of a record: position, kind, node id, pid, length of the whole message, place and length of the bytes. */
+const FIELDS = 7
+const FIRST_RECORDS = 256
+const FIRST_BYTES = 1 << 16
+/** An empty store gives back what is beyond. */
+const KEPT_BYTES = 1 << 20
+
+/** What is not a piece of a message: 1 to 3 are those of CpgPartial. */
+const WHOLE = 0
+const OTHER = 4
+
+export class KeptEvents {
+  #records = new Float64Array(FIRST_RECORDS * FIELDS)
+  #first = 0
+  #end = 0
+  #bytes = new Uint8Array(FIRST_BYTES)
+  #bytesFirst = 0
+  #bytesEnd = 0
+  /** Membership changes and rings: few, and objects anyway. */
+  readonly #others: ((listener: CpgListener) => void)[] = []
+
+  get isEmpty(): boolean {
+    return this.#first === this.#end
+  }
+
+  /** Place of the oldest event in the order of the ring. */
+  get position(): number {
+    return this.#records[this.#first * FIELDS]!
+  }
+
+  message(position: number, nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    this.#add(position, WHOLE, nodeId, pid, len, buf, off, len)
+  }
+
+  piece(
+    position: number,
+    type: CpgPartialType,
+    nodeId: number,
+    pid: number,
+    total: number,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+  ): void {
+    this.#add(position, type, nodeId, pid, total, buf, off, len)
+  }
+
+  other(position: number, tell: (listener: CpgListener) => void): void {
+    this.#others.push(tell)
+    this.#add(position, OTHER, 0, 0, 0, this.#bytes, 0, 0)
+  }
+
+  /** Tells the oldest event, and forgets it. */
+  tellNext(listener: CpgListener): void {
+    const records = this.#records
+    const at = this.#first++ * FIELDS
+    const [kind, nodeId, pid, total] = [records[at + 1]!, records[at + 2]!, records[at + 3]!, records[at + 4]!]
+    const [off, len] = [records[at + 5]!, records[at + 6]!]
+    const bytes = this.#bytes
+    if (kind === WHOLE) listener.deliver(nodeId, pid, bytes, off, len)
+    else if (kind === OTHER) this.#others.shift()!(listener)
+    else listener.deliverPartial(nodeId, pid, kind as CpgPartialType, total, bytes, off, len)
+    this.#bytesFirst = off + len
+    if (this.isEmpty) this.#startAgain()
+  }
+
+  #startAgain(): void {
+    this.#first = 0
+    this.#end = 0
+    this.#bytesFirst = 0
+    this.#bytesEnd = 0
+    if (this.#bytes.length > KEPT_BYTES) this.#bytes = new Uint8Array(FIRST_BYTES)
+  }
+
+  #add(
+    position: number,
+    kind: number,
+    nodeId: number,
+    pid: number,
+    total: number,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+  ): void {
+    this.#makeRoom(len)
+    const place = this.#bytesEnd
+    copyBytes(buf, off, this.#bytes, place, len)
+    this.#bytesEnd += len
+    const records = this.#records
+    const at = this.#end++ * FIELDS
+    records[at] = position
+    records[at + 1] = kind
+    records[at + 2] = nodeId
+    records[at + 3] = pid
+    records[at + 4] = total
+    records[at + 5] = place
+    records[at + 6] = len
+  }
+
+  /** What was told is given up when that is at least half of an array; otherwise the array doubles. */
+  #makeRoom(len: number): void {
+    if (this.#bytesEnd + len > this.#bytes.length) {
+      const used = this.#bytesEnd - this.#bytesFirst
+      const old = this.#bytes
+      let size = old.length
+      while (used + len > size / 2) size *= 2
+      if (size > old.length) this.#bytes = new Uint8Array(size)
+      this.#bytes.set(old.subarray(this.#bytesFirst, this.#bytesEnd))
+      for (let i = this.#first; i < this.#end; i++) this.#records[i * FIELDS + 5]! -= this.#bytesFirst
+      this.#bytesFirst = 0
+      this.#bytesEnd = used
+    }
+    if ((this.#end + 1) * FIELDS <= this.#records.length) return
+    const kept = this.#records.subarray(this.#first * FIELDS, this.#end * FIELDS)
+    const isCrowded = kept.length * 2 > this.#records.length
+    const next = isCrowded ? new Float64Array(this.#records.length * 2) : this.#records
+    next.set(kept)
+    this.#records = next
+    this.#end -= this.#first
+    this.#first = 0
+  }
+}

@@ -1,0 +1,31 @@
+// The cluster membership service of openais, as far as 1.4 nodes have it for the sake of older peers: in every
+// synchronisation a node says its name and address, and nobody here listens (spec: legacy 8.1, 9.8).
+
+import { CLM_NODE_JOIN_LENGTH, writeClmNodeJoin } from '../../../base/wire/openais.js'
+import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
+import type { SyncSteps } from '../../sync/types.js'
+import type { RingHandler, RingPort, Service } from '../types.js'
+
+const NO_ADDRESS = new Uint8Array(18)
+
+export class ClmService implements Service {
+  readonly id = ServiceId.clm
+  readonly name = SERVICE_DISPLAY_NAMES.clm
+  readonly priority = 1
+  readonly handlers: readonly RingHandler[] = [{ name: 'nodejoin', minLength: CLM_NODE_JOIN_LENGTH, receive() {} }]
+  readonly sync: SyncSteps
+
+  /** `ringAddress`: that of this node, see WireGeneration.ringAddressOf. */
+  constructor(port: RingPort, ringAddress: () => Uint8Array | undefined) {
+    const bytes = new Uint8Array(CLM_NODE_JOIN_LENGTH)
+    this.sync = {
+      init() {},
+      process: () => {
+        const address = ringAddress() ?? NO_ADDRESS
+        return port.sendInSync(bytes, 0, writeClmNodeJoin(port.nodeId, address, bytes, 0, port.littleEndian))
+      },
+      activate() {},
+      abort() {},
+    }
+  }
+}

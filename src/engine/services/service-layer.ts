@@ -1,0 +1,204 @@
+// Everything above the single ring: the services, with their synchronisation barrier and their messages (spec: totem
+// 11). In: deliveries of the ring (TotemUpper). Out: frames to the ring's queue, calls of the services. Must not know:
+// how the ring works, which services exist.
+
+import type { LogSink } from '../../base/log-types.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import { type Compatibility, SERVICE_WIRE, serviceWireOf } from '../../base/wire/service-wire.js'
+import { Packer } from '../pg/packer.js'
+import { Reassembly } from '../pg/reassembly.js'
+import { type FrameQueue, GroupBits, type GroupReceiver, type GroupReceivers } from '../pg/types.js'
+import { Synchronisation } from '../sync/sync.js'
+import type { ConfigurationChange, TotemUpper } from '../totem/types.js'
+import type { GatePort } from './gate.js'
+import { ClmService } from './openais/clm.js'
+import { EvtService } from './openais/evt.js'
+import { ServiceOutbox } from './outbox.js'
+import { ServiceTable } from './table.js'
+import type { RingPort, Service } from './types.js'
+import { Ykd, type YkdOptions } from './ykd/ykd.js'
+
+const NOTHING = new Uint8Array(0)
+/** Places of a send queue that its free places never include (spec: totem 6.5). */
+const QUEUE_SPARE = 2
+
+/** What the layer needs of a WireGeneration. */
+export type RingGeneration = Pick<WireGeneration, 'name' | 'behaviour' | 'ringAddressOf'>
+
+export interface ServiceLayerOptions<Ring extends FrameQueue> {
+  readonly nodeId: number
+  /** Made by the caller: the ring and what stands on it need each other. */
+  readonly createRing: (upper: TotemUpper) => Ring
+  /** Largest frame that a link carries, in bytes (TotemParameters.netMtu). */
+  readonly netMtu: number
+  /** That of the ring. Left out: 3.x. */
+  readonly generation?: RingGeneration | undefined
+  /** Of a ring of 1.4. */
+  readonly compatibility?: Compatibility | undefined
+  readonly log: LogSink
+  /**
+   * Sends that were refused (TRY_AGAIN) are worth another try. Called after a token or at the end of a
+   * synchronisation.
+   */
+  readonly ready: () => void
+  /** A token has arrived; called before anything is done with it. */
+  readonly tokenReceived?: () => void
+  /** Messages were delivered, and the token is still here. */
+  readonly deliveredEarly?: () => void
+  /** Called after each regular configuration change, and again when its synchronisation is complete. */
+  readonly membershipChanged?: () => void
+}
+
+export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements TotemUpper {
+  readonly ring: Ring
+  readonly packer: Packer
+  readonly reassembly: Reassembly
+  readonly sync: Synchronisation
+  readonly table: ServiceTable
+  readonly #options: ServiceLayerOptions<Ring>
+  readonly #outbox: ServiceOutbox
+  readonly #receivers: GroupReceivers
+  #ykd: Ykd | undefined
+
+  constructor(options: ServiceLayerOptions<Ring>) {
+    const { nodeId, netMtu, log, ready, generation } = options
+    const wire = generation === undefined ? SERVICE_WIRE : serviceWireOf(generation.name, options.compatibility)
+    const ring = options.createRing(this)
+    const { littleEndian } = ring
+    this.#options = options
+    this.ring = ring
+    this.table = new ServiceTable(log, wire)
+    this.packer = new Packer(ring, netMtu, generation?.behaviour.headersPerFrame)
+    this.#outbox = new ServiceOutbox({ nodeId, wire, ring, packer: this.packer, table: this.table, ready })
+    this.sync = new Synchronisation({
+      littleEndian,
+      scheme: wire.sync,
+      ringAddressOf: nodeId => generation?.ringAddressOf(nodeId),
+      send: (buf, off, len, v2) =>
+        this.packer.send(v2 ? GroupBits.syncV2 : GroupBits.sync, buf, off, len, NOTHING, 0, 0),
+      requestToken: () => ring.requestToken(),
+      completed: () => this.#synchronised(),
+      log,
+    })
+    const syncV2: GroupReceiver = {
+      receive: (buf, off, len, origin, little) => this.sync.receiveV2(buf, off, len, origin, little),
+    }
+    this.#receivers = {
+      services: this.table,
+      sync: this.sync,
+      ykd: undefined,
+      syncV2: wire.sync.ownGroup ? syncV2 : undefined,
+    }
+    this.reassembly = new Reassembly(littleEndian, this.#receivers)
+    if (wire.sync.ownGroup) {
+      const mode = wire.sync.first === undefined ? ['none', 'V2'] : ['whitetank', 'V1 and V2']
+      log('notice', 'MAIN', `Compatibility mode set to ${mode[0]}.  Using ${mode[1]} of the synchronization engine.`)
+    }
+    if (wire.openais) {
+      this.register(new ClmService(this.port, () => generation?.ringAddressOf(nodeId)))
+      this.register(new EvtService(this.port))
+    }
+  }
+
+  /** What services send by, and what says whether a request of a program can be handled now. */
+  get port(): RingPort & GatePort {
+    return this.#outbox
+  }
+
+  /** Adds a service; all of them before the first ring. */
+  register(service: Service): void {
+    this.table.register(service)
+    const { id, name, sync } = service
+    const { wire } = this.#outbox
+    if (sync !== null) this.sync.register({ id: wire.numberOf(id), name, sync, listed: wire.synchronises(id) })
+  }
+
+  /** The quorum provider that has a group of its own and takes no part in synchronisations. */
+  useYkd(options: Omit<YkdOptions, 'send' | 'requestToken' | 'littleEndian'>): void {
+    this.#ykd = new Ykd({
+      ...options,
+      littleEndian: this.ring.littleEndian,
+      send: (buf, off, len) => this.packer.send(GroupBits.ykd, buf, off, len, NOTHING, 0, 0),
+      requestToken: () => this.ring.requestToken(),
+    })
+    this.#receivers.ykd = this.#ykd
+  }
+
+  /** The node is about to leave cleanly: services send their last messages. Leave when `drained`. */
+  exit(): void {
+    this.table.exit()
+  }
+
+  /** Whether everything handed over has left, and what services said at their exit has been delivered here. */
+  get drained(): boolean {
+    return this.sent && this.table.exited()
+  }
+
+  /** Whether everything handed over has left. */
+  get sent(): boolean {
+    const waiting = this.ring.queueSize - QUEUE_SPARE - this.ring.available()
+    return waiting <= 0 && !this.packer.open && this.#outbox.heldMessages === 0
+  }
+
+  tokenReceived(): void {
+    this.#options.tokenReceived?.()
+    this.packer.flush()
+  }
+
+  deliversEarly(): boolean {
+    return this.#ykd === undefined && this.#outbox.isForGroupsOnly
+  }
+
+  deliveredEarly(): void {
+    this.#options.deliveredEarly?.()
+  }
+
+  tokenSent(): void {
+    this.#ykd?.tokenSent()
+    this.sync.tokenSent()
+    if (this.sent) this.#outbox.allSent()
+    this.#outbox.tokenSent()
+  }
+
+  flushPacking(): void {
+    this.packer.flush()
+  }
+
+  useTransitionalContexts(): void {
+    this.reassembly.useTransitional()
+  }
+
+  deliver(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void {
+    this.reassembly.receive(buf, off, len, originNodeId, foreign)
+  }
+
+  safeReached(position: number): void {
+    this.table.safeReached(position)
+  }
+
+  awaitsSafe(): boolean {
+    return this.table.awaitsSafe()
+  }
+
+  configurationChanged(change: ConfigurationChange): void {
+    this.reassembly.drop(change.left)
+    this.#outbox.close()
+    this.table.configurationChanged(change)
+    if (change.kind === 'transitional') {
+      this.sync.transitional(change.members)
+      return
+    }
+    this.sync.regular(change.members, change.ring)
+    this.#ykd?.configurationChanged(change.members, change.ring)
+    this.#options.membershipChanged?.()
+  }
+
+  /** All members are at the same point of the total order again: messages that waited are sent from here on. */
+  #synchronised(): void {
+    this.packer.flush()
+    this.reassembly.useNormal()
+    this.ring.transitionalAck()
+    this.#outbox.open()
+    this.#options.membershipChanged?.()
+  }
+}

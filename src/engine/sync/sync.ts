@@ -1,0 +1,368 @@
+// The barrier between a configuration change and ordinary service (spec: totem 10, services 1.6, legacy 8): all members
+// agree on the list of services, then take one after the other through "everybody sends its share, everybody has got
+// all shares, activate". Rings of 1.4 may do the same with a fixed list before. In: configuration changes, messages of
+// groups `sync` and `syncv2`, the moment after each token. Out: messages, calls of the services' steps. Must not know:
+// what the services exchange.
+
+import type { LogSink } from '../../base/log-types.js'
+import type { SyncScheme } from '../../base/wire/service-wire.js'
+import {
+  checkSyncMessage,
+  createBarrier,
+  createServiceBuild,
+  readBarrier,
+  readServiceBuild,
+  SERVICE_BUILD_ENTRIES_MAX,
+  SYNC_LAYOUT,
+  SyncMessage,
+  type SyncRing,
+  serviceBuildLength,
+  writeBarrier,
+  writeServiceBuild,
+} from '../../base/wire/sync.js'
+import type { RingIdentity } from '../totem/types.js'
+import type { SyncService, SyncStats, SyncSteps } from './types.js'
+
+/**
+ * `idle`: no ring to synchronise. `build`: service lists are coming in. `process`: the current service sends its
+ * share, after each token. `barrier`: all has been sent, the others' barriers are awaited.
+ */
+export type SyncState = 'idle' | 'build' | 'process' | 'barrier'
+
+export interface SyncOutput {
+  /** The byte order in which this node writes. */
+  readonly littleEndian: boolean
+  /** Left out: that of 3.x. */
+  readonly scheme?: SyncScheme | undefined
+  /** What ring ids say of the representative besides its node id, where they do (SyncRing). */
+  readonly ringAddressOf?: (nodeId: number) => Uint8Array | undefined
+  /** To group `sync`, or to `syncv2`; false when the queue has no room now. */
+  send(buf: Uint8Array, off: number, len: number, v2: boolean): boolean
+  /** There is work to do after the next token. */
+  requestToken(): void
+  /** All services are active: ordinary service begins. */
+  completed(): void
+  readonly log: LogSink
+}
+
+/** A service that only others have: it is walked through without doing anything. */
+const ABSENT: SyncSteps = {
+  init() {},
+  process: () => true,
+  activate() {},
+  abort() {},
+}
+
+const SCHEME: SyncScheme = { layout: SYNC_LAYOUT, ownGroup: false }
+
+interface Step {
+  readonly service: SyncService
+  /** The nodes synchronise it together. */
+  listed: boolean
+}
+
+/** Messages that open a synchronisation, or its later part. */
+type Opening = 'determine' | 'barrier' | 'build' | 'nothing'
+
+export class Synchronisation {
+  readonly stats: SyncStats = { completed: 0, aborted: 0, oldRingMessages: 0, rejectedMessages: 0 }
+  readonly #output: SyncOutput
+  readonly #scheme: SyncScheme
+  /** Nodes say whether they take long lists: those of 3.x only, since others may be confused by it. */
+  readonly #tellsLongLists: boolean
+  /** Ascending by id, as every list of services here. */
+  readonly #local: SyncService[] = []
+
+  #state: SyncState = 'idle'
+  #running = true
+  #ring: RingIdentity = { nodeId: 0, seq: 0 }
+  #members: readonly number[] = []
+  #transitional: readonly number[] = []
+  /**
+   * Per service that has not been activated since: who came along through every ring from its last activation on. A
+   * node that was away during a ring whose synchronisation did not finish has been away.
+   */
+  readonly #alongSince = new Map<SyncService, readonly number[]>()
+  /** Members whose build message or barrier of the current step has come. */
+  readonly #marked = new Set<number>()
+  #steps: Step[] = []
+  /** -1: the barrier before the first of a fixed list. */
+  #index = 0
+  /** The services of the scheme's fixed list are being synchronised; lists are exchanged after that. */
+  #fixed = false
+  /** All build messages of this ring said that their senders take long lists. */
+  #longLists = true
+  /** The next opening message, which did not fit the queue. */
+  #unsent: Opening = 'nothing'
+  /** The current service has sent its share; only the barrier is missing. */
+  #shareSent = false
+  /** A member that synchronises in another way has been reported for this ring. */
+  #strangerTold = false
+
+  readonly #barrier = createBarrier()
+  readonly #build = createServiceBuild()
+  readonly #bytes: Uint8Array
+
+  constructor(output: SyncOutput) {
+    this.#output = output
+    this.#scheme = output.scheme ?? SCHEME
+    this.#tellsLongLists = this.#scheme.layout === SYNC_LAYOUT
+    this.#bytes = new Uint8Array(serviceBuildLength(this.#scheme.layout))
+  }
+
+  /** Adds a local service; before the first ring. */
+  register(service: SyncService): void {
+    this.#local.push(service)
+    this.#local.sort((a, b) => a.id - b.id)
+  }
+
+  get state(): SyncState {
+    return this.#state
+  }
+
+  /** From the first change on, and from each later one, until synchronisation is complete. */
+  get running(): boolean {
+    return this.#running
+  }
+
+  /** The ring being or last synchronised. */
+  get ring(): RingIdentity {
+    return this.#ring
+  }
+
+  transitional(members: readonly number[]): void {
+    this.#abort()
+    this.#running = true
+    this.#transitional = members
+  }
+
+  regular(members: readonly number[], ring: RingIdentity): void {
+    this.#abort()
+    this.#running = true
+    this.#ring = ring
+    this.#members = members
+    this.#strangerTold = false
+    const { first } = this.#scheme
+    if (first === undefined) this.#enterBuild()
+    else this.#enterFixed(first)
+    const cameAlong = this.#transitional.filter(node => members.includes(node))
+    this.#output.log('debug', 'SYNC', 'call init for locally known services')
+    for (const service of this.#local) {
+      const before = this.#alongSince.get(service)
+      const along = before === undefined ? cameAlong : cameAlong.filter(node => before.includes(node))
+      this.#alongSince.set(service, along)
+      service.sync.init(along, members, ring)
+    }
+  }
+
+  /** Called after each token has left. */
+  tokenSent(): void {
+    if (this.#state === 'process') this.#process()
+    else if (this.#unsent !== 'nothing') this.#open()
+  }
+
+  /** A message of group `sync`, in total order. */
+  receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
+    this.#receive(buf, off, len, origin, little, false)
+  }
+
+  /** A message of group `syncv2`, in total order. */
+  receiveV2(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
+    this.#receive(buf, off, len, origin, little, true)
+  }
+
+  #receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean, v2: boolean): void {
+    const { layout, ownGroup } = this.#scheme
+    const type = checkSyncMessage(buf, off, len, little, layout)
+    if (type === SyncMessage.serviceBuild && readServiceBuild(buf, off, len, little, this.#build, layout)) {
+      if (!this.#isCurrent(this.#build.ring, origin, 'service build')) return
+      // Whoever goes by the fixed list first sends its own list after everybody's last barrier.
+      if (this.#fixed) this.#reportStranger(origin)
+      else this.#buildFrom(origin)
+    } else if (type !== -1 && readBarrier(buf, off, len, little, this.#barrier, layout)) {
+      if (!this.#isCurrent(this.#barrier.ring, origin, 'barrier')) return
+      if (type === SyncMessage.determine || v2 !== (ownGroup && !this.#fixed)) this.#otherBarrier(origin)
+      else this.#barrierFrom(origin)
+    } else {
+      this.stats.rejectedMessages++
+    }
+  }
+
+  #isCurrent({ rep, seq }: SyncRing, origin: number, what: string): boolean {
+    if (this.#state === 'idle' || rep !== this.#ring.nodeId || seq !== this.#ring.seq) {
+      this.stats.oldRingMessages++
+      this.#output.log('debug', 'SYNC', `${what} for old ring - discarding`)
+      return false
+    }
+    if (!this.#members.includes(origin)) {
+      this.stats.rejectedMessages++
+      return false
+    }
+    return true
+  }
+
+  /** A `determine`, or a barrier of the other group: without meaning where there is a fixed list, else a surprise. */
+  #otherBarrier(origin: number): void {
+    if (this.#scheme.first !== undefined) return
+    if (this.#scheme.ownGroup) this.#reportStranger(origin)
+    else this.stats.rejectedMessages++
+  }
+
+  /** Such a ring is never synchronised (spec: legacy 8.2). */
+  #reportStranger(origin: number): void {
+    if (this.#strangerTold) return
+    this.#strangerTold = true
+    const [own, other] = this.#scheme.first === undefined ? ['none', 'whitetank'] : ['whitetank', 'none']
+    this.#output.log(
+      'error',
+      'SYNC',
+      `Node ${origin} has compatibility: ${other}, this node has compatibility: ${own}. They cannot synchronise their services, and provide none. Use the same value on all nodes`,
+    )
+  }
+
+  #buildFrom(origin: number): void {
+    if (this.#state !== 'build') {
+      this.stats.rejectedMessages++
+      return
+    }
+    for (const id of this.#build.services) {
+      const known = this.#steps.find(step => step.service.id === id)
+      if (known !== undefined) known.listed = true
+      else if (this.#steps.length >= SERVICE_BUILD_ENTRIES_MAX) break
+      else this.#steps.push(absent(id))
+    }
+    this.#steps.sort((a, b) => a.service.id - b.service.id)
+    this.#longLists &&= this.#build.longLists
+    this.#marked.add(origin)
+    if (this.#marked.size === this.#members.length) this.#enterProcess()
+  }
+
+  #barrierFrom(origin: number): void {
+    // In total order no barrier can come before the last build message.
+    if (this.#state === 'build') {
+      this.stats.rejectedMessages++
+      return
+    }
+    this.#marked.add(origin)
+    if (this.#state !== 'barrier' || this.#marked.size !== this.#members.length) return
+    const step = this.#steps[this.#index]
+    if (step !== undefined) this.#activate(step.service)
+    this.#index++
+    this.#enterProcess()
+  }
+
+  #activate(service: SyncService): void {
+    this.#output.log('debug', 'SYNC', `Committing synchronization for ${service.name}`)
+    this.#alongSince.delete(service)
+    service.sync.activate()
+  }
+
+  #enterFixed(ids: readonly number[]): void {
+    this.#fixed = true
+    this.#longLists = false
+    this.#marked.clear()
+    this.#steps = ids.map(id => {
+      const service = this.#local.find(local => local.id === id)
+      return service === undefined ? absent(id) : { service, listed: true }
+    })
+    this.#index = -1
+    this.#state = 'barrier'
+    this.#unsent = 'determine'
+    this.#open()
+  }
+
+  #enterBuild(): void {
+    const done = this.#fixed ? this.#steps.map(step => step.service) : []
+    this.#fixed = false
+    this.#longLists = this.#tellsLongLists
+    this.#marked.clear()
+    this.#steps = this.#local
+      .filter(service => !done.includes(service))
+      .map(service => ({ service, listed: service.listed ?? true }))
+    this.#index = 0
+    this.#state = 'build'
+    this.#unsent = 'build'
+    this.#open()
+  }
+
+  #enterProcess(): void {
+    // What only this node has needs no agreement.
+    for (let step = this.#steps[this.#index]; step?.listed === false; step = this.#steps[++this.#index]) {
+      step.service.sync.process(false)
+      this.#activate(step.service)
+    }
+    if (this.#index >= this.#steps.length) {
+      if (this.#fixed) this.#enterBuild()
+      else this.#complete()
+      return
+    }
+    // Barriers that come from now on count, even those that are here before our own has been sent.
+    this.#marked.clear()
+    this.#state = 'process'
+    this.#shareSent = false
+    this.#output.log('debug', 'SYNC', 'enter sync process')
+    this.#output.requestToken()
+  }
+
+  #process(): void {
+    const step = this.#steps[this.#index]
+    if (!this.#shareSent) this.#shareSent = step === undefined || step.service.sync.process(this.#longLists)
+    // A full queue brings the token by itself, and who waits for something else must not keep it going round meanwhile.
+    if (this.#shareSent && this.#sendRingId(SyncMessage.barrier)) this.#state = 'barrier'
+  }
+
+  #complete(): void {
+    this.#state = 'idle'
+    this.#running = false
+    this.stats.completed++
+    this.#output.log('notice', 'MAIN', 'Completed service synchronization, ready to provide service.')
+    this.#output.completed()
+  }
+
+  #abort(): void {
+    if (this.#state === 'idle') return
+    this.stats.aborted++
+    // The service in hand, whether it is still sending or already at its barrier. Those before it are active, those
+    // after it untouched.
+    if (this.#state !== 'build') this.#steps[this.#index]?.service.sync.abort()
+    this.#state = 'idle'
+    this.#fixed = false
+    this.#unsent = 'nothing'
+  }
+
+  /** Sends the opening messages, as far as there is room. */
+  #open(): void {
+    if (this.#unsent === 'determine' && this.#sendRingId(SyncMessage.determine)) this.#unsent = 'barrier'
+    if (this.#unsent === 'barrier' && this.#sendRingId(SyncMessage.barrier)) this.#unsent = 'nothing'
+    if (this.#unsent === 'build' && this.#sendBuild()) this.#unsent = 'nothing'
+    if (this.#unsent !== 'nothing') this.#output.requestToken()
+  }
+
+  #sendBuild(): boolean {
+    const build = this.#build
+    this.#nameRing(build.ring)
+    build.services.length = 0
+    build.longLists = this.#tellsLongLists
+    for (const { service, listed } of this.#steps) if (listed) build.services.push(service.id)
+    const { layout, ownGroup } = this.#scheme
+    const length = writeServiceBuild(build, this.#bytes, 0, this.#output.littleEndian, layout)
+    return this.#output.send(this.#bytes, 0, length, ownGroup)
+  }
+
+  #sendRingId(message: typeof SyncMessage.barrier | typeof SyncMessage.determine): boolean {
+    this.#nameRing(this.#barrier.ring)
+    const { layout, ownGroup } = this.#scheme
+    const length = writeBarrier(this.#barrier, this.#bytes, 0, this.#output.littleEndian, layout, message)
+    return this.#output.send(this.#bytes, 0, length, ownGroup && (!this.#fixed || message === SyncMessage.determine))
+  }
+
+  #nameRing(ring: SyncRing): void {
+    ring.rep = this.#ring.nodeId
+    ring.seq = this.#ring.seq
+    ring.address = this.#output.ringAddressOf?.(ring.rep)
+  }
+}
+
+function absent(id: number): Step {
+  return { service: { id, name: `unknown service ${id}`, sync: ABSENT }, listed: true }
+}

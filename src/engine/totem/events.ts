@@ -1,0 +1,163 @@
+// What the single-ring protocol reports: a closed list of events, from which log lines, metrics and explanations are
+// made, and its counters under the names that administrators know (spec: totem 4.2, 4.16).
+
+import type { Evidence, HeaderReject } from '../../base/wire/generation.js'
+import type { DoubtCause } from './self-doubt.js'
+import type { RingIdentity } from './types.js'
+
+/** Why GATHER was entered: number and text as in the C engine's log, which ends at 15. */
+export const GATHER_REASONS = {
+  consensusTimeout: { number: 0, text: 'consensus timeout' },
+  tokenLostInOperational: { number: 2, text: 'The token was lost in the OPERATIONAL state.' },
+  consensusTimeoutExpired: { number: 3, text: 'The consensus timeout expired.' },
+  tokenLostInCommit: { number: 4, text: 'The token was lost in the COMMIT state.' },
+  tokenLostInRecovery: { number: 5, text: 'The token was lost in the RECOVERY state.' },
+  failedToReceive: { number: 6, text: 'failed to receive' },
+  foreignMessageInOperational: { number: 7, text: 'foreign message in operational state' },
+  foreignMessageInGather: { number: 8, text: 'foreign message in gather state' },
+  mergeInOperational: { number: 9, text: 'merge during operational state' },
+  mergeInGather: { number: 10, text: 'merge during gather state' },
+  mergeDuringJoin: { number: 11, text: 'merge during join' },
+  joinInOperational: { number: 12, text: 'join during operational state' },
+  joinInCommit: { number: 13, text: 'join during commit state' },
+  joinInRecovery: { number: 14, text: 'join during recovery' },
+  interfaceChange: { number: 15, text: 'interface change' },
+  daemonDied: { number: 16, text: 'a host refuses packets' },
+  hostSilent: { number: 17, text: 'a host does not answer' },
+  daemonExited: { number: 18, text: 'a host sent a death notice' },
+} as const
+export type GatherReason = keyof typeof GATHER_REASONS
+
+export type TotemEvent =
+  | { readonly kind: 'gatherEntered'; readonly reason: GatherReason }
+  | { readonly kind: 'commitEntered' | 'operationalEntered'; readonly ring: RingIdentity }
+  /** `window`: the one that the members have agreed on; 0 if the configured one holds. */
+  | { readonly kind: 'recoveryEntered'; readonly ring: RingIdentity; readonly window: number }
+  | {
+      readonly kind: 'tokenLost'
+      readonly tokenTimeoutMs: number
+      readonly consensusMs: number
+      /** Present if the heartbeat timer expired, and not the token timer. */
+      readonly heartbeatMs?: number
+    }
+  | { readonly kind: 'tokenLate'; readonly lateMs: number }
+  | { readonly kind: 'failedToReceive' }
+  /** This node has lacked the same message for many visits of the token. Once for each such message. */
+  | { readonly kind: 'messageOverdue' }
+  | { readonly kind: 'retransmitList'; readonly seqs: readonly number[] }
+  | { readonly kind: 'pauseDetected'; readonly gapMs: number; readonly discarded: number }
+  | { readonly kind: 'silentProcessors'; readonly nodeIds: readonly number[] }
+  | {
+      readonly kind: 'membershipFormed'
+      readonly ring: RingIdentity
+      readonly joined: readonly number[]
+      readonly left: readonly number[]
+      /** Those of `left` that sent no leave message. */
+      readonly unannounced: readonly number[]
+    }
+  | { readonly kind: 'headerRejected'; readonly reject: HeaderReject; readonly from: string; readonly length: number }
+  | { readonly kind: 'messageRejected'; readonly message: string; readonly from: string }
+  | { readonly kind: 'unableToForm' }
+  /** This program has an error: something that always holds did not. Told once for each text. */
+  | { readonly kind: 'invariantBroken'; readonly text: string }
+  /** Because of a join, other nodes are in the failed list. Nodes that do not answer are `silentProcessors`. */
+  | {
+      readonly kind: 'heldForFailed'
+      readonly nodeIds: readonly number[]
+      /** The sender of the join. */
+      readonly by: number
+      /** The sender lists this node as failed; it is a member of the ring and listed them; it leaves. */
+      readonly because: 'holdsMe' | 'names' | 'leaves'
+    }
+  /** These nodes are declared failed before any timeout. `by`: the node that has said so; this one, or a member. */
+  | {
+      readonly kind: 'failedByEvidence'
+      readonly nodeIds: readonly number[]
+      readonly evidence: Evidence
+      readonly by: number
+    }
+  /** The notice of a node was accepted. `isDeferred`: it stays a member for now, because quorum depends on it. */
+  | { readonly kind: 'deathNoticeAccepted'; readonly nodeId: number; readonly isDeferred: boolean }
+  /** A death notice did not match the hash that the node announced. */
+  | { readonly kind: 'deathNoticeRejected'; readonly nodeId: number }
+  /** The round of GATHER lasts longer, because this node may have missed joins. */
+  | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
+  /** This node leaves the ring to a set of nodes that all reach each other. It does not hear `nodeIds`. */
+  | { readonly kind: 'yields'; readonly nodeIds: readonly number[] }
+  /** Before 'membershipFormed': the ring lacks a node that runs, because these ways are cut. By node id. */
+  | { readonly kind: 'waysBroken'; readonly ways: readonly { readonly from: number; readonly to: number }[] }
+  /** The ring is idle: this node, its representative, holds the token for a while. */
+  | { readonly kind: 'tokenHeld' }
+  /** The last token was sent again: there is no sign that the next node has it. */
+  | { readonly kind: 'tokenResent' }
+  /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */
+  | { readonly kind: 'synchronised' }
+
+/** GATHER may follow GATHER this many times for lack of consensus before that is reported. */
+export const CONTINUOUS_GATHER_MAX = 3
+
+/** Counters since start; the names are those of the cmap keys `stats.srp.*` (spec: totem 4.16). */
+export interface TotemStats {
+  orf_token_tx: number
+  orf_token_rx: number
+  memb_merge_detect_tx: number
+  memb_merge_detect_rx: number
+  memb_join_tx: number
+  memb_join_rx: number
+  mcast_tx: number
+  mcast_retx: number
+  mcast_rx: number
+  memb_commit_token_tx: number
+  memb_commit_token_rx: number
+  token_hold_cancel_tx: number
+  token_hold_cancel_rx: number
+  operational_entered: number
+  operational_token_lost: number
+  gather_entered: number
+  gather_token_lost: number
+  commit_entered: number
+  commit_token_lost: number
+  recovery_entered: number
+  recovery_token_lost: number
+  consensus_timeouts: number
+  rx_msg_dropped: number
+  continuous_gather: number
+  /** Time of the last accepted token, ms on the node's clock. */
+  token_last_received: number
+}
+
+export function createTotemStats(): TotemStats {
+  return {
+    orf_token_tx: 0,
+    orf_token_rx: 0,
+    memb_merge_detect_tx: 0,
+    memb_merge_detect_rx: 0,
+    memb_join_tx: 0,
+    memb_join_rx: 0,
+    mcast_tx: 0,
+    mcast_retx: 0,
+    mcast_rx: 0,
+    memb_commit_token_tx: 0,
+    memb_commit_token_rx: 0,
+    token_hold_cancel_tx: 0,
+    token_hold_cancel_rx: 0,
+    operational_entered: 0,
+    operational_token_lost: 0,
+    gather_entered: 0,
+    gather_token_lost: 0,
+    commit_entered: 0,
+    commit_token_lost: 0,
+    recovery_entered: 0,
+    recovery_token_lost: 0,
+    consensus_timeouts: 0,
+    rx_msg_dropped: 0,
+    continuous_gather: 0,
+    token_last_received: 0,
+  }
+}
+
+/** Sets the counters to zero. Values that describe the present stay. */
+export function clearTotemStats(stats: TotemStats): void {
+  const { continuous_gather, token_last_received } = stats
+  Object.assign(stats, createTotemStats(), { continuous_gather, token_last_received })
+}

@@ -1,0 +1,61 @@
+// The best set of nodes that all reach each other: a maximum-weight clique. In: nodes in the order of preference, the
+// broken ways, the votes. Out: a set with quorum if there is one, else that with most votes, else the largest. Equal
+// input gives an equal result on every node.
+
+import { type BrokenWay, PROCESSOR_COUNT_MAX, type Processor } from '../../base/wire/generation.js'
+import type { QuorumRules } from './types.js'
+
+/** The search is exponential at worst. After this many steps the best set so far is taken; it takes a few ms. */
+const STEPS_MAX = 5000
+/** One vote outweighs any number of nodes. */
+const VOTE_WEIGHT = PROCESSOR_COUNT_MAX + 1
+
+type Conflicts = ReadonlyMap<Processor, ReadonlySet<Processor>>
+export type Votes = Pick<QuorumRules, 'votesOf' | 'wouldHaveQuorum' | 'tieBreaker'>
+
+/** Among equally good sets, the one with the nodes that come first in `nodes`. Without `votes`, only size counts. */
+export function largestSet(nodes: readonly Processor[], broken: readonly BrokenWay[], votes?: Votes): Processor[] {
+  const apart = new Map<Processor, Set<Processor>>()
+  for (const { from, to } of broken) {
+    apart.set(from, (apart.get(from) ?? new Set()).add(to))
+    apart.set(to, (apart.get(to) ?? new Set()).add(from))
+  }
+  const weights = new Map(nodes.map(node => [node, 1 + VOTE_WEIGHT * (votes?.votesOf(node) ?? 0)]))
+  const best = heaviestSet(nodes, apart, weights)
+  // More votes never cost quorum. Only the tie-breaker can make a set quorate that does not have more.
+  const tieBreaker = votes?.tieBreaker()
+  if (votes === undefined || tieBreaker === undefined || votes.wouldHaveQuorum(best)) return best
+  const reachable = nodes.filter(node => !apart.get(tieBreaker)?.has(node))
+  const withTieBreaker = heaviestSet(reachable, apart, weights)
+  return votes.wouldHaveQuorum(withTieBreaker) ? withTieBreaker : best
+}
+
+function heaviestSet(
+  nodes: readonly Processor[],
+  apart: Conflicts,
+  weights: ReadonlyMap<Processor, number>,
+): Processor[] {
+  const weightOf = (set: readonly Processor[]): number => set.reduce((sum, node) => sum + weights.get(node)!, 0)
+  let best: readonly Processor[] = []
+  let steps = 0
+
+  /** `open`: nodes that reach all of `chosen`. */
+  const search = (chosen: readonly Processor[], open: readonly Processor[]): void => {
+    const [first, ...rest] = open
+    if (weightOf(chosen) + weightOf(open) <= weightOf(best) || steps++ > STEPS_MAX) return
+    if (first === undefined) {
+      best = chosen
+      return
+    }
+    const fitting = rest.filter(other => !apart.get(first)?.has(other))
+    search([...chosen, first], fitting)
+    // Leaving a node out can only pay if that makes room for more than its own weight.
+    if (weightOf(rest) - weightOf(fitting) > weights.get(first)!) search(chosen, rest)
+  }
+
+  search(
+    [],
+    nodes.filter(node => apart.has(node)),
+  )
+  return nodes.filter(node => !apart.has(node) || best.includes(node))
+}

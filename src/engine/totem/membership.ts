@@ -1,0 +1,690 @@
+// The membership protocol of Totem (spec: totem 4.1 to 4.6): the four states of a node, and every way between them.
+//
+//   OPERATIONAL --token lost, or another ring found--> GATHER --all agree--> COMMIT --all have filled it--> RECOVERY
+//       ^                                                ^                      |                               |
+//       |                                                +------token lost------+-------------------------------+
+//       +-------------------------------------all members have all messages-------------------------------------+
+//
+// In: joins, commit tokens, timeouts. Out: joins, commit tokens, the first token of a ring, configuration changes.
+// What the token does on its rounds is in single-ring.ts, and what becomes of messages in ordering.ts. Which processors
+// count as failed is in verdicts.ts, and how other rings are found in other-rings.ts.
+
+import {
+  type CommitToken,
+  copyRingId,
+  createCommitToken,
+  createOrfToken,
+  createRingId,
+  type Join,
+  type JoinNotes,
+  type McastHeader,
+  type OrfToken,
+  type Processor,
+  type RingId,
+  sameRingId,
+} from '../../base/wire/generation.js'
+import { Accusations } from './accusations.js'
+import { fillCommitEntry, isAgreedProposal, isComplete, proposeRing } from './commit-token.js'
+import { Connectivity } from './connectivity.js'
+import { ControlMessages } from './control-messages.js'
+import type { RingEnvironment } from './environment.js'
+import { CONTINUOUS_GATHER_MAX, type GatherReason } from './events.js'
+import { GatherSets } from './gather-sets.js'
+import { JoinPace } from './join-pace.js'
+import type { Ordering } from './ordering.js'
+import { OtherRings } from './other-rings.js'
+import { Outsiders } from './outsiders.js'
+import { PauseDetector } from './pause-detector.js'
+import { Recovery } from './recovery.js'
+import { RingSequence } from './ring-sequence.js'
+import { seqNext } from './sequence.js'
+import { type ConfigurationChange, ringIdentity, type TotemState } from './types.js'
+import { Verdicts } from './verdicts.js'
+import { agreedWindow, offerWindow, ownOffer } from './window-offer.js'
+
+/** Subtracted from a ring's first sequence number: the aru of its first token, behind which no node lags. */
+const MINUS_ONE = 0xffffffff
+/**
+ * After this many rings in a row that were lost in RECOVERY, the count begins again. A node takes the first token of a
+ * ring for an old one if its number is 65536 or more (spec: totem 5), and each of 384 nodes may have raised it.
+ */
+const LOST_RINGS_COUNTED = 128
+
+/** Follows the state of the node. */
+export interface MembershipWatcher {
+  gatherEntered(): void
+  ringInstalled(): void
+  /** Returns the notes of this node's next join, with what the watcher has to add. */
+  completeNotes(notes: JoinNotes): JoinNotes
+}
+
+export class Membership {
+  /** The ring installed last, or the one being formed. */
+  readonly ring: RingId = createRingId()
+  readonly messages: ControlMessages
+  readonly otherRings: OtherRings
+  readonly pauses = new PauseDetector()
+  readonly #environment: RingEnvironment
+  readonly #ordering: Ordering
+  readonly #self: Processor
+  #state: TotemState = 'gather'
+
+  /** The ring installed last. Its messages are kept until the next installation. */
+  readonly #oldRing = createRingId()
+  readonly #ringSeq = new RingSequence()
+  /** The marks of the old ring's messages were saved. This happens once between two installations. */
+  #snapshotTaken = false
+  /** Members of the ring installed last, in ring order. */
+  #members: readonly Processor[] = []
+  /** In COMMIT and RECOVERY: members of the ring being formed. */
+  #newMembers: readonly Processor[] = []
+  /**
+   * The node ids of each, as they were when the ring was agreed on. Where processors are named by address, one may
+   * leave with one id and come back with another.
+   */
+  #memberIds: readonly number[] = []
+  #newMemberIds: readonly number[] = []
+  /** Members that have sent a leave message. */
+  readonly #announcedLeave = new Set<Processor>()
+
+  readonly #sets: GatherSets
+  /** How long the present round of GATHER waits for consensus. */
+  #consensusMs = 0
+  readonly #pace: JoinPace
+  readonly #verdicts: Verdicts
+  readonly #accusations: Accusations
+  readonly #connectivity: Connectivity
+  readonly #watcher: MembershipWatcher
+  readonly #outsiders: Outsiders
+  readonly #recovery = new Recovery()
+  /** This node could not receive the ring's messages: it forms a ring of its own next. */
+  #failedToReceive = false
+  /** As the representative: the new ring's first token was sent. */
+  #originatedToken = false
+  readonly #proposal = createCommitToken()
+  readonly #firstToken = createOrfToken()
+  /**
+   * Rings in a row that were lost in RECOVERY. In the next one, the numbers of tokens are that much higher: a C node
+   * with a broken second ring waits for ever for the other copy of a token unless its number is above the last one's
+   * (spec: legacy 13.5).
+   */
+  #lostRings = 0
+  /** See `#awaitsLastToken`. Undefined until such a join arrives in this RECOVERY. */
+  #lastTokenDueAt: number | undefined
+
+  constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
+    this.#watcher = watcher
+    this.#accusations = new Accusations(environment)
+    this.#connectivity = new Connectivity(environment)
+    this.#environment = environment
+    this.#ordering = ordering
+    this.#self = environment.self
+    const { wire } = environment
+    this.#sets = new GatherSets(environment.self, (a, b) => wire.compare(a, b))
+    this.#outsiders = new Outsiders(environment.self)
+    this.#pace = new JoinPace(environment)
+    this.#verdicts = new Verdicts(environment, {
+      sets: this.#sets,
+      accusations: this.#accusations,
+      connectivity: this.#connectivity,
+      outsiders: this.#outsiders,
+      members: () => this.#members,
+      keepsQuorumWith: processors => this.keepsQuorumWith(processors),
+    })
+    this.messages = new ControlMessages(environment)
+    this.otherRings = new OtherRings(environment, this, this.#sets, this.#outsiders)
+  }
+
+  get state(): TotemState {
+    return this.#state
+  }
+
+  /** Members of the ring installed last, in ring order. */
+  get members(): readonly Processor[] {
+    return this.#members
+  }
+
+  get isRepresentative(): boolean {
+    return this.#environment.wire.processorOf(this.ring.rep) === this.#self
+  }
+
+  /** False while `ring` is one that is being formed, or that was to be formed when the last attempt failed. */
+  get isInstalled(): boolean {
+    return sameRingId(this.ring, this.#oldRing)
+  }
+
+  /** Whether this node id is a member of the ring whose token goes round. */
+  hasMember(nodeId: number): boolean {
+    return (this.#state === 'recovery' ? this.#newMemberIds : this.#memberIds).includes(nodeId)
+  }
+
+  /** In GATHER: the processors with which a ring is to be formed, this one included. */
+  candidates(): Processor[] {
+    return this.#sets.candidates()
+  }
+
+  /** In GATHER: more than half of the time for consensus has passed. */
+  get isRoundHalfOver(): boolean {
+    const { timers } = this.#environment
+    return timers.remaining('consensus', timers.now) < this.#consensusMs / 2
+  }
+
+  /** Whether another processor is in the ring, or in the one that is being formed. */
+  expects(processor: Processor): boolean {
+    return processor !== this.#self && this.#sets.proc.has(processor) && !this.#sets.failed.has(processor)
+  }
+
+  /** False if this node has quorum, and would lose it in a ring of these processors. */
+  keepsQuorumWith(processors: readonly Processor[]): boolean {
+    const rules = this.#environment.quorumRules()
+    return rules === undefined || !rules.isQuorate() || rules.wouldHaveQuorum(this.nodeIds(processors))
+  }
+
+  /** Whether this is the sequence number of the ring installed last, or of the one being formed. */
+  isOwnRingSequence(seq: number): boolean {
+    return seq === this.#oldRing.seq || seq === this.ring.seq
+  }
+
+  /** The originator is a member, and its node id fits. Any other message of this ring is forged (B4). */
+  isOrigin(mcast: McastHeader): boolean {
+    return this.#state === 'recovery'
+      ? isOriginOf(mcast, this.#newMembers, this.#newMemberIds)
+      : isOriginOf(mcast, this.#members, this.#memberIds)
+  }
+
+  /** `ringSequence`: as read from the ring-id file, 0 when there was none. */
+  start(ringSequence: number): void {
+    this.ring.rep = this.#environment.wire.repOf(this.#self)
+    this.ring.seq = ringSequence + 1
+    this.#ringSeq.adopted(this.ring.seq)
+    this.restartPauses()
+    this.#connectivity.changeBegan()
+    this.enterGather('interfaceChange')
+  }
+
+  leave(): void {
+    this.messages.sendLeave(this.#sets, this.ring.seq)
+  }
+
+  // ---- GATHER ----------------------------------------------------------------------------------------------------
+
+  /** Gives up the present ring, or the one being formed, and asks all nodes for agreement on the next. */
+  enterGather(reason: GatherReason, announced = true): void {
+    const { timers, stats, event, observer } = this.#environment
+    this.#ordering.log.abandonRecovery()
+    this.#ordering.hold.isHeld = false
+    this.#originatedToken = false
+    if (this.#state === 'operational') this.#connectivity.changeBegan()
+    if (this.#state === 'commit' || this.#state === 'recovery') this.#sets.carryGrounds()
+    if (this.#state === 'recovery') {
+      this.#sets.forgetTellers()
+      this.#lostRings = (this.#lostRings + 1) % LOST_RINGS_COUNTED
+    }
+    this.#sets.proc.add(this.#self)
+    this.#holdNames(false)
+    if (announced) this.announceJoin()
+    timers.startIn('join', timers.parameters.joinMs)
+    this.#consensusMs = timers.parameters.consensusMs
+    this.#verdicts.roundBegan(this.#consensusMs)
+    timers.startIn('consensus', this.#consensusMs)
+    timers.cancel('token')
+    timers.cancel('tokenWarning')
+    timers.cancel('tokenRetransmit')
+    timers.cancel('merge')
+    timers.cancel('call')
+    timers.cancel('hold')
+    timers.cancel('heartbeat')
+    this.#sets.resetConsensus()
+    this.#state = 'gather'
+    this.#watcher.gatherEntered()
+    stats.gather_entered++
+    event({ kind: 'gatherEntered', reason })
+    observer?.entered?.('gather', reason)
+    if (reason === 'consensusTimeoutExpired') {
+      stats.continuous_gather++
+      if (stats.continuous_gather > CONTINUOUS_GATHER_MAX) event({ kind: 'unableToForm' })
+    }
+  }
+
+  /** Tells the wire generation what this node refers to. */
+  #holdNames(settled: boolean): void {
+    const { proc, failed } = this.#sets
+    this.#environment.wire.hold?.([...this.#members, ...proc, ...failed], [this.ring, this.#oldRing], settled)
+  }
+
+  announceJoin(): void {
+    if (this.#pace.allows(this.#sets.proc.size)) this.sendJoin()
+  }
+
+  sendJoin(): void {
+    this.#pace.sent()
+    const notes = this.#watcher.completeNotes(this.#connectivity.notes(this.#sets.proc, this.#members))
+    this.messages.sendJoin(this.#sets, this.#ringSeq.forJoins(this.ring.seq), notes)
+  }
+
+  receiveJoin(join: Join): void {
+    this.#environment.stats.memb_join_rx++
+    if (this.#discardAfterPause()) return
+    if (join.systemFrom === 0 || join.procList.length + join.failedList.length === 0) return
+    this.#ringSeq.heard(join.ringSeq)
+    if (this.#sets.proc.has(join.systemFrom)) {
+      this.#accusations.joinCame(join)
+      this.#connectivity.joinCame(join)
+    }
+    switch (this.#state) {
+      case 'operational':
+        if (this.#mayInterrupt(join)) this.#processJoin(join)
+        break
+      case 'gather':
+        this.#processJoin(join)
+        break
+      case 'commit':
+      case 'recovery':
+        if (!this.#newMembers.includes(join.systemFrom) || join.ringSeq < this.ring.seq) return
+        if (this.#awaitsLastToken(join)) return
+        this.#noteLeave(join)
+        if (this.#sets.hasRoomFor(join)) this.#verdicts.absorb(join)
+        this.enterGather(this.#state === 'recovery' ? 'joinInRecovery' : 'joinInCommit')
+        break
+    }
+  }
+
+  /**
+   * A C daemon that has just installed the ring reacts to an absent node at once, and its join can overtake the token
+   * that lets this node install the ring too. This node would then count as having left. So it ignores such joins for
+   * half an interval; they are repeated.
+   */
+  #awaitsLastToken({ notes, failedList }: Join): boolean {
+    const { timers, wire } = this.#environment
+    const hasInstalled = failedList.length === 0 && this.#sets.failed.size > 0
+    if (this.#state !== 'recovery' || !hasInstalled || notes !== undefined || !wire.behaviour.hasNotes) return false
+    this.#lastTokenDueAt ??= timers.now + timers.parameters.joinMs / 2
+    return timers.now < this.#lastTokenDueAt
+  }
+
+  /** Whether a join is a reason to give up the ring that works. */
+  #mayInterrupt(join: Join): boolean {
+    const isMember = this.#members.includes(join.systemFrom)
+    // The join was sent before this ring formed.
+    if (isMember && join.ringSeq < this.ring.seq) return false
+    if (isMember && !this.#environment.wire.behaviour.ignoresRefusals) return true
+    if (join.failedList.includes(this.#self)) return false
+    if (isMember) return true
+    return this.#outsiders.admitsJoin(join, this.#members, this.#environment.timers.now)
+  }
+
+  #processJoin(join: Join): void {
+    this.#noteLeave(join)
+    if (!this.#sets.hasRoomFor(join) && !this.#sets.startAgainFor(join, this.#members)) return
+    const effect = this.#verdicts.absorb(join)
+    if (effect === 'merged') {
+      // If this join lists this node as failed, answer with the next periodic join, not at once. Example: 1 and 2 list
+      // each other as failed, and the other nodes believe the join that comes first. An answer of 2 that overtakes the
+      // join of 1 on the way to 3, but not on the way to 4, would put 3 and 4 on different sides. Such halves may have
+      // no majority, and wait for each other.
+      this.enterGather('mergeDuringJoin', !join.failedList.includes(this.#self))
+      // A join that changes the sets does not count as agreement; its repetition does. Evidence does not wait for that.
+      if (this.#connectivity.hasEvidence) this.#processJoin(join)
+      return
+    }
+    if (effect === 'same' && this.#sets.agreed()) {
+      if (this.#failedToReceive) {
+        this.#failedToReceive = false
+        this.#sets.onlySelf()
+        this.#proposeRing()
+        return
+      }
+      if (this.#isLowestCandidate() && !this.#connectivity.isYielding) {
+        this.#proposeRing()
+        return
+      }
+    }
+    if (this.#state === 'operational') this.enterGather('joinInOperational')
+  }
+
+  #noteLeave(join: Join): void {
+    const leaver = join.failedList[join.failedList.length - 1]
+    if (join.leave && leaver !== undefined && this.#members.includes(leaver)) this.#announcedLeave.add(leaver)
+  }
+
+  #isLowestCandidate(): boolean {
+    if (this.#sets.failed.has(this.#self)) return false
+    for (const processor of this.#sets.proc) {
+      if (!this.#sets.failed.has(processor) && this.#environment.wire.compare(processor, this.#self) < 0) return false
+    }
+    return true
+  }
+
+  consensusTimeout(): void {
+    if (!this.#verdicts.extendsRound()) this.#endRound()
+  }
+
+  #endRound(): void {
+    const { timers, stats } = this.#environment
+    stats.consensus_timeouts++
+    if (this.#sets.agreed()) {
+      // Only the commit token of the representative is missing. Wait for it like for any token.
+      this.#sets.resetConsensus()
+      timers.startToken()
+      return
+    }
+    this.#verdicts.failUnagreed()
+    this.enterGather('consensusTimeout')
+  }
+
+  /** The hosts of these processors have sent death notices, or refuse datagrams. */
+  daemonsDied(processors: readonly Processor[], evidence: 'exited' | 'refused'): void {
+    this.#verdicts.failDead(processors, evidence)
+    this.#announceVerdict(evidence === 'exited' ? 'daemonExited' : 'daemonDied')
+  }
+
+  /** The hosts of these processors answer nothing; said again and again while that lasts. */
+  hostsSilent(processors: readonly Processor[]): void {
+    if (this.#state !== 'gather') this.enterGather('hostSilent')
+    else if (this.#verdicts.failSilentHosts(processors)) this.#announceVerdict('hostSilent')
+  }
+
+  /** A C daemon learns the verdict from the first join, and counts the second as this node's agreement. */
+  #announceVerdict(reason: GatherReason): void {
+    this.enterGather(reason)
+    this.announceJoin()
+  }
+
+  tokenTimeout(timer: 'token' | 'heartbeat' = 'token'): void {
+    const { timers, stats, event } = this.#environment
+    switch (this.#state) {
+      case 'operational': {
+        const { tokenTimeoutMs, consensusMs, heartbeatMs } = timers.parameters
+        stats.operational_token_lost++
+        event({ kind: 'tokenLost', tokenTimeoutMs, consensusMs, ...(timer === 'heartbeat' ? { heartbeatMs } : {}) })
+        this.enterGather('tokenLostInOperational')
+        break
+      }
+      case 'gather':
+        if (this.#verdicts.extendsRound()) break
+        stats.gather_token_lost++
+        this.#endRound()
+        this.enterGather('consensusTimeoutExpired')
+        break
+      case 'commit':
+        stats.commit_token_lost++
+        this.enterGather('tokenLostInCommit')
+        break
+      case 'recovery':
+        stats.recovery_token_lost++
+        this.enterGather('tokenLostInRecovery')
+        break
+    }
+  }
+
+  /** This node has held back the ring's aru for too long. It lists itself as failed and forms a ring of its own. */
+  failToReceive(): void {
+    this.#environment.event({ kind: 'failedToReceive' })
+    this.#failedToReceive = true
+    this.#sets.failed.add(this.#self)
+    this.enterGather('failedToReceive')
+  }
+
+  restartPauses(): void {
+    this.pauses.restart(this.#environment.timers.now)
+    this.#environment.timers.startPause()
+  }
+
+  /** After a pause, a join that waited in the sockets is out of date, and so is the rest of the input. */
+  #discardAfterPause(): boolean {
+    const { timers, lower, event } = this.#environment
+    const gapMs = this.pauses.takePause(timers.now, timers.parameters.tokenTimeoutMs)
+    if (gapMs === 0) return false
+    const discarded = lower.discardInput()
+    event({ kind: 'pauseDetected', gapMs, discarded })
+    return discarded > 0
+  }
+
+  // ---- COMMIT ----------------------------------------------------------------------------------------------------
+
+  #proposeRing(): void {
+    const { wire } = this.#environment
+    const members = this.#sets.candidates().sort((a, b) => wire.compare(a, b))
+    proposeRing(this.#proposal, members, wire.repOf(this.#self), this.#ringSeq.next)
+    this.#enterCommit(this.#proposal)
+  }
+
+  receiveCommitToken(token: CommitToken): void {
+    this.#environment.stats.memb_commit_token_rx++
+    switch (this.#state) {
+      case 'operational':
+        return
+      case 'gather':
+        if (!this.#ringSeq.admits(token.ring.seq, this.ring.seq)) return
+        if (isAgreedProposal(token, this.#sets.candidates(), this.#self, this.#environment.wire)) {
+          this.#enterCommit(token)
+        } else if (token.members[token.memberIndex] === this.#self && this.expects(token.members[0] as Processor)) {
+          this.#decline(token)
+        }
+        return
+      case 'commit':
+        if (sameRingId(token.ring, this.ring) && isComplete(token, this.#newMembers, this.#self, this.#oldRing)) {
+          this.#enterRecovery(token)
+        }
+        return
+      case 'recovery':
+        if (sameRingId(token.ring, this.ring) && this.isRepresentative && !this.#originatedToken) {
+          this.#originatedToken = true
+          this.#sendFirstToken()
+        }
+        return
+    }
+  }
+
+  /**
+   * The sets of this node have grown since it agreed to this ring. The nodes before it are in COMMIT, and would ignore
+   * its joins until their token times out. A join with the number of their ring calls them back at once.
+   */
+  #decline(token: CommitToken): void {
+    this.#ringSeq.declined(token.ring.seq)
+    this.announceJoin()
+  }
+
+  #enterCommit(token: CommitToken): void {
+    const { timers, stats, event, observer, lower, wire, invariant } = this.#environment
+    const { log, copy } = this.#ordering
+    invariant(token.ring.seq > this.ring.seq, 'a new ring has a higher sequence number than the last')
+    if (!this.#snapshotTaken) {
+      this.#snapshotTaken = true
+      copyRingId(this.ring, this.#oldRing)
+      log.takeSnapshot()
+    }
+    this.#newMembers = [...token.members]
+    this.#newMemberIds = this.nodeIds(token.members)
+    this.#recovery.received = fillCommitEntry(
+      token,
+      this.#oldRing,
+      log.snapshotAru,
+      log.snapshotHigh,
+      log.highDelivered,
+    )
+    offerWindow(token, ownOffer(timers.parameters, lower))
+    token.memberIndex++
+    copyRingId(token.ring, this.ring)
+    this.#ringSeq.adopted(this.ring.seq)
+    this.#holdNames(true)
+    lower.persistRingSequence(this.ring.seq)
+    timers.cancel('join')
+    timers.cancel('sendJoin')
+    timers.cancel('consensus')
+    this.#state = 'commit'
+    stats.commit_entered++
+    stats.continuous_gather = 0
+    event({ kind: 'commitEntered', ring: ringIdentity(wire, this.ring) })
+    observer?.entered?.('commit', '')
+    copy.target = token.members[token.memberIndex % token.members.length] as Processor
+    this.#forwardCommitToken(token)
+    timers.startToken()
+  }
+
+  #forwardCommitToken(token: CommitToken): void {
+    const { copy } = this.#ordering
+    token.tokenSeq = seqNext(token.tokenSeq)
+    token.nodeId = this.#environment.nodeId
+    copy.writeCommitToken(token)
+    copy.send()
+    this.#environment.stats.memb_commit_token_tx++
+    this.#environment.timers.startTokenRetransmit()
+  }
+
+  // ---- RECOVERY --------------------------------------------------------------------------------------------------
+
+  #enterRecovery(token: CommitToken): void {
+    const { timers, stats, event, observer, wire, pool } = this.#environment
+    const { log, outbox } = this.#ordering
+    this.#forwardCommitToken(token)
+    this.#recovery.begin()
+    this.#lastTokenDueAt = undefined
+    this.#recovery.chooseMembers(token, this.#members, this.#oldRing)
+    this.#recovery.queueOldMessages(
+      token,
+      this.#oldRing,
+      log.snapshotHigh,
+      log.regular,
+      outbox.clearRetransQueue(),
+      pool,
+      wire.mcastHeaderLength,
+    )
+    const window = agreedWindow(token)
+    this.#ordering.begin(this.#oldRing, window, token.members.length)
+    timers.startToken()
+    this.#state = 'recovery'
+    stats.recovery_entered++
+    stats.continuous_gather = 0
+    event({ kind: 'recoveryEntered', ring: ringIdentity(wire, this.ring), window })
+    observer?.entered?.('recovery', '')
+  }
+
+  #sendFirstToken(): void {
+    const { nodeId, firstSeq, stats, timers } = this.#environment
+    const { copy, outbox } = this.#ordering
+    const token = this.#firstToken
+    const pending = outbox.waiting > 0
+    token.nodeId = nodeId
+    token.tokenSeq = this.#lostRings
+    token.seq = firstSeq
+    token.aru = (firstSeq + MINUS_ONE) >>> 0
+    token.aruAddr = nodeId
+    copyRingId(this.ring, token.ring)
+    token.retransFlag = pending ? 1 : 0
+    this.#recovery.noteInitialFlag(pending)
+    copy.write(token)
+    copy.send()
+    stats.orf_token_tx++
+    timers.startToken()
+    timers.startTokenRetransmit()
+  }
+
+  /** The part of a token visit that only RECOVERY has. Installs the ring when all members have all messages. */
+  recover(token: OrfToken): void {
+    token.tokenSeq = (token.tokenSeq + this.#lostRings) >>> 0
+    if (this.#recovery.visit(token, this.#ordering.outbox.waiting, this.#ordering.log.aru)) {
+      this.#install()
+    }
+  }
+
+  // ---- OPERATIONAL -----------------------------------------------------------------------------------------------
+
+  /** A token of the installed ring came, so all members have installed it. */
+  confirmInstallation(): void {
+    this.#outsiders.tokenReceived()
+  }
+
+  /** The order of these steps is what makes the configuration changes virtually synchronous (spec: totem 4.6). */
+  #install(): void {
+    const { timers, stats, event, observer, wire, upper, invariant } = this.#environment
+    const { log, outbox } = this.#ordering
+    invariant(this.#newMembers.includes(this.#self), 'a node is a member of every ring that it installs')
+    invariant(wire.processorOf(this.ring.rep) === this.#newMembers[0], 'the representative is the first member')
+    const ring = ringIdentity(wire, this.ring)
+    const previous = this.#members.length > 0 ? ringIdentity(wire, this.#oldRing) : { nodeId: 0, seq: 0 }
+    this.#originatedToken = false
+    this.#lostRings = 0
+    this.#sets.clearConsensus()
+    this.#snapshotTaken = false
+
+    const oldHigh = log.unwrap(inner => isOriginOf(inner, this.#members, this.#memberIds))
+    log.deliverContiguous(oldHigh, previous)
+
+    const { transitionalMembers, deliverMembers } = this.#recovery
+    const left = this.#members.filter(member => !transitionalMembers.includes(member))
+    const joined = this.#newMembers.filter(member => !transitionalMembers.includes(member))
+    const leftIds = left.map(member => this.#memberIds[this.#members.indexOf(member)] as number)
+    this.#members = [...this.#newMembers]
+    this.#memberIds = this.#newMemberIds
+    this.#configured({
+      kind: 'transitional',
+      members: this.nodeIds(transitionalMembers),
+      left: leftIds,
+      joined: [],
+      ring,
+      previous,
+    })
+    upper.flushPacking()
+    outbox.isTransitional = true
+    log.deliverSkippingGaps(oldHigh, deliverMembers, previous)
+    upper.useTransitionalContexts()
+    this.#configured({
+      kind: 'regular',
+      members: this.nodeIds(this.#members),
+      left: [],
+      joined: this.nodeIds(joined),
+      ring,
+      previous,
+    })
+
+    this.#ordering.install()
+    const cDaemons = this.#connectivity.cDaemonsHeard().filter(processor => !this.#announcedLeave.has(processor))
+    this.#outsiders.ringInstalled(this.#members, this.#sets.grounds, cDaemons, timers.now, timers.roundMs)
+    if (this.#outsiders.someAbsent) timers.startCall()
+    this.#sets.installed(this.#members, this.ring.seq)
+    this.#holdNames(true)
+
+    const unannounced = leftIds.filter((_, i) => !this.#announcedLeave.has(left[i] as Processor))
+    this.#announcedLeave.clear()
+    this.#state = 'operational'
+    this.#recovery.received = true
+    stats.operational_entered++
+    stats.continuous_gather = 0
+    this.pauses.restart(timers.now)
+    copyRingId(this.ring, this.#oldRing)
+    this.#watcher.ringInstalled()
+    event({ kind: 'operationalEntered', ring })
+    this.#accusations.ringInstalled()
+    const ways = this.#connectivity.ringInstalled(this.#members)
+    if (ways.length > 0) {
+      event({
+        kind: 'waysBroken',
+        ways: ways.map(way => ({ from: wire.nodeIdOf(way.from), to: wire.nodeIdOf(way.to) })),
+      })
+    }
+    event({
+      kind: 'membershipFormed',
+      ring,
+      joined: this.nodeIds(joined),
+      left: leftIds,
+      unannounced,
+    })
+    observer?.entered?.('operational', '')
+  }
+
+  #configured(change: ConfigurationChange): void {
+    this.#environment.observer?.configured?.(change)
+    this.#environment.upper.configurationChanged(change)
+  }
+
+  nodeIds(processors: readonly Processor[]): number[] {
+    return processors.map(processor => this.#environment.wire.nodeIdOf(processor))
+  }
+}
+
+/** `nodeIds` are those of the members, in the same order. */
+function isOriginOf(mcast: McastHeader, members: readonly Processor[], nodeIds: readonly number[]): boolean {
+  const index = members.indexOf(mcast.systemFrom)
+  return index >= 0 && nodeIds[index] === mcast.nodeId
+}

@@ -1,0 +1,121 @@
+// The total order of messages: what a member has received, what it has to send, and what it does with both when the
+// token comes (spec: totem 4.7 to 4.11). In: tokens, multicasts. Out: multicasts, deliveries in order. Which ring that
+// is, and who is a member of it, is decided in membership.ts.
+
+import type { OrfToken, RingId } from '../../base/wire/generation.js'
+import type { RingEnvironment } from './environment.js'
+import { FlowControl, type FlowLimits } from './flow-control.js'
+import { Outbox } from './outbox.js'
+import { type DeliverFrame, ReceiveLog } from './receive-log.js'
+import { requestMissing, Served, serveRequests } from './retransmission.js'
+import { SafeLine } from './safe-line.js'
+import { TokenCopy } from './token-copy.js'
+import { TokenHistory } from './token-history.js'
+import { TokenHold } from './token-hold.js'
+
+/**
+ * Bytes per visit in RECOVERY, by the number of earlier attempts that failed. Every attempt starts with the same
+ * messages. If one rotation with them takes longer than the token timeout, only smaller visits can ever succeed.
+ */
+const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10] as const
+
+export class Ordering {
+  readonly log: ReceiveLog
+  readonly outbox: Outbox
+  /** The last token that left, or the one that is held. */
+  readonly copy: TokenCopy
+  readonly history = new TokenHistory()
+  readonly hold = new TokenHold()
+  readonly safe = new SafeLine()
+  readonly #environment: RingEnvironment
+  readonly #flow: FlowControl
+  readonly #served = new Served()
+  /** Since the last ring was installed. */
+  #recoveryAttempts = 0
+
+  constructor(environment: RingEnvironment, deliver: DeliverFrame) {
+    const { pool, wire, firstSeq, timers } = environment
+    this.#environment = environment
+    this.log = new ReceiveLog(pool, wire, firstSeq, deliver)
+    this.outbox = new Outbox(environment, this.log)
+    this.copy = new TokenCopy(environment)
+    this.#flow = new FlowControl(timers.parameters)
+  }
+
+  setLimits(limits: FlowLimits): void {
+    this.#flow.setLimits(limits)
+  }
+
+  /**
+   * RECOVERY begins: the numbers of the new ring count from the start. `agreedWindow`: that of its members, 0 if they
+   * have none. `members`: their number.
+   */
+  begin(oldRing: RingId, agreedWindow: number, members: number): void {
+    const { firstSeq, timers } = this.#environment
+    this.log.beginRecovery(oldRing)
+    this.history.begin(firstSeq)
+    this.hold.begin(firstSeq)
+    this.#flow.begin(timers.parameters, agreedWindow, members)
+    this.#served.clear()
+    this.#recoveryAttempts++
+  }
+
+  /** The new ring is installed: its log becomes the regular one. */
+  install(): void {
+    const position = this.safe.positionOf(this.log.highDelivered)
+    this.log.install()
+    this.#recoveryAttempts = 0
+    this.safe.ringInstalled(this.log.highDelivered, position)
+    this.history.ringInstalled(this.#environment.firstSeq)
+  }
+
+  /**
+   * The middle of a token visit: sends what other members asked for, asks for what is missing here, and sends new
+   * messages, all as far as flow control allows. Returns how many multicasts were sent.
+   */
+  exchange(token: OrfToken, ring: RingId): number {
+    const { log, outbox, hold } = this
+    const { stats, lower, event, timers } = this.#environment
+    const { missCountConst, cancelTokenHoldOnRetransmit } = timers.parameters
+    if (log.isRecovering) outbox.dropRecovered()
+    const { adaptive } = this.#flow
+    adaptive?.visitBegins(timers.now, token, timers.parameters)
+    let allowed = this.#flow.allowance(token, outbox.waiting)
+    if (log.isRecovering) allowed = Math.min(allowed, this.#recoveryAllowance())
+    if (token.retransmitCount > 0) {
+      event({ kind: 'retransmitList', seqs: requestedSeqs(token) })
+      lower.lossReported?.()
+    }
+
+    const skipped = this.#served.countRequestedAgain(token)
+    const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower)
+    stats.mcast_retx += retransmitted
+    allowed -= retransmitted
+    // The C engine would have spent its allowance on these. New messages in their place keep the token circling at full
+    // speed, and a member behind an MTU black hole would reach fail_recv_const within seconds.
+    allowed = Math.max(0, allowed - skipped)
+    requestMissing(token, ring, log.queue, log.aru, missCountConst)
+    if (cancelTokenHoldOnRetransmit && hold.isHeld && (token.retransmitCount > 0 || retransmitted > 0)) hold.end()
+    // A member is catching up. Holding the token would let it have only one visit's packets per hold time.
+    if (!hold.forwards && token.aruAddr !== 0 && token.aru !== this.history.previousAru) hold.end()
+
+    allowed = this.#flow.limitToWindow(allowed, log.lastReleased, token)
+    const sent = outbox.send(token, ring, allowed)
+    stats.mcast_tx += sent
+    if (sent > 0 && hold.isHeld) hold.end()
+
+    this.#flow.account(token, retransmitted + sent)
+    adaptive?.visitEnds(timers.now, token, hold.isHeld)
+    log.advanceAru()
+    return retransmitted + sent
+  }
+
+  #recoveryAllowance(): number {
+    const bytes = RECOVERY_VISIT_BYTES[Math.min(this.#recoveryAttempts, RECOVERY_VISIT_BYTES.length) - 1]!
+    return Math.max(1, Math.floor(bytes / this.#environment.pool.frameSize))
+  }
+}
+
+function requestedSeqs(token: OrfToken): number[] {
+  return Array.from(token.retransmitSeqs.subarray(0, token.retransmitCount))
+}

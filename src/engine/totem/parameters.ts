@@ -1,0 +1,70 @@
+// The tunables of the single-ring protocol after derivation (spec: totem 4.14, config 11.1).
+// engine/config/ computes them from a file; tests write them by hand; engine/totem/ only reads them.
+
+export interface TotemParameters {
+  /** Token loss is declared after this long without an accepted token. */
+  readonly tokenTimeoutMs: number
+  /** A notice is logged when the token is this late; 0 switches it off. */
+  readonly tokenWarningMs: number
+  /** The last token is sent again after this long without progress. */
+  readonly tokenRetransmitMs: number
+  /** How long the representative keeps the token of an idle ring. */
+  readonly holdMs: number
+  readonly joinMs: number
+  readonly consensusMs: number
+  readonly mergeMs: number
+  readonly downcheckMs: number
+  /** Upper bound of the random delay before a join message; 0 sends at once. */
+  readonly sendJoinMs: number
+  /** Heartbeat timeout; 0 when the mechanism is off (the default). */
+  readonly heartbeatMs: number
+  /** Token visits during which this node may hold back the aru before it reports FAILED TO RECEIVE. */
+  readonly failRecvConst: number
+  /** Token visits without a new message before the token is held. */
+  readonly seqnoUnchangedConst: number
+  /** Messages on the ring during one rotation. */
+  readonly windowSize: number
+  /** Messages one processor may send per token visit. */
+  readonly maxMessages: number
+  /**
+   * The window that this node offers to a ring whose members all offer one (see window-offer.ts); 0: `windowSize` and
+   * `maxMessages` hold on every ring.
+   */
+  readonly windowOffer: number
+  /** Token visits during which a message may be missing before it is requested. */
+  readonly missCountConst: number
+  readonly cancelTokenHoldOnRetransmit: boolean
+  /** Death notices are sent and accepted (see death-notices.ts). */
+  readonly usesDeathNotices: boolean
+  /** A node whose host refuses datagrams is declared failed at once (see failure-detector.ts). */
+  readonly removesDeadDaemons: boolean
+  /** The same for a node whose host answers nothing for a second. */
+  readonly removesSilentHosts: boolean
+  /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
+  readonly netMtu: number
+}
+
+/** The defaults of corosync 3.x for a ring of up to two nodes (spec: totem 4.14). */
+export const DEFAULT_TOTEM_PARAMETERS: TotemParameters = {
+  tokenTimeoutMs: 3000,
+  tokenWarningMs: 2250,
+  tokenRetransmitMs: 714,
+  holdMs: 561,
+  joinMs: 50,
+  consensusMs: 3600,
+  mergeMs: 200,
+  downcheckMs: 1000,
+  sendJoinMs: 0,
+  heartbeatMs: 0,
+  failRecvConst: 2500,
+  seqnoUnchangedConst: 30,
+  windowSize: 50,
+  maxMessages: 17,
+  windowOffer: 0,
+  missCountConst: 5,
+  cancelTokenHoldOnRetransmit: false,
+  usesDeathNotices: false,
+  removesDeadDaemons: false,
+  removesSilentHosts: false,
+  netMtu: 1500,
+}

@@ -1,0 +1,227 @@
+// The messages of a ring that this node has, and how far it has got with them (spec: totem 4.6, 4.11):
+//
+//     released    delivered     aru          high
+//   ------|-----------|----------|-- gap ------|-->  sequence number
+//
+// There are two sort queues: one for the ring installed last, one for the ring being formed. In: multicasts, the aru of
+// tokens. Out: frames to deliver, in agreed order.
+
+import {
+  copyRingId,
+  createMcastHeader,
+  createRingId,
+  type McastHeader,
+  MessageType,
+  type Processor,
+  type RingId,
+  sameRingId,
+  type WireGeneration,
+} from '../../base/wire/generation.js'
+import type { Frame, FramePool } from './frame.js'
+import { seqLess, seqNext } from './sequence.js'
+import { SortQueue } from './sort-queue.js'
+import type { RingIdentity } from './types.js'
+
+/** The encapsulation byte of a multicast: it is a wrapper around a message of an old ring, or an ordinary message. */
+export const WRAPPER = 1
+export const ORDINARY = 2
+
+/** Called for each frame when its turn comes. `previous`: the old ring, while its last messages are delivered. */
+export type DeliverFrame = (seq: number, frame: Frame, previous: RingIdentity | null) => void
+
+export class ReceiveLog {
+  /**
+   * "All received up to": this node has every message of the ring up to and including this sequence number. The next
+   * one is missing, or was not sent yet. The token has an aru, too: the lowest of all members.
+   */
+  aru = 0
+  /** The highest sequence number seen. If it is above the aru, messages between them are missing. */
+  high = 0
+  /** Messages of the installed ring are delivered up to here. */
+  highDelivered = 0
+  /** Messages up to here are released: every member has them, so their frames are free again. */
+  lastReleased = 0
+  /** `aru` and `high` of the installed ring, saved before the first attempt to form the next one. */
+  snapshotAru = 0
+  snapshotHigh = 0
+
+  readonly #pool: FramePool
+  readonly #wire: WireGeneration
+  readonly #headerLength: number
+  readonly #firstSeq: number
+  readonly #deliver: DeliverFrame
+  readonly #inner = createMcastHeader()
+  readonly #oldRing = createRingId()
+  /** In RECOVERY: which messages of the old ring have come in wrappers. */
+  readonly #recoveredSeqs = new Set<number>()
+  #regular: SortQueue
+  #recovered: SortQueue
+  #recovering = false
+
+  constructor(pool: FramePool, wire: WireGeneration, firstSeq: number, deliver: DeliverFrame) {
+    this.#pool = pool
+    this.#wire = wire
+    this.#headerLength = wire.mcastHeaderLength
+    this.#firstSeq = firstSeq
+    this.#deliver = deliver
+    this.#regular = new SortQueue(pool)
+    this.#recovered = new SortQueue(pool)
+  }
+
+  /** The queue to which `aru` and `high` refer: in RECOVERY that of the new ring, else that of the installed one. */
+  get queue(): SortQueue {
+    return this.#recovering ? this.#recovered : this.#regular
+  }
+
+  /** True in RECOVERY, until the ring is installed or the attempt is given up. */
+  get isRecovering(): boolean {
+    return this.#recovering
+  }
+
+  /** The queue of the last installed ring. */
+  get regular(): SortQueue {
+    return this.#regular
+  }
+
+  /** Stores a multicast, unless it is here already or outside the window. */
+  add(header: McastHeader, foreign: boolean, buf: Uint8Array, off: number, len: number): void {
+    const queue = this.queue
+    if (queue.inRange(header.seq) && !queue.has(header.seq)) {
+      this.#store(queue, header, foreign, buf, off, len)
+      if (seqLess(this.high, header.seq)) this.high = header.seq
+      if (this.#recovering && this.#openWrapped(buf, off, len)) this.#recoveredSeqs.add(this.#inner.seq)
+    }
+    this.advanceAru()
+  }
+
+  /** In RECOVERY: the old message in this wrapper has already come in a wrapper of another node. */
+  isRecovered(wrapper: Frame): boolean {
+    return this.#openWrapped(wrapper.buf, wrapper.off, wrapper.len) && this.#recoveredSeqs.has(this.#inner.seq)
+  }
+
+  advanceAru(): void {
+    const queue = this.queue
+    let next = seqNext(this.aru)
+    while (queue.has(next)) {
+      this.aru = next
+      next = seqNext(next)
+    }
+  }
+
+  /**
+   * Releases the messages that every member has had for two visits (by the arus of this token and the last) and that
+   * are delivered here. Returns false if there are none.
+   */
+  release(tokenAru: number, lastAru: number): boolean {
+    let upTo = tokenAru
+    if (seqLess(lastAru, upTo)) upTo = lastAru
+    if (seqLess(this.highDelivered, upTo)) upTo = this.highDelivered
+    if (!seqLess(this.lastReleased, upTo)) return false
+    this.#regular.release(upTo)
+    this.lastReleased = upTo
+    return true
+  }
+
+  takeSnapshot(): void {
+    this.snapshotAru = this.aru
+    this.snapshotHigh = this.high
+  }
+
+  /** `aru` and `high` refer to the ring being formed from now on. Its queue is empty. */
+  beginRecovery(oldRing: RingId): void {
+    this.#recovering = true
+    copyRingId(oldRing, this.#oldRing)
+    this.#recoveredSeqs.clear()
+    this.#recovered.reset(seqNext(this.#firstSeq))
+    this.aru = this.#firstSeq
+    this.high = this.#firstSeq
+    this.lastReleased = this.#firstSeq
+  }
+
+  /** The attempt to form a ring failed, if there was one: `aru` and `high` refer to the old ring again. */
+  abandonRecovery(): void {
+    if (!this.#recovering) return
+    this.#recovering = false
+    this.aru = this.snapshotAru
+    this.high = this.snapshotHigh
+  }
+
+  /** Reads the header of the message in a wrapper into `#inner`. Returns false if it is not of the old ring. */
+  #openWrapped(buf: Uint8Array, off: number, len: number): boolean {
+    const at = off + this.#headerLength
+    const length = len - this.#headerLength
+    if (this.#wire.open(buf, at, length) !== MessageType.mcast) return false
+    return this.#wire.readMcast(buf, at, length, this.#inner) && sameRingId(this.#inner.ring, this.#oldRing)
+  }
+
+  /**
+   * Moves recovered messages of the old ring into its queue. `isOrigin`: whether the originator in a header is a member
+   * of that ring. Returns the highest sequence number of the old ring that was seen.
+   */
+  unwrap(isOrigin: (header: McastHeader) => boolean): number {
+    let oldHigh = this.snapshotHigh
+    const span = (this.aru - this.#firstSeq) >>> 0
+    for (let i = 1; i <= span; i++) {
+      const wrapper = this.#recovered.get((this.#firstSeq + i) >>> 0)
+      if (wrapper === null || !wrapper.wrapper) continue
+      if (!this.#openWrapped(wrapper.buf, wrapper.off, wrapper.len)) continue
+      const { seq } = this.#inner
+      if (!this.#regular.inRange(seq) || this.#regular.has(seq) || !isOrigin(this.#inner)) continue
+      const off = wrapper.off + this.#headerLength
+      const len = wrapper.len - this.#headerLength
+      this.#store(this.#regular, this.#inner, this.#wire.header.foreign, wrapper.buf, off, len)
+      if (seqLess(oldHigh, seq)) oldHigh = seq
+    }
+    return oldHigh
+  }
+
+  /**
+   * The ring being formed becomes the installed one. Its wrappers count as delivered, and ordinary messages follow
+   * them.
+   */
+  install(): void {
+    const finished = this.#regular
+    this.#regular = this.#recovered
+    this.#recovered = finished
+    this.#recovered.reset(0)
+    this.#recoveredSeqs.clear()
+    this.#recovering = false
+    this.highDelivered = this.aru
+    this.#regular.release(this.highDelivered)
+    this.lastReleased = this.highDelivered
+  }
+
+  /**
+   * Agreed delivery: in order, up to the first gap. `previous`: the old ring, while its last messages are delivered.
+   */
+  deliverContiguous(upTo: number, previous: RingIdentity | null): void {
+    while (seqLess(this.highDelivered, upTo)) {
+      const seq = seqNext(this.highDelivered)
+      const frame = this.#regular.get(seq)
+      if (frame === null) return
+      this.highDelivered = seq
+      this.#deliver(seq, frame, previous)
+    }
+  }
+
+  /** Delivery in the transitional configuration: gaps are skipped, and so are messages of nodes not in `members`. */
+  deliverSkippingGaps(upTo: number, members: readonly Processor[], previous: RingIdentity): void {
+    while (seqLess(this.highDelivered, upTo)) {
+      const seq = seqNext(this.highDelivered)
+      const frame = this.#regular.get(seq)
+      this.highDelivered = seq
+      if (frame !== null && members.includes(frame.origin)) this.#deliver(seq, frame, previous)
+    }
+  }
+
+  #store(queue: SortQueue, header: McastHeader, foreign: boolean, buf: Uint8Array, off: number, len: number): void {
+    const frame = this.#pool.take(len)
+    frame.buf.set(buf.subarray(off, off + len), frame.off)
+    frame.len = len
+    frame.origin = header.systemFrom
+    frame.originNodeId = header.nodeId
+    frame.foreign = foreign
+    frame.wrapper = header.encapsulated === WRAPPER
+    queue.insert(header.seq, frame)
+  }
+}

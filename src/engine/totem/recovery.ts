@@ -1,0 +1,126 @@
+// RECOVERY: members that come from the same old ring exchange its messages, so that all have the same ones before the
+// new ring is installed (spec: totem 4.5). This machine chooses the transitional members and the old messages to send
+// again, and finds out when every member has every message. The states are in membership.ts.
+
+import {
+  type CommitEntry,
+  type CommitToken,
+  type OrfToken,
+  type Processor,
+  type RingId,
+  sameRingId,
+} from '../../base/wire/generation.js'
+import type { FramePool } from './frame.js'
+import type { SendQueue } from './send-queue.js'
+import { seqLess, seqLessOrEqual } from './sequence.js'
+import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
+
+/** The most old messages that a processor may have to send again: as many as its sort queue holds. */
+export const RETRANS_QUEUE_SIZE = SORT_QUEUE_SIZE
+
+/** Visits in a row at which every member must have every message before a processor installs the ring. */
+const ROTATIONS_TO_INSTALL = 2
+
+export class Recovery {
+  /** Members that come from the same old ring as this node, in ring order. */
+  transitionalMembers: Processor[] = []
+  /** Originators whose messages are delivered even behind a gap. */
+  deliverMembers: Processor[] = []
+  /** This node has every message of the old ring that a transitional member has. */
+  received = true
+  #installSeq = 0
+  #rotations = 0
+  #quietVisits = 0
+  #flagSetByMe = false
+
+  /** A new RECOVERY begins: counting starts again. */
+  begin(): void {
+    this.#installSeq = 0
+    this.#rotations = 0
+    this.#quietVisits = 0
+    this.#flagSetByMe = false
+  }
+
+  /** Chooses the transitional members: old members whose entry in the commit token names the same old ring. */
+  chooseMembers(token: CommitToken, oldMembers: readonly Processor[], oldRing: RingId): void {
+    this.transitionalMembers = []
+    let complete = true
+    for (const member of oldMembers) {
+      const entry = entryOf(token, member)
+      if (entry === null || !sameRingId(entry.ring, oldRing)) continue
+      this.transitionalMembers.push(member)
+      if (entry.receivedFlag === 0) complete = false
+    }
+    this.deliverMembers = complete ? [] : [...this.transitionalMembers]
+  }
+
+  /**
+   * Queues the old messages that a transitional member may lack: those above the lowest aru of these members, each in a
+   * wrapper. Every node that has a message does so, but sends it only if no other node has sent it before
+   * (ReceiveLog.isRecovered).
+   */
+  queueOldMessages(
+    token: CommitToken,
+    oldRing: RingId,
+    oldHigh: number,
+    held: SortQueue,
+    into: SendQueue,
+    pool: FramePool,
+    headerLength: number,
+  ): void {
+    if (this.deliverMembers.length === 0) return
+    let low = oldHigh
+    for (const member of this.transitionalMembers) {
+      const entry = entryOf(token, member)
+      if (entry !== null && sameRingId(entry.ring, oldRing) && seqLess(entry.aru, low)) low = entry.aru
+    }
+    const span = (oldHigh - low) >>> 0
+    if (span > SORT_QUEUE_SIZE) return
+    for (let i = 1; i <= span; i++) {
+      const inner = held.get((low + i) >>> 0)
+      if (inner === null) continue
+      const wrapper = pool.take(headerLength + inner.len)
+      wrapper.buf.set(inner.buf.subarray(inner.off, inner.off + inner.len), wrapper.off + headerLength)
+      wrapper.len = headerLength + inner.len
+      wrapper.wrapper = true
+      into.push(wrapper)
+    }
+  }
+
+  noteInitialFlag(set: boolean): void {
+    this.#flagSetByMe = set
+  }
+
+  /**
+   * The part of a token visit that only RECOVERY has. `queued`: old messages that still wait here. `myAru`: the aru of
+   * this node on the new ring. Returns true if this node installs the ring now.
+   */
+  visit(token: OrfToken, queued: number, myAru: number): boolean {
+    if (queued > 0) {
+      if (token.retransFlag === 0) {
+        token.retransFlag = 1
+        this.#flagSetByMe = true
+      }
+    } else if (token.retransFlag === 1 && this.#flagSetByMe) {
+      token.retransFlag = 0
+      this.#flagSetByMe = false
+    }
+    this.#quietVisits = token.retransFlag === 0 ? this.#quietVisits + 1 : 0
+    if (this.#quietVisits === 2) this.#installSeq = token.seq
+    if (this.#quietVisits >= 2 && !this.received && seqLessOrEqual(this.#installSeq, myAru)) {
+      this.received = true
+      this.deliverMembers = [...this.transitionalMembers]
+    }
+    this.#rotations = this.#quietVisits >= 3 && seqLessOrEqual(this.#installSeq, token.aru) ? this.#rotations + 1 : 0
+    if (this.#rotations < ROTATIONS_TO_INSTALL) return false
+    this.#rotations = 0
+    this.#quietVisits = 0
+    return true
+  }
+}
+
+/** A processor's entry in the commit token; null if it is not a member. */
+function entryOf(token: CommitToken, member: Processor): CommitEntry | null {
+  const index = token.members.indexOf(member)
+  return index < 0 ? null : (token.entries[index] ?? null)
+}

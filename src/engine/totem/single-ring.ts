@@ -1,0 +1,645 @@
+// The single-ring protocol of Totem: ordered multicast and membership (spec: totem 4). This class is what the rest of
+// the engine sees. It takes datagrams, timers and messages in, and carries the token through its visits; the states of
+// the node are in membership.ts. In: datagrams, passed deadlines, frames to send. Out: datagrams (TotemLower),
+// deliveries and configuration changes in total order (TotemUpper), events. It knows nothing of sockets, clocks or
+// process groups.
+
+import {
+  createCommitToken,
+  createJoin,
+  createMcastHeader,
+  createMergeDetect,
+  createOrfToken,
+  createTokenHoldCancel,
+  FRAME_SIZE_MAX,
+  MessageType,
+  type OrfToken,
+  sameRingId,
+  type WireGeneration,
+} from '../../base/wire/generation.js'
+import { DeathNotices } from './death-notices.js'
+import { createTotemStats, type TotemEvent } from './events.js'
+import { FailureDetector } from './failure-detector.js'
+import { type Frame, FramePool } from './frame.js'
+import { type Invariant, reportWhenBroken, throwWhenBroken } from './invariant.js'
+import { Membership } from './membership.js'
+import { Ordering } from './ordering.js'
+import type { TotemParameters } from './parameters.js'
+import { WRAPPER } from './receive-log.js'
+import { SelfDoubt } from './self-doubt.js'
+import { seqLess, seqNext } from './sequence.js'
+import { RingTimers } from './timers.js'
+import { TokenSamples } from './token-samples.js'
+import {
+  type QuorumRules,
+  type RingIdentity,
+  ringIdentity,
+  type TotemLower,
+  type TotemObserver,
+  type TotemState,
+  type TotemUpper,
+} from './types.js'
+
+/**
+ * A visit with no more multicasts than that delivers them before it sends them. Whoever waits for its own message has
+ * it sooner by the time of some system calls.
+ */
+const EARLY_DELIVERIES_MAX = 2
+/** A message that is still missing after this many visits is reported. By default it was requested seven times. */
+const OVERDUE_VISITS = 12
+
+/** Events without content that come with every idle rotation. */
+const TOKEN_HELD: TotemEvent = { kind: 'tokenHeld' }
+const TOKEN_RESENT: TotemEvent = { kind: 'tokenResent' }
+const SYNCHRONISED: TotemEvent = { kind: 'synchronised' }
+
+export interface SingleRingOptions {
+  readonly nodeId: number
+  readonly wire: WireGeneration
+  readonly parameters: TotemParameters
+  readonly lower: TotemLower
+  readonly upper: TotemUpper
+  /** Left out, or undefined: every ring has quorum. */
+  readonly quorumRules?: () => QuorumRules | undefined
+  /** Uniform in [0, 1). */
+  readonly random: () => number
+  readonly event: (event: TotemEvent) => void
+  readonly observer?: TotemObserver | undefined
+  /** Tests only: sequence number from which a new ring counts, so that the wrap is near (spec: totem 5). */
+  readonly firstSeq?: number
+  /** Tests and the simulator: a broken invariant throws. Otherwise it is an event, and the ring continues. */
+  readonly strict?: boolean | undefined
+}
+
+export class SingleRing {
+  readonly stats = createTotemStats()
+  /** Frames for the layer that packs messages. The payload begins `headerLength` behind `frame.off`. */
+  readonly pool: FramePool
+  readonly headerLength: number
+  /** The byte order in which this node writes. */
+  readonly littleEndian: boolean
+
+  readonly #nodeId: number
+  readonly #wire: WireGeneration
+  readonly #lower: TotemLower
+  readonly #upper: TotemUpper
+  readonly #event: (event: TotemEvent) => void
+  readonly #observer: TotemObserver | undefined
+  readonly #invariant: Invariant
+  readonly #timers: RingTimers
+  readonly #ordering: Ordering
+  readonly #membership: Membership
+  readonly #detector: FailureDetector
+  readonly #notices: DeathNotices
+  readonly #doubt: SelfDoubt
+  readonly #samples = new TokenSamples()
+  readonly #headersPerFrame: number
+  readonly #hasTrailingBytes: boolean
+  #running = false
+
+  // Records, filled again for every datagram.
+  readonly #token = createOrfToken()
+  readonly #mcast = createMcastHeader()
+  readonly #mergeDetect = createMergeDetect()
+  readonly #join = createJoin()
+  readonly #commit = createCommitToken()
+  readonly #holdCancel = createTokenHoldCancel()
+
+  constructor(options: SingleRingOptions) {
+    const { nodeId, wire, parameters, lower, upper, random, observer, firstSeq = 0 } = options
+    this.headerLength = wire.mcastHeaderLength
+    this.littleEndian = wire.littleEndian
+    const { headersPerFrame, hasTrailingBytes } = wire.behaviour
+    this.#headersPerFrame = headersPerFrame
+    this.#hasTrailingBytes = hasTrailingBytes
+    // Room for a full frame inside a recovery wrapper. In 3.x that is as long as the net MTU.
+    this.pool = new FramePool(parameters.netMtu + (2 - headersPerFrame) * wire.mcastHeaderLength)
+    this.#nodeId = nodeId
+    this.#wire = wire
+    this.#lower = lower
+    this.#upper = upper
+    this.#event = withObserver(options.event, observer)
+    this.#observer = observer
+    this.#invariant = options.strict
+      ? throwWhenBroken
+      : reportWhenBroken(text => this.#event({ kind: 'invariantBroken', text }))
+    this.#timers = new RingTimers(parameters)
+    this.#doubt = new SelfDoubt(() => lower.droppedInput?.() ?? 0)
+    const environment = {
+      nodeId,
+      self: wire.processorOfNode(nodeId),
+      wire,
+      lower,
+      upper,
+      quorumRules: options.quorumRules ?? (() => undefined),
+      random,
+      event: this.#event,
+      observer,
+      invariant: this.#invariant,
+      firstSeq,
+      stats: this.stats,
+      timers: this.#timers,
+      doubt: this.#doubt,
+      pool: this.pool,
+    }
+    this.#ordering = new Ordering(environment, (seq, frame, previous) => this.#deliver(seq, frame, previous))
+    this.#membership = new Membership(environment, this.#ordering, {
+      gatherEntered: () => {
+        this.#detector.resume()
+        this.#notices.gatherEntered()
+      },
+      ringInstalled: () => {
+        this.#detector.ringInstalled()
+        this.#notices.ringInstalled()
+      },
+      completeNotes: notes => this.#notices.completeNotes(notes),
+    })
+    this.#notices = new DeathNotices(environment, this.#membership)
+    this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)
+  }
+
+  // ---- what the driver calls -------------------------------------------------------------------------------------
+
+  /** The interface is up for the first time. `ringSequence`: as read from the ring-id file, 0 when there was none. */
+  start(now: number, ringSequence: number): void {
+    this.#timers.now = now
+    this.#running = true
+    this.#membership.start(ringSequence)
+  }
+
+  interfaceChanged(now: number): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    this.#membership.enterGather('interfaceChange')
+  }
+
+  /**
+   * The host of a node has refused a datagram: its port is closed. Call this after the datagrams that came earlier have
+   * been handed in.
+   */
+  refused(now: number, nodeId: number): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    this.#detector.refused(this.#wire.processorOfNode(nodeId))
+  }
+
+  /** A death notice in the name of a node has arrived. `hash` is that of the whole datagram. */
+  deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    if (this.#notices.receive(this.#wire.processorOfNode(nodeId), hash)) return
+    this.#drop()
+    this.#event({ kind: 'deathNoticeRejected', nodeId })
+  }
+
+  /** Forms the ring again, as if the token had been lost. */
+  forceGather(now: number): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    this.#membership.tokenTimeout()
+  }
+
+  /**
+   * Changes timers and limits, in any state. Running timers keep their deadlines, because each is started again with
+   * the next token, join or round. Frame size and heartbeat timeout stay as they were at the start.
+   */
+  setParameters(now: number, parameters: TotemParameters): void {
+    this.#timers.now = now
+    const { netMtu, heartbeatMs } = this.#timers.parameters
+    this.#timers.parameters = { ...parameters, netMtu, heartbeatMs }
+    this.#ordering.setLimits(parameters)
+    if (!this.#running) return
+    this.#detector.parametersChanged()
+    this.#notices.updateRecipients()
+    // Beats come five times in a token timeout. With a shorter timeout, the time since the last beat of the old, slower
+    // pace would look like a pause.
+    this.#membership.restartPauses()
+  }
+
+  get tokenTimeoutMs(): number {
+    return this.#timers.parameters.tokenTimeoutMs
+  }
+
+  /** Bytes of payload that fit into a frame; in most generations also when RECOVERY wraps the frame. */
+  get frameRoom(): number {
+    return this.#timers.parameters.netMtu - this.#headersPerFrame * this.headerLength
+  }
+
+  /** Sends the leave message and stops. Nothing is sent or delivered afterwards. */
+  leave(now: number): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    this.#membership.leave()
+    this.#running = false
+    this.#timers.cancelAll()
+  }
+
+  nextDeadline(): number {
+    return this.#timers.next()
+  }
+
+  expire(now: number): void {
+    const timers = this.#timers
+    const membership = this.#membership
+    timers.now = now
+    this.#doubt.woke(now, now - timers.next())
+    for (let timer = timers.takeDue(now); timer !== null; timer = timers.takeDue(now)) {
+      const { state } = membership
+      switch (timer) {
+        case 'token':
+        case 'heartbeat':
+          membership.tokenTimeout(timer)
+          break
+        case 'tokenWarning':
+          this.#event({ kind: 'tokenLate', lateMs: now - this.stats.token_last_received })
+          timers.startTokenWarning()
+          break
+        case 'tokenRetransmit':
+          if (state === 'gather') break
+          this.#event(TOKEN_RESENT)
+          this.#ordering.copy.send()
+          timers.startTokenRetransmit()
+          break
+        case 'hold':
+          if (state === 'operational' || state === 'recovery') this.#ordering.copy.send()
+          break
+        case 'join':
+          if (state !== 'gather') break
+          this.#doubt.checkSocket(now)
+          membership.announceJoin()
+          timers.startIn('join', timers.parameters.joinMs)
+          break
+        case 'sendJoin':
+          if (state === 'gather') membership.sendJoin()
+          break
+        case 'consensus':
+          if (state === 'gather' && !this.#notices.extendsRound()) membership.consensusTimeout()
+          break
+        case 'merge':
+          if (state === 'operational') membership.messages.sendMergeDetect(membership.ring, 0)
+          break
+        case 'call':
+          if (state === 'operational') membership.otherRings.callAbsent()
+          break
+        case 'pause':
+          this.#beat()
+          break
+        case 'probe':
+          this.#detector.probe()
+          break
+        case 'examine':
+          this.#detector.examine()
+          break
+      }
+    }
+    // Any timer shows that this process runs. An idle node need not wake up for the beat alone.
+    if (this.#running && membership.pauses.wantsBeat(now, timers.parameters.tokenTimeoutMs)) this.#beat()
+  }
+
+  #beat(): void {
+    this.#membership.pauses.beat(this.#timers.now)
+    this.#timers.startPause()
+  }
+
+  /** One datagram. `from` is for log text only. */
+  receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    if (!this.#running) return
+    this.#timers.now = now
+    const wire = this.#wire
+    const type = wire.open(buf, off, len)
+    switch (type) {
+      case MessageType.orfToken:
+        if (wire.readToken(buf, off, len, this.#token)) this.#receiveToken(this.#token)
+        else this.#reject('orf_token', from)
+        break
+      case MessageType.mcast:
+        if (len <= FRAME_SIZE_MAX && wire.readMcast(buf, off, len, this.#mcast)) {
+          this.#receiveMcast(buf, off, this.#hasTrailingBytes ? wire.mcastLength(buf, off, len) : len)
+        } else this.#reject('mcast', from)
+        break
+      case MessageType.mergeDetect:
+        if (!wire.readMergeDetect(buf, off, len, this.#mergeDetect)) this.#reject('memb_merge_detect', from)
+        else if (this.#mergeDetect.probe === undefined)
+          this.#membership.otherRings.receiveMergeDetect(this.#mergeDetect)
+        else this.#detector.receiveProbe(this.#mergeDetect)
+        break
+      case MessageType.join:
+        if (wire.readJoin(buf, off, len, this.#join)) {
+          this.#lower.joinReceived?.(this.#join.nodeId)
+          this.#membership.receiveJoin(this.#join)
+          this.#notices.joinCame(this.#join)
+        } else this.#reject('memb_join', from)
+        break
+      case MessageType.commitToken:
+        if (wire.readCommitToken(buf, off, len, this.#commit)) this.#membership.receiveCommitToken(this.#commit)
+        else this.#reject('memb_commit_token', from)
+        break
+      case MessageType.tokenHoldCancel:
+        if (wire.readTokenHoldCancel(buf, off, len, this.#holdCancel)) this.#receiveHoldCancel()
+        else this.#reject('token_hold_cancel', from)
+        break
+      default:
+        this.#drop()
+        this.#event({ kind: 'headerRejected', reject: type, from, length: len })
+    }
+  }
+
+  #reject(message: string, from: string): void {
+    this.#drop()
+    this.#event({ kind: 'messageRejected', message, from })
+  }
+
+  #drop(): void {
+    this.stats.rx_msg_dropped++
+  }
+
+  // ---- what the layer above calls --------------------------------------------------------------------------------
+
+  /** Places of one send queue. */
+  get queueSize(): number {
+    return this.#ordering.outbox.queueSize
+  }
+
+  /** Free places in the queue that is being filled. */
+  available(): number {
+    return this.#ordering.outbox.available
+  }
+
+  /** Queues a filled frame; the frame passes to the ring. */
+  queue(frame: Frame): void {
+    this.#ordering.outbox.push(frame)
+  }
+
+  /**
+   * A message waits to be sent. If the ring is idle, asks the representative to pass on the token (spec: totem 4.8).
+   */
+  requestToken(): void {
+    const { hold } = this.#ordering
+    if (!hold.isHeld || !this.#running) return
+    hold.isHeld = false
+    this.#membership.messages.sendHoldCancel(this.#membership.ring)
+  }
+
+  /** The services are synchronised: ordinary messages are sent again (spec: totem 10.4). */
+  transitionalAck(): void {
+    const { outbox } = this.#ordering
+    this.#upper.flushPacking()
+    if (outbox.isTransitional && this.state === 'operational') this.#event(SYNCHRONISED)
+    outbox.isTransitional = false
+    if (outbox.hasNewMessages) this.requestToken()
+  }
+
+  get state(): TotemState {
+    return this.#membership.state
+  }
+
+  /** Of the last tokens: mean time between two, ms; 0 while there were none. */
+  get meanTokenIntervalMs(): number {
+    return this.#samples.meanIntervalMs
+  }
+
+  /** Of the last tokens: how long one takes to come round, ms; 0 while the ring had nothing to do. */
+  get tokenRotationMs(): number {
+    return this.#samples.rotationMs
+  }
+
+  /** Of the last tokens: how many messages waited here when one left, on average. */
+  get meanBacklog(): number {
+    return this.#samples.meanBacklog
+  }
+
+  /** The ring installed last, or the one being formed. */
+  get ring(): RingIdentity {
+    return ringIdentity(this.#wire, this.#membership.ring)
+  }
+
+  get members(): number[] {
+    return this.#membership.nodeIds(this.#membership.members)
+  }
+
+  /**
+   * The place of the packet delivered last among all packets since the start. While `deliver` runs, that is the packet
+   * being delivered.
+   */
+  get position(): number {
+    const { safe, log } = this.#ordering
+    return safe.positionOf(log.highDelivered)
+  }
+
+  /** During a visit of the token: all messages so far are safe. A short one that is sent now leaves at once. */
+  get isAllSafe(): boolean {
+    return this.state === 'operational' && this.#ordering.safe.seq === this.#token.seq
+  }
+
+  // ---- the token -------------------------------------------------------------------------------------------------
+
+  /** A visit of the token, step by step (spec: totem 4.7). */
+  #receiveToken(token: OrfToken): void {
+    const { log, history, safe } = this.#ordering
+    const membership = this.#membership
+    this.stats.orf_token_rx++
+    if (!this.#isOfThisRing(token)) return
+    this.#noteQuiet(token)
+    if (history.isOld(token)) return
+    if (!history.isPlausible(token)) {
+      this.#drop()
+      return
+    }
+
+    const { state } = membership
+    this.#invariant(log.isRecovering === (state === 'recovery'), 'the marks count for the ring whose token goes round')
+    history.beginVisit(token)
+    this.#detector.tokenCame(this.#timers.now)
+    this.#observer?.tokenAccepted?.(this.#wire.nodeIdOf(this.#wire.processorOf(token.ring.rep)), token)
+    this.#ordering.hold.decide(membership.isRepresentative, this.#timers.parameters.seqnoUnchangedConst)
+    let moreSafe = false
+    if (state === 'operational') {
+      membership.confirmInstallation()
+      this.#releaseMessages(token)
+      moreSafe = safe.tokenCame(token.aru)
+      // Somebody waits for that, and nothing else is on its way: what follows may leave with this token.
+      if (moreSafe && safe.seq === token.seq && this.#upper.awaitsSafe?.()) {
+        this.#tellSafe()
+        moreSafe = false
+      }
+    }
+    this.#upper.tokenReceived()
+    this.#invariant(membership.state === state, 'the layer above does not end the ring during a visit')
+
+    const multicasts = this.#ordering.exchange(token, membership.ring)
+    this.#updateAru(token)
+    if (this.#failsToReceive(token) || this.#recoveryStalls(token)) return
+
+    history.endVisit(token)
+    token.tokenSeq = seqNext(token.tokenSeq)
+    token.nodeId = this.#nodeId
+    if (membership.state === 'recovery') membership.recover(token)
+    this.#observer?.tokenSent?.(token, log.aru, log.high, multicasts)
+    this.#invariant(!seqLess(log.aru, token.aru), 'a token leaves with an aru that this node has reached')
+    safe.tokenLeaves(token.aru)
+    if (multicasts > 0 && multicasts <= EARLY_DELIVERIES_MAX) this.#deliverEarly()
+    this.#passToken(token)
+    if (moreSafe) this.#tellSafe()
+    // Delivery comes after the token has left, so that a slow program here does not slow down the ring.
+    if (membership.state === 'operational') {
+      log.deliverContiguous(log.high, null)
+      this.#invariant(!seqLess(log.aru, log.highDelivered), 'nothing behind a gap is delivered')
+      this.#hastenSafe()
+    }
+    this.#upper.tokenSent()
+  }
+
+  #isOfThisRing(token: OrfToken): boolean {
+    const { state, ring } = this.#membership
+    if (state === 'gather' || state === 'commit' || !sameRingId(token.ring, ring)) return false
+    // Nodes that have lost their ring-id files can form a ring under the id of one that still runs elsewhere.
+    if (this.#membership.hasMember(token.nodeId)) return true
+    this.#drop()
+    return false
+  }
+
+  /** A ring without new messages looks for other rings to merge with, and later holds its token. */
+  #noteQuiet(token: OrfToken): void {
+    const timers = this.#timers
+    if (this.#ordering.hold.noteSeq(token.seq)) {
+      timers.cancel('merge')
+      timers.cancel('hold')
+    } else if (this.#membership.isRepresentative && !timers.isRunning('merge')) {
+      timers.startIn('merge', timers.parameters.mergeMs)
+    }
+  }
+
+  /** Frees the messages that every member has had for two visits. */
+  #releaseMessages(token: OrfToken): void {
+    const { log, history } = this.#ordering
+    if (!log.release(token.aru, history.previousAru)) return
+    this.#invariant(!seqLess(log.highDelivered, log.lastReleased), 'only delivered messages are released')
+    this.#observer?.released?.(log.lastReleased)
+  }
+
+  /**
+   * The token's aru is "all received up to" for the whole ring: every member has the messages up to it. A member that
+   * lacks messages lowers it to its own aru and signs with its node id in `aruAddr`. Only this member raises it again,
+   * as it catches up. While `aruAddr` is 0, every member sets the aru to its own. The same goes for an id that is not
+   * of a member: only a forged token has one, and the aru would stay where it is for ever.
+   */
+  #updateAru(token: OrfToken): void {
+    const { aru } = this.#ordering.log
+    if (seqLess(aru, token.aru) || token.aruAddr === this.#nodeId || !this.#membership.hasMember(token.aruAddr)) {
+      token.aru = aru
+      token.aruAddr = aru === token.seq ? 0 : this.#nodeId
+    }
+  }
+
+  #failsToReceive(token: OrfToken): boolean {
+    const stuckVisits = this.#ordering.history.countStuckVisit(token)
+    if (stuckVisits === OVERDUE_VISITS && token.aruAddr === this.#nodeId) this.#event({ kind: 'messageOverdue' })
+    if (stuckVisits <= this.#timers.parameters.failRecvConst || token.aruAddr !== this.#nodeId) return false
+    this.#membership.failToReceive()
+    return true
+  }
+
+  #recoveryStalls(token: OrfToken): boolean {
+    const { history, outbox } = this.#ordering
+    if (this.state !== 'recovery' || !history.isRecoveryStalled(token, outbox.waiting)) return false
+    this.#membership.enterGather('tokenLostInRecovery')
+    return true
+  }
+
+  #deliverEarly(): void {
+    const { log } = this.#ordering
+    if (this.state !== 'operational' || this.#upper.deliversEarly?.() === false) return
+    log.deliverContiguous(log.high, null)
+    this.#upper.deliveredEarly?.()
+  }
+
+  #tellSafe(): void {
+    const { log, safe } = this.#ordering
+    this.#invariant(!seqLess(log.highDelivered, safe.seq), 'a safe message has been delivered here')
+    this.#observer?.safe?.(safe.seq)
+    this.#upper.safeReached?.(safe.position)
+  }
+
+  /** Somebody waits for messages to become safe, which takes rotations: an idle ring goes on as if it were busy. */
+  #hastenSafe(): void {
+    const { hold, log, safe } = this.#ordering
+    if (hold.isHeld && safe.seq !== log.highDelivered && this.#upper.awaitsSafe?.()) this.requestToken()
+  }
+
+  /** Sends the token to the next member, or holds it, and starts the timers that watch for the next visit. */
+  #passToken(token: OrfToken): void {
+    const timers = this.#timers
+    const { copy, hold, outbox } = this.#ordering
+    copy.write(token)
+    this.stats.token_last_received = timers.now
+    this.#samples.add(timers.now, outbox.waiting, hold.isHeld)
+    if (hold.forwards) {
+      copy.send()
+      this.stats.orf_token_tx++
+    }
+    timers.startToken()
+    timers.startTokenRetransmit()
+    if (hold.isHeld && this.#membership.isRepresentative) {
+      this.#event(TOKEN_HELD)
+      timers.startIn('hold', timers.parameters.holdMs)
+    }
+    if (hold.forwards && timers.parameters.heartbeatMs > 0) timers.startIn('heartbeat', timers.parameters.heartbeatMs)
+    else timers.cancel('heartbeat')
+  }
+
+  /** A member has something to send: the representative passes on the token that it holds. */
+  #receiveHoldCancel(): void {
+    const { copy, hold } = this.#ordering
+    this.stats.token_hold_cancel_rx++
+    if (!sameRingId(this.#holdCancel.ring, this.#membership.ring)) return
+    hold.cancel()
+    if (this.#membership.isRepresentative && this.state !== 'gather' && !copy.isEmpty) {
+      hold.isHeld = false
+      copy.send()
+      this.#timers.startTokenRetransmit()
+    }
+  }
+
+  // ---- multicasts ------------------------------------------------------------------------------------------------
+
+  #receiveMcast(buf: Uint8Array, off: number, len: number): void {
+    const mcast = this.#mcast
+    const membership = this.#membership
+    const { log } = this.#ordering
+    this.stats.mcast_rx++
+    if (!sameRingId(mcast.ring, membership.ring)) {
+      membership.otherRings.receiveMcast(mcast)
+    } else if (this.#isExpected(mcast.encapsulated === WRAPPER) && membership.isOrigin(mcast)) {
+      log.add(mcast, this.#wire.header.foreign, buf, off, len)
+      if (membership.state === 'operational') log.deliverContiguous(log.high, null)
+    } else {
+      this.#drop()
+    }
+  }
+
+  /**
+   * Wrappers are sent in RECOVERY only, ordinary messages only on a ring that every member has installed. Late ones are
+   * stored in GATHER, too. After a failed attempt to form the next ring they are not, because `ring` is the one that
+   * was to be formed.
+   */
+  #isExpected(wrapper: boolean): boolean {
+    return wrapper ? this.state === 'recovery' : this.#membership.isInstalled
+  }
+
+  #deliver(seq: number, frame: Frame, previous: RingIdentity | null): void {
+    const off = frame.off + this.headerLength
+    const len = frame.len - this.headerLength
+    if (this.#observer?.delivered) {
+      this.#observer.delivered(previous ?? this.ring, seq, frame.originNodeId, frame.buf, off, len)
+    }
+    this.#upper.deliver(frame.buf, off, len, frame.originNodeId, frame.foreign)
+  }
+}
+
+function withObserver(event: (event: TotemEvent) => void, observer: TotemObserver | undefined) {
+  if (observer?.event === undefined) return event
+  return (happened: TotemEvent): void => {
+    observer.event?.(happened)
+    event(happened)
+  }
+}

@@ -1,0 +1,48 @@
+// The token that this node sent last, byte for byte. It is sent again when the next node shows no sign of having it,
+// and the representative of an idle ring keeps it here for a while.
+
+import {
+  type CommitToken,
+  type OrfToken,
+  PROCESSOR_COUNT_MAX,
+  type Processor,
+  type WireGeneration,
+} from '../../base/wire/generation.js'
+import type { RingEnvironment } from './environment.js'
+import type { RingTimers } from './timers.js'
+import type { TotemLower } from './types.js'
+
+export class TokenCopy {
+  /** The next processor of the ring. */
+  target: Processor = 0
+  readonly #wire: WireGeneration
+  readonly #lower: TotemLower
+  readonly #bytes: Uint8Array
+  readonly #timers: RingTimers
+  #length = 0
+
+  constructor({ wire, lower, timers }: RingEnvironment) {
+    this.#wire = wire
+    this.#lower = lower
+    this.#timers = timers
+    this.#bytes = new Uint8Array(Math.max(wire.maxTokenLength, wire.commitTokenLength(PROCESSOR_COUNT_MAX)))
+  }
+
+  get isEmpty(): boolean {
+    return this.#length === 0
+  }
+
+  write(token: OrfToken): void {
+    this.#length = this.#wire.writeToken(token, this.#bytes, 0)
+  }
+
+  writeCommitToken(token: CommitToken): void {
+    this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
+  }
+
+  /** Sends it to the next processor. If it was held, that ends. */
+  send(): void {
+    this.#timers.cancel('hold')
+    this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)
+  }
+}

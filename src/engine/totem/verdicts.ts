@@ -1,0 +1,144 @@
+// How processors get into the failed list, and whether this node is in a position to put them there. In: joins of
+// others, the end of a round, evidence. Out: changes of the sets, and the events that say why. The state of the node is
+// changed in membership.ts.
+
+import { EVIDENCE_KINDS, type Evidence, type Join, type Processor } from '../../base/wire/generation.js'
+import type { Accusations } from './accusations.js'
+import { type Connectivity, JOINS_BEFORE_NOTES } from './connectivity.js'
+import type { RingEnvironment } from './environment.js'
+import type { GatherSets, JoinEffect } from './gather-sets.js'
+import type { Outsiders } from './outsiders.js'
+
+/** A node that has missed packets listens for this many join intervals before it declares others failed. */
+const ATTENTIVE_JOINS = 6
+/** A silent host is declared failed when the other nodes have had the time to say whether they hear it. */
+const JOINS_BEFORE_SILENT = JOINS_BEFORE_NOTES + 2
+
+export interface VerdictParts {
+  readonly sets: GatherSets
+  readonly accusations: Accusations
+  readonly connectivity: Connectivity
+  readonly outsiders: Outsiders
+  /** Of the ring installed last. */
+  readonly members: () => readonly Processor[]
+  readonly keepsQuorumWith: (processors: readonly Processor[]) => boolean
+}
+
+export class Verdicts {
+  readonly #environment: RingEnvironment
+  readonly #parts: VerdictParts
+  /** By how much the present round may still be made longer. */
+  #spareMs = 0
+
+  constructor(environment: RingEnvironment, parts: VerdictParts) {
+    this.#environment = environment
+    this.#parts = parts
+  }
+
+  /** A node that is overloaded for good ends its round after twice the time. */
+  roundBegan(consensusMs: number): void {
+    this.#spareMs = consensusMs
+  }
+
+  /** The round is over. If this node may have missed the joins of others, it makes it longer and returns true. */
+  extendsRound(): boolean {
+    const { timers, doubt, event } = this.#environment
+    const { now, parameters } = timers
+    const { sets, connectivity, keepsQuorumWith } = this.#parts
+    const attentiveMs = ATTENTIVE_JOINS * parameters.joinMs
+    // A partitioned node must give up its quorum on time: fencing by watchdog counts on that.
+    if (!keepsQuorumWith(connectivity.heardAmong(sets.candidates())))
+      this.#spareMs = Math.min(this.#spareMs, attentiveMs)
+    const waitMs = Math.ceil(Math.min(attentiveMs - doubt.attentiveMs(now), this.#spareMs))
+    if (waitMs <= 0 || sets.agreed()) return false
+    this.#spareMs -= waitMs
+    timers.startIn('consensus', waitMs)
+    event({ kind: 'doubtsItself', cause: doubt.cause, waitMs })
+    return true
+  }
+
+  /** Merges a join into the sets. */
+  absorb(join: Join): JoinEffect {
+    const { self, timers, wire, event } = this.#environment
+    const { sets, accusations, connectivity, outsiders, members } = this.#parts
+    const { failed } = sets
+    const known = failed.size
+    const sender = join.systemFrom
+    const wasFailed = failed.has(sender)
+    const ignoresRefusal = outsiders.ignoresRefusalOf(sender, timers.now)
+    const effect = sets.absorb(join, members(), ignoresRefusal, {
+      largestSet: () => this.#largestSetAgainst(join),
+      mayBeOutvoted: processor =>
+        connectivity.votesDecide(sets.proc) && connectivity.partedFrom(processor, sets.proc).length > 0,
+      accusedFirst: (first, second) => accusations.accusedFirst(first, second),
+    })
+    if (!wasFailed && failed.has(sender)) outsiders.refusalBelieved(sender, timers.now, timers.parameters.joinMs)
+    if (failed.size === known) return effect
+
+    const because = join.leave ? 'leaves' : join.failedList.includes(self) ? 'holdsMe' : 'names'
+    const added = [...failed].slice(known)
+    event({ kind: 'heldForFailed', nodeIds: this.#nodeIds(added), by: wire.nodeIdOf(sender), because })
+    for (const evidence of EVIDENCE_KINDS) {
+      const proved = added.filter(processor => join.notes?.evidence.get(processor) === evidence)
+      if (proved.length > 0) this.#noteEvidence(proved, evidence, sender)
+    }
+    connectivity.blame(sets.proc)
+    return effect
+  }
+
+  /** The round has ended without agreement. */
+  failUnagreed(): void {
+    if (this.#yieldsRing()) return
+    this.#environment.event({ kind: 'silentProcessors', nodeIds: this.#nodeIds(this.#parts.sets.failSilent()) })
+  }
+
+  /** Members of the last ring believe that, C daemons too. */
+  failDead(processors: readonly Processor[], evidence: Evidence): void {
+    this.#parts.sets.failProved(processors)
+    this.#noteEvidence(processors, evidence, this.#environment.self)
+  }
+
+  /** Returns false while it is too early: other nodes may still say that they hear these hosts. */
+  failSilentHosts(processors: readonly Processor[]): boolean {
+    if (this.#parts.connectivity.joinsPassed < JOINS_BEFORE_SILENT) return false
+    if (this.#yieldsRing()) return true
+    this.#parts.sets.failProved(processors)
+    this.#noteEvidence(processors, 'silent', this.#environment.self)
+    return true
+  }
+
+  /** Before this node declares others failed: returns true if it leaves the ring to them instead. */
+  #yieldsRing(): boolean {
+    const { sets, connectivity } = this.#parts
+    connectivity.blame(sets.proc)
+    const unheard = connectivity.yields(sets.candidates(), this.#largestSet())
+    if (unheard.length === 0) return false
+    sets.yieldRing(unheard)
+    this.#environment.event({ kind: 'yields', nodeIds: this.#nodeIds(unheard) })
+    return true
+  }
+
+  /** A C daemon that insists may take the place of one node in the largest set, but not of two. */
+  #largestSetAgainst({ systemFrom, failedList }: Join): readonly Processor[] {
+    const { sets, accusations, connectivity } = this.#parts
+    const largest = this.#largestSet()
+    if (!accusations.insists(systemFrom)) return largest
+    const displaced = new Set([...failedList, ...connectivity.partedFrom(systemFrom, sets.proc)])
+    return largest.filter(processor => displaced.has(processor)).length > 1 ? largest : []
+  }
+
+  #largestSet(): readonly Processor[] {
+    const { sets, connectivity, members } = this.#parts
+    return connectivity.largestSet(sets.proc, members())
+  }
+
+  #noteEvidence(processors: readonly Processor[], evidence: Evidence, by: Processor): void {
+    const { wire, event } = this.#environment
+    for (const processor of processors) this.#parts.connectivity.proved(processor, evidence)
+    event({ kind: 'failedByEvidence', nodeIds: this.#nodeIds(processors), evidence, by: wire.nodeIdOf(by) })
+  }
+
+  #nodeIds(processors: readonly Processor[]): number[] {
+    return processors.map(processor => this.#environment.wire.nodeIdOf(processor))
+  }
+}

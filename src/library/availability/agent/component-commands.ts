@@ -1,0 +1,136 @@
+// Runs the commands that the configuration has for a component (spec: ais 9.4). In: a component, the names of commands.
+// Out: processes, whether a command has worked, and word when what it has started ends by itself.
+//
+// With a command that ends it, the command that starts it is a script: it starts something, and ends with 0. Without
+// one, that command is the program itself: it runs until it gets SIGTERM.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { CommandName, Component } from '../../../engine/config/amf/model.js'
+import { COMPONENT_VARIABLE } from './component-frames.js'
+import type { GuardedCommand } from './guard-messages.js'
+import { ProcessGroup } from './process-group.js'
+
+export type CommandVariables = Readonly<Record<string, string>>
+
+export const KILL_MS = 5000
+/** These are also run when nothing may start any more. */
+const ENDING: readonly CommandName[] = ['terminate', 'cleanup', 'stopMonitor']
+/** A program that still runs after this time has started. */
+const STARTED_MS = 100
+
+/** Undefined if there is no such command. `variables`: beside those of the component. */
+export function commandOf(
+  dn: string,
+  component: Component,
+  name: CommandName,
+  variables: CommandVariables = {},
+): GuardedCommand | undefined {
+  const command = component.commands[name]
+  if (command === undefined) return undefined
+  const path = { PATH: process.env.PATH ?? '' }
+  return { ...command, environment: { ...path, ...variables, ...component.environment, [COMPONENT_VARIABLE]: dn } }
+}
+
+/** Throws if there is no such command. */
+export function startCommand(
+  dn: string,
+  component: Component,
+  name: CommandName,
+  variables?: CommandVariables,
+): ProcessGroup {
+  const command = commandOf(dn, component, name, variables)
+  if (command === undefined) throw new Error(`there is no command to ${name} it`)
+  return new ProcessGroup(command, ENDING.includes(name))
+}
+
+/** Rejects with the reason if it has not ended with 0 in time. */
+export async function runCommand(dn: string, component: Component, name: CommandName): Promise<void> {
+  await checkCommand(startCommand(dn, component, name), component, name)
+}
+
+async function checkCommand(group: ProcessGroup, { commands }: Component, name: CommandName): Promise<void> {
+  const { path, timeoutMs } = commands[name]!
+  const outcome = await Promise.race([group.ended, pause(timeoutMs, 'late', { ref: false })])
+  if (outcome === 'late') {
+    await group.end('SIGKILL', KILL_MS)
+    throw new Error(`${path} has not ended within ${timeoutMs} ms`)
+  }
+  if (outcome !== 0) throw new Error(`${path}: ${exitInWords(outcome)}`)
+}
+
+export function exitInWords(outcome: number | string | undefined): string {
+  return typeof outcome === 'number' ? `exit code ${outcome}` : (outcome ?? 'has ended')
+}
+
+/** Of processes that get a signal. Rejects if some go on. */
+export async function endGroup(group: ProcessGroup | undefined, signal: 'SIGTERM' | 'SIGKILL', withinMs: number) {
+  if (group === undefined || (await group.end(signal, withinMs))) return
+  throw new Error(`process ${group.pid} or one of its descendants still runs ${withinMs} ms after ${signal}`)
+}
+
+/** What one command starts and another one ends. */
+export class StartedByCommand {
+  readonly #dn: string
+  readonly #component: Component
+  readonly #start: CommandName
+  readonly #stop: CommandName
+  readonly #ended: (reason: string) => void
+  /** Something of it may run. */
+  #group: ProcessGroup | undefined
+  /** Its end is no error. */
+  #isEnding = false
+
+  /** `ended`: by itself. */
+  constructor(
+    dn: string,
+    component: Component,
+    [start, stop]: readonly [start: CommandName, stop: CommandName],
+    ended: (reason: string) => void,
+  ) {
+    this.#dn = dn
+    this.#component = component
+    this.#start = start
+    this.#stop = stop
+    this.#ended = ended
+  }
+
+  /** Resolves when it runs. */
+  async start(variables?: CommandVariables): Promise<void> {
+    if (this.#group?.isAlive === true) return
+    const group = startCommand(this.#dn, this.#component, this.#start, variables)
+    this.#group = group
+    this.#isEnding = false
+    const isScript = this.#component.commands[this.#stop] !== undefined
+    if (isScript) await checkCommand(group, this.#component, this.#start)
+    else {
+      await group.started
+      await Promise.race([group.ended, pause(STARTED_MS)])
+      if (!group.isAlive) throw new Error(exitInWords(await group.ended))
+    }
+    // What a script has started may have left the group. Then nobody sees it end.
+    if (group.isAlive) this.#watch(group, isScript ? group.gone : group.ended)
+  }
+
+  async #watch(group: ProcessGroup, end: Promise<unknown>): Promise<void> {
+    await end
+    if (this.#group === group && !this.#isEnding) this.#ended(exitInWords(group.outcome))
+  }
+
+  async stop(): Promise<void> {
+    this.#isEnding = true
+    const { [this.#start]: start, [this.#stop]: stop } = this.#component.commands
+    if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
+    return this.#end('SIGTERM', (stop ?? start)?.timeoutMs ?? KILL_MS)
+  }
+
+  /** Whatever it does. */
+  kill(): Promise<void> {
+    this.#isEnding = true
+    return this.#end('SIGKILL', KILL_MS)
+  }
+
+  async #end(signal: 'SIGTERM' | 'SIGKILL', withinMs: number): Promise<void> {
+    await endGroup(this.#group, signal, withinMs)
+    this.#group = undefined
+  }
+}

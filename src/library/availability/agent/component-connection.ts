@@ -1,0 +1,133 @@
+// A program's connection to the agent of its node. In: requests, answers. Out: replies, calls of the agent, word that
+// the agent has gone.
+
+import { connect, type Socket } from 'node:net'
+import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import { ClusterError, ConnectionLostError } from '../../core/errors.js'
+import {
+  AGENT_VARIABLE,
+  type AgentMessage,
+  type ComponentCall,
+  ComponentFrames,
+  type ComponentMessage,
+  type ComponentReply,
+  type ComponentRequest,
+  componentFrame,
+  type ProtectionMember,
+} from './component-frames.js'
+
+export interface ComponentLinkListener {
+  /** To be answered by `answer`. */
+  called(invocation: number, component: string, call: ComponentCall): void
+  /** Of a component service instance that is tracked. */
+  membersChanged(work: string, members: readonly ProtectionMember[]): void
+  /** The program has not closed the connection itself. */
+  lost(): void
+}
+
+interface WaitingRequest {
+  readonly resolve: (reply: ComponentReply) => void
+  readonly reject: (error: Error) => void
+}
+
+/** Of the agent that has started this program, or of the one beside the daemon that this program uses. */
+export function usualAgentSocket(): string {
+  const { COROSYNC_IPC_PREFIX: prefix = '' } = process.env
+  // The prefix may have characters that mean something in a path.
+  const name = prefix === '' ? '' : `-${encodeURIComponent(prefix)}`
+  return process.env[AGENT_VARIABLE] ?? `/run/corosync-amf${name}.sock`
+}
+
+const NO_AGENT = 'the agent of the availability manager has ended'
+
+export class ComponentLink {
+  readonly #socket: Socket
+  readonly #listener: ComponentLinkListener
+  readonly #frames = new ComponentFrames<AgentMessage>()
+  readonly #unread: AgentMessage[] = []
+  #isReading = false
+  readonly #waiting = new Map<number, WaitingRequest>()
+  #last = 0
+  #isClosed = false
+
+  /** To the agent that has started this program, or that of the daemon. Rejects if it does not answer. */
+  static async open(listener: ComponentLinkListener): Promise<ComponentLink> {
+    const path = usualAgentSocket()
+    const socket = connect(path)
+    await new Promise<void>((resolve, reject) => {
+      socket.once('connect', resolve)
+      socket.once('error', cause => {
+        const advice = 'is it enabled, with amf { mode: enabled } in corosync.conf?'
+        const message = `the availability manager does not answer at ${path} (${cause.message}): ${advice}`
+        reject(new ClusterError(CsError.TRY_AGAIN, message, { cause }))
+      })
+    })
+    return new ComponentLink(socket, listener)
+  }
+
+  private constructor(socket: Socket, listener: ComponentLinkListener) {
+    this.#socket = socket
+    this.#listener = listener
+    socket.on('error', () => {})
+    socket.on('close', () => this.#ended())
+    socket.on('data', chunk => this.#read(chunk))
+  }
+
+  /** Rejects with a ClusterError. */
+  request(request: ComponentRequest): Promise<ComponentReply> {
+    return new Promise((resolve, reject) => {
+      if (this.#socket.destroyed) throw new ConnectionLostError(NO_AGENT)
+      const number = ++this.#last
+      this.#waiting.set(number, { resolve, reject })
+      this.#send({ kind: 'request', number, request })
+    })
+  }
+
+  /** `kind`: `quiesced` when the component has finished, after it has answered that it will. */
+  answer(invocation: number, error?: string, kind: 'answer' | 'quiesced' = 'answer'): void {
+    this.#send({ kind, invocation, ...(error === undefined ? {} : { error }) })
+  }
+
+  /** Resolves when everything before has been sent. */
+  close(): Promise<void> {
+    this.#isClosed = true
+    return new Promise(resolve => {
+      if (this.#socket.destroyed) resolve()
+      this.#socket.once('close', () => resolve())
+      this.#socket.end()
+    })
+  }
+
+  #send(message: ComponentMessage): void {
+    if (!this.#socket.destroyed) this.#socket.write(componentFrame(message))
+  }
+
+  async #read(chunk: Uint8Array): Promise<void> {
+    this.#unread.push(...this.#frames.take(chunk))
+    if (this.#isReading) return
+    this.#isReading = true
+    for (let next = this.#unread.shift(); next !== undefined; next = this.#unread.shift()) {
+      this.#handle(next)
+      // Whoever has asked gets the reply before anything later.
+      if (next.kind === 'reply') await new Promise(resolve => setImmediate(resolve))
+    }
+    this.#isReading = false
+  }
+
+  #handle(message: AgentMessage): void {
+    if (message.kind === 'call') this.#listener.called(message.invocation, message.component, message.call)
+    else if (message.kind === 'members') this.#listener.membersChanged(message.work, message.members)
+    else {
+      const waiting = this.#waiting.get(message.number)
+      this.#waiting.delete(message.number)
+      if (message.kind === 'reply') waiting?.resolve(message.reply)
+      else waiting?.reject(new ClusterError(message.code as CsErrorCode, message.reason))
+    }
+  }
+
+  #ended(): void {
+    for (const { reject } of this.#waiting.values()) reject(new ConnectionLostError(NO_AGENT))
+    this.#waiting.clear()
+    if (!this.#isClosed) this.#listener.lost()
+  }
+}

@@ -1,0 +1,55 @@
+// A program that watches a component from outside (spec: ais 9.4, 9.8): it runs as long as the component does. When it
+// ends by itself, the component has failed. In: the component's program. Out: the same, with its monitor.
+
+import type { Component } from '../../../engine/config/amf/model.js'
+import { StartedByCommand } from './component-commands.js'
+import type { ComponentProgram, WorkAssignment } from './component-program.js'
+
+export class MonitoredProgram implements ComponentProgram {
+  readonly #program: ComponentProgram
+  readonly #monitor: StartedByCommand
+  readonly #attempts: Component['attempts']
+  #isEnding = false
+
+  /** `failed`: the monitor says so. */
+  constructor(dn: string, component: Component, program: ComponentProgram, failed: (reason: string) => void) {
+    this.#program = program
+    this.#attempts = component.attempts
+    this.#monitor = new StartedByCommand(dn, component, ['startMonitor', 'stopMonitor'], failed)
+  }
+
+  async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {
+    this.#isEnding = false
+    await this.#program.instantiate(...work)
+    if (this.#isEnding) throw new Error('it has to end before its monitor has started')
+    await attempt(this.#attempts.startMonitor, () => this.#monitor.start())
+  }
+
+  async terminate(): Promise<void> {
+    this.#isEnding = true
+    await attempt(this.#attempts.stopMonitor, () => this.#monitor.stop()).catch(() => this.#monitor.kill())
+    await this.#program.terminate()
+  }
+
+  async cleanUp(): Promise<void> {
+    this.#isEnding = true
+    await Promise.all([this.#monitor.kill(), this.#program.cleanUp()])
+  }
+
+  assign(assignment: WorkAssignment): Promise<void> {
+    return this.#program.assign(assignment)
+  }
+}
+
+/** Rejects as the last one does. */
+async function attempt(count: number, act: () => Promise<void>): Promise<void> {
+  for (let left = count; left > 1; left--) {
+    try {
+      await act()
+      return
+    } catch {
+      // The next one may succeed.
+    }
+  }
+  await act()
+}

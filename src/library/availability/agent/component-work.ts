@@ -1,0 +1,68 @@
+// Who has a component service instance, and how it gets there (spec: ais 9.5). In: the manager's state. Out: protection
+// groups, and what a component is told when it gets work.
+
+import type { AmfState, PartState } from '../manager/state.js'
+import type { ActiveTransition, ProtectionMember } from './component-frames.js'
+
+export function workNameOf({ instance, part }: Pick<PartState, 'instance' | 'part'>): string {
+  return `safCsi=${part},${instance}`
+}
+
+/** Undefined if there is no such component service instance. */
+export function protectionGroupOf(state: AmfState, work: string): readonly ProtectionMember[] | undefined {
+  if (!isConfigured(state, work)) return undefined
+  return [...state.parts.values()].flatMap(part => {
+    if (workNameOf(part) !== work || part.state === 'none') return []
+    const isQuiescing = part.state === 'active' && part.order?.to === 'quiesced' && part.order.isGraceful
+    const standbyRank = part.state === 'standby' ? standbyRankOf(state, part) : 0
+    return [{ component: part.component, state: isQuiescing ? 'quiescing' : part.state, standbyRank }]
+  })
+}
+
+function isConfigured({ model }: AmfState, work: string): boolean {
+  return model.applications.some(application =>
+    application.instances.some(({ name, parts }) =>
+      parts.some(
+        part => workNameOf({ part: part.name, instance: `safSi=${name},safApp=${application.name}` }) === work,
+      ),
+    ),
+  )
+}
+
+/** 1 for the first to take over, also while it does that. */
+export function standbyRankOf({ plans }: AmfState, { unit, instance }: Pick<PartState, 'unit' | 'instance'>): number {
+  const comma = unit.indexOf(',')
+  const plan = plans.get(unit.slice(comma + 1)) ?? []
+  const planned = plan.find(each => `safSu=${each.unit}` === unit.slice(0, comma) && isNamed(instance, each.instance))
+  return planned?.standbyRank || 1
+}
+
+function isNamed(instance: string, name: string): boolean {
+  return instance.startsWith(`safSi=${name},`)
+}
+
+export interface ActiveBefore {
+  readonly activeName: string
+  readonly transition: ActiveTransition
+}
+
+/** Remembers which component was the last active one, also when it has failed. */
+export class ActiveHistory {
+  readonly #last = new Map<string, string>()
+
+  /** After each change. */
+  review({ parts }: AmfState): void {
+    for (const part of parts.values()) if (part.state === 'active') this.#last.set(workNameOf(part), part.component)
+  }
+
+  /** How that component gets the work now. */
+  before({ parts }: AmfState, component: string, work: string): ActiveBefore {
+    const others = [...parts.values()].filter(part => part.component !== component && workNameOf(part) === work)
+    const active = others.find(({ state }) => state === 'active')
+    if (active !== undefined) return { activeName: active.component, transition: 'still_active' }
+    const last = this.#last.get(work)
+    if (last === undefined || last === component) return { activeName: '', transition: 'new' }
+    const isThere = others.some(part => part.component === last)
+    return { activeName: last, transition: isThere ? 'quiesced' : 'not_quiesced' }
+  }
+}

@@ -1,0 +1,72 @@
+// How long the components of a node run without the others. In: the timers of the ring, from the configuration map of
+// the node, and their changes. Out: times for the agent (lease.ts), its guard, and the other nodes.
+//
+// When a node is lost, nothing is committed until the others have a ring without it: for the token timeout and the time
+// of consensus, and up to a seventh more. The others must not end their own components because of that. An example with
+// the defaults of three nodes: token 3650 ms, consensus 4380 ms, so components end 10.9 s after the last sign of life,
+// and others take over after 11.5 s.
+
+import type { Cluster } from '../../cluster.js'
+
+export interface LeaseTimes {
+  /** From one sign of life to the next. */
+  readonly renewMs: number
+  /** So long after the last one, the agent ends the components. */
+  readonly leaseMs: number
+  /** So long after the last one, everything has ended, and others may take over. */
+  readonly endsWithinMs: number
+}
+
+/** How long the guard waits for the agent, which ends the components itself if it can. */
+export const GUARD_LATE_MS = 50
+/** What a busy host takes until the guard has ended everything: at least this, and a part of the time for the ring. */
+const KILL_MS = 100
+const KILL_PART = 1 / 20
+const RENEWALS = 10
+const RENEW_MAX_MS = 1000
+const CHANGES = 1.25
+const SPARE_MS = 100
+const RING_KEYS = 'runtime.config.totem.'
+/** Of a ring whose timers are not known: those of a node in a program. */
+const RING_CHANGE_MS = 2200
+
+/** `ringChangeMs`: token timeout and consensus. `commandMs`: what a command may take that cleans up a component. */
+export function leaseTimesOf(ringChangeMs: number, commandMs: number): LeaseTimes {
+  const renewMs = Math.min(ringChangeMs / RENEWALS, RENEW_MAX_MS)
+  const leaseMs = Math.ceil(ringChangeMs * CHANGES + renewMs + SPARE_MS)
+  const killMs = KILL_MS + ringChangeMs * KILL_PART
+  return { renewMs, leaseMs, endsWithinMs: Math.ceil(leaseMs + GUARD_LATE_MS + killMs + commandMs) }
+}
+
+export class RingChangeTime {
+  readonly #cluster: Cluster
+  /** Token timeout and consensus, as this node uses them now. */
+  ms = RING_CHANGE_MS
+  #following: Promise<void> | undefined
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Until the cluster is closed. Resolves when the time is known. */
+  follow(): Promise<void> {
+    this.#following ??= this.#follow()
+    return this.#following
+  }
+
+  async #follow(): Promise<void> {
+    const changes = await this.#cluster.cmap.track(RING_KEYS, { prefix: true }).catch(() => undefined)
+    await this.#load()
+    const follow = async () => {
+      for await (const _ of changes ?? []) await this.#load()
+    }
+    follow().catch(() => {})
+  }
+
+  async #load(): Promise<void> {
+    const names = ['token', 'consensus']
+    const values = await Promise.all(names.map(name => this.#cluster.cmap.get(`${RING_KEYS}${name}`))).catch(() => [])
+    const sum = values.reduce((total, value) => total + Number(value?.value), 0)
+    if (sum > 0) this.ms = sum
+  }
+}

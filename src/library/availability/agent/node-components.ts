@@ -1,0 +1,249 @@
+// All components of a node: their programs, and what these ask of the agent. In: orders of the manager, its state after
+// each change. Out: whether an order was carried out, and errors of components.
+
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { CsError } from '../../../base/cs-errors.js'
+import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
+import { ClosedError, ClusterError } from '../../core/errors.js'
+import { isPreinstantiable, nodeDnOf } from '../manager/catalog.js'
+import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
+import { AwareProgram } from './aware-program.js'
+import { commandOf } from './component-commands.js'
+import { AGENT_VARIABLE, type ComponentWork } from './component-frames.js'
+import { MonitoredProgram } from './component-monitor.js'
+import type { ComponentProgram } from './component-program.js'
+import { ComponentRegistry } from './component-registry.js'
+import { ComponentRequests } from './component-requests.js'
+import { ComponentServer, type ComponentServerListener } from './component-server.js'
+import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
+import type { NodeSharing } from './coordination-socket.js'
+import { LocalProgram } from './local-program.js'
+import { createSocketFolder, guardCommand, removeSocketFolder, unguardCommand } from './process-guard.js'
+import { ProxiedProgram } from './proxied-program.js'
+
+export interface ManagerAccess {
+  readonly manager: AmfManager
+  submit(command: AmfCommand): Promise<AmfAnswer>
+}
+
+const AGAIN_MS = 1000
+/** Components find the daemon of their agent, where that is not the usual one. */
+const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
+const REFUSALS = {
+  not_exist: CsError.NOT_EXIST,
+  bad_operation: CsError.BAD_OPERATION,
+  no_op: CsError.BAD_OPERATION,
+} as const
+
+export class NodeComponents {
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  readonly #path: string | undefined
+  /** Of the socket for components. */
+  #folder: string | undefined
+  readonly #programs = new Map<string, ComponentProgram>()
+  /** What they were made for. */
+  readonly #configured = new Map<string, Component>()
+  readonly #aware = new Map<string, AwareProgram>()
+  /** How often each component was cleaned up: errors from before count no more. */
+  readonly #ends = new Map<string, number>()
+  readonly #history = new ActiveHistory()
+  readonly #registry: ComponentRegistry
+  readonly #requests: ComponentRequests
+  /** For components, and for all programs of this host. */
+  readonly #server: ComponentServer
+  readonly #hostServer: ComponentServer
+  readonly #sharing: NodeSharing | undefined
+  #hostListening: Promise<void> | undefined
+  #listening: Promise<void> | undefined
+
+  /** `path`: of a socket for programs that are no components of this agent. `sharing`: without a daemon. */
+  constructor(node: string, access: ManagerAccess, path?: string, sharing?: NodeSharing) {
+    this.#sharing = sharing
+    this.#nodeDn = nodeDnOf(node)
+    this.#access = access
+    this.#path = path
+    this.#registry = new ComponentRegistry(component => this.#requests.forget(component))
+    this.#requests = new ComponentRequests({
+      get manager() {
+        return access.manager
+      },
+      registry: this.#registry,
+      isLocal: component => this.#isLocal(component),
+      failed: (component, recovery, reason) => this.#failed(component, recovery, reason),
+      report: (component, recovery, reason) => this.#order({ do: 'error', component, recovery, reason }),
+      clear: name => this.#order({ do: 'administer', operation: 'repaired', name }),
+      outcomeOf: (component, pid) => this.#aware.get(component)?.outcomeOf(pid),
+    })
+    const listener: ComponentServerListener = {
+      asked: (program, request) => this.#requests.perform(program, request),
+      disconnected: program => this.#requests.disconnected(program),
+    }
+    this.#server = new ComponentServer(listener)
+    this.#hostServer = new ComponentServer(listener)
+  }
+
+  /** Resolves when all programs of this host can connect. Rejects if the socket cannot be opened. */
+  async listen(): Promise<void> {
+    if (this.#path !== undefined) this.#hostListening ??= this.#hostServer.listen(this.#path)
+    await this.#hostListening
+  }
+
+  #listenToComponents(): Promise<void> {
+    this.#listening ??= this.#server.listen(this.#socketPath).catch(error => {
+      this.#listening = undefined
+      throw error
+    })
+    return this.#listening
+  }
+
+  get #socketPath(): string {
+    this.#folder ??= createSocketFolder()
+    return join(this.#folder, 'agent.sock')
+  }
+
+  /** For good: whatever runs ends first. */
+  async close(): Promise<void> {
+    await this.endAll()
+    await Promise.all([this.#server.close(), this.#hostServer.close()])
+    await this.#sharing?.close()
+    if (this.#folder !== undefined) removeSocketFolder(this.#folder)
+  }
+
+  /** After each change of the manager's state. */
+  review(): void {
+    const { state } = this.#access.manager
+    if (state === undefined) return
+    this.#history.review(state)
+    this.#requests.review()
+  }
+
+  /** Resolves with false if something may still run. */
+  async endAll(): Promise<boolean> {
+    const ends = await Promise.allSettled([...this.#programs].map(([dn, program]) => this.#cleanUp(dn, program)))
+    return ends.every(({ status }) => status === 'fulfilled')
+  }
+
+  /** Rejects with the reason if that is not possible. */
+  async perform(order: AmfOrder): Promise<void> {
+    const { component: dn } = order
+    if (order.kind === 'instantiate') this.#followModel(dn)
+    const program = this.#programOf(dn)
+    switch (order.kind) {
+      case 'instantiate': {
+        const ends = this.#ends.get(dn)
+        // Only some programs need it.
+        await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
+        if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
+        this.#guard(dn)
+        return program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+      }
+      case 'terminate':
+        return program.terminate()
+      case 'cleanup':
+        return this.#cleanUp(dn, program)
+      case 'assign': {
+        const { to, isGraceful, instance, part } = order
+        const work = this.#workOf(instance, part)
+        const state = this.#access.manager.state!
+        const before = this.#history.before(state, dn, workNameOf(work))
+        const unit = dn.slice(dn.indexOf(',') + 1)
+        const standbyRank = to === 'standby' ? standbyRankOf(state, { unit, instance }) : 0
+        return program.assign({ work, to, isGraceful, standbyRank, ...before })
+      }
+    }
+  }
+
+  async #cleanUp(dn: string, program: ComponentProgram): Promise<void> {
+    this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
+    await program.cleanUp()
+    unguardCommand(this.#guardKey(dn))
+  }
+
+  /** What it starts may leave its process group. Then the command to clean up ends it. */
+  #guard(dn: string): void {
+    const component = this.#access.manager.componentOf(dn) as Component
+    const command = commandOf(dn, component, 'cleanup')
+    if (command !== undefined) guardCommand(this.#guardKey(dn), command, component.commands.cleanup!.timeoutMs)
+  }
+
+  #guardKey(dn: string): string {
+    return `${this.#socketPath} ${dn}`
+  }
+
+  #workOf(instance: string, part: string): ComponentWork {
+    return { instance, part, attributes: this.#access.manager.attributesOf([{ instance, part }]) }
+  }
+
+  #isLocal(component: string): boolean {
+    const unit = component.slice(component.indexOf(',') + 1)
+    const { catalog } = this.#access.manager
+    return catalog?.units.get(unit)?.nodeDn === this.#nodeDn
+  }
+
+  /** The manager hears of it in any case, unless the component has ended since. */
+  async #failed(component: string, recovery: ErrorRecovery, reason: string): Promise<void> {
+    const ends = this.#ends.get(component)
+    while (this.#ends.get(component) === ends) {
+      try {
+        await this.#access.submit({ do: 'error', component, recovery, reason })
+        return
+      } catch (error) {
+        if (error instanceof ClosedError || (error as Partial<ClusterError>).applied === 'yes') return
+        await pause(AGAIN_MS, undefined, { ref: false })
+      }
+    }
+  }
+
+  async #order(command: AmfCommand): Promise<void> {
+    const { isDone, reason = '', refusal } = await this.#access.submit(command)
+    if (isDone) return
+    throw new ClusterError(refusal === undefined ? CsError.NOT_EXIST : REFUSALS[refusal], reason)
+  }
+
+  /** Before it starts, so nothing of it runs. The model may have another component of that name now. */
+  #followModel(dn: string): void {
+    const configured = this.#access.manager.componentOf(dn)
+    if (!isDeepStrictEqual(configured, this.#configured.get(dn))) this.#programs.delete(dn)
+  }
+
+  #programOf(dn: string): ComponentProgram {
+    const known = this.#programs.get(dn)
+    if (known !== undefined) return known
+    const configured = this.#access.manager.componentOf(dn) as Component
+    this.#configured.set(dn, configured)
+    const environment = {
+      ...daemonVariables(),
+      ...this.#sharing?.variables,
+      [AGENT_VARIABLE]: this.#socketPath,
+      ...configured.environment,
+    }
+    const component: Component = { ...configured, environment }
+    const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
+    const program = this.#createProgram(dn, component, failed)
+    const { startMonitor } = component.commands
+    const monitorFailed = (reason: string) => failed(`its monitor says so: ${reason}`)
+    const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)
+    this.#programs.set(dn, watched)
+    return watched
+  }
+
+  #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {
+    if (component.category === 'proxied') return new ProxiedProgram(dn, component, this.#registry)
+    if (!isPreinstantiable(component)) return new LocalProgram(dn, component, failed)
+    const program = new AwareProgram(dn, component, this.#registry)
+    this.#aware.set(dn, program)
+    return program
+  }
+}
+
+function daemonVariables(): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    DAEMON_VARIABLES.flatMap(name => {
+      const value = process.env[name]
+      return value === undefined ? [] : [[name, value]]
+    }),
+  )
+}

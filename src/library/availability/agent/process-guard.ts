@@ -1,0 +1,196 @@
+// Starts processes by way of a guard (guard-program.ts), which ends them when this program has ended in any way, hangs
+// or was stopped. So no component goes on without its node's agent. In: commands, and until when what they start may
+// run. Out: processes.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { connect, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { BUNDLE_ADVICE, isInPlace } from '../../../base/sys/bundle.js'
+import { inheritedNodeFlags } from '../../../base/sys/jit.js'
+import type { GuardedCommand, GuardMessage, GuardReport } from './guard-messages.js'
+import { signalGroup } from './process-table.js'
+
+export interface GuardedProcess {
+  /** Resolves with its id, which is that of its group. Undefined: it could not be started. */
+  readonly started: Promise<number | undefined>
+  /** Resolves with its exit code, or why it has none. */
+  readonly ended: Promise<number | string>
+}
+
+interface OpenProcess {
+  readonly started: (pid: number | undefined) => void
+  readonly ended: (outcome: number | string) => void
+}
+
+/** It has next to nothing to remember. */
+const FLAGS = ['--max-old-space-size=32', '--max-semi-space-size=1', '--no-warnings']
+const READY_MS = 10
+
+/** Names this program's guard: somebody listens there until everything that this program has started has ended. */
+export const GUARD_NAME = randomUUID()
+const processes = new Map<number, OpenProcess>()
+/** What is left of them, perhaps without the first process. */
+const groups = new Set<number>()
+const commands = new Map<string, { readonly command: GuardedCommand; readonly timeoutMs: number }>()
+const leases = new Map<string, number>()
+const folders = new Set<string>()
+let lastId = 0
+let guard: ChildProcess | undefined
+
+/** Names of sockets that begin with a NUL character leave no files behind. Only Linux has them. */
+function placeOf(name: string): string {
+  return process.platform === 'linux' ? `\0corosync-amf-${name}` : join(tmpdir(), `corosync-amf-${name}.sock`)
+}
+
+/** Undefined: this program can start components. */
+export function guardProblem(): string | undefined {
+  return isInPlace(import.meta.url, 'library/availability/agent/process-guard') ? undefined : BUNDLE_ADVICE
+}
+
+/** Nothing, if there is no guard: it is told everything when it starts. */
+function tell(message: GuardMessage): void {
+  guard?.stdin?.write(`${JSON.stringify(message)}\n`)
+}
+
+function reportsOf(child: ChildProcess | undefined): Socket | undefined {
+  return (child?.stdio[3] as Socket | null | undefined) ?? undefined
+}
+
+function startGuard(): void {
+  if (guard !== undefined) return
+  const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
+  // In a group of its own: what ends this program with its group leaves the guard alone.
+  const child = spawn(process.execPath, [...inheritedNodeFlags(), ...FLAGS, program, `${process.pid}`], {
+    cwd: '/',
+    env: {},
+    stdio: ['pipe', 'inherit', 'inherit', 'pipe'],
+    detached: true,
+  })
+  guard = child
+  child.on('error', () => lost(child))
+  child.on('exit', () => lost(child))
+  child.stdin?.on('error', () => {})
+  const reports = reportsOf(child)
+  reports?.on('error', () => {})
+  if (reports !== undefined)
+    createInterface({ input: reports }).on('line', line => take(JSON.parse(line) as GuardReport))
+  // It keeps no program running, unless that waits for a process.
+  child.unref()
+  ;(child.stdin as Socket | null)?.unref()
+  reports?.unref()
+  tell({ do: 'listen', name: placeOf(GUARD_NAME) })
+  for (const [key, each] of commands) tell({ do: 'keep', key, ...each })
+  for (const [key, until] of leases) tell({ do: 'lease', key, until })
+  for (const path of folders) tell({ do: 'folder', path })
+}
+
+/** Something has killed it. What it has started ends, too, as nobody would end it later. */
+function lost(child: ChildProcess): void {
+  if (guard !== child) return
+  guard = undefined
+  for (const group of groups) signalGroup(group, 'SIGKILL')
+  for (const id of processes.keys()) take({ id, outcome: 'its guard has ended' })
+}
+
+function take(report: GuardReport): void {
+  const open = processes.get(report.id)
+  if (open === undefined) return
+  if ('pid' in report) {
+    groups.add(report.pid)
+    open.started(report.pid)
+    return
+  }
+  processes.delete(report.id)
+  if (processes.size === 0) reportsOf(guard)?.unref()
+  open.started(undefined)
+  open.ended(report.outcome)
+}
+
+/** `isEnding`: it ends something, so it is started also when the time has passed for which components may run. */
+export function startGuarded(command: GuardedCommand, isEnding = false): GuardedProcess {
+  startGuard()
+  const id = ++lastId
+  let setStarted: OpenProcess['started'] = () => {}
+  const started = new Promise<number | undefined>(resolve => {
+    setStarted = resolve
+  })
+  const ended = new Promise<number | string>(resolve => {
+    processes.set(id, { started: setStarted, ended: resolve })
+  })
+  reportsOf(guard)?.ref()
+  const { path, arguments: words, environment } = command
+  tell({ do: 'start', id, command: { path, arguments: words, environment }, isEnding })
+  return { started, ended }
+}
+
+/** Nothing of it is left. Another group may get its id. */
+export function releaseGroup(group: number): void {
+  groups.delete(group)
+  tell({ do: 'forget', group })
+}
+
+/** A new folder for sockets, which is removed when this program has ended in any way. */
+export function createSocketFolder(): string {
+  const path = mkdtempSync(join(tmpdir(), 'corosync-amf-'))
+  folders.add(path)
+  tell({ do: 'folder', path })
+  return path
+}
+
+export function removeSocketFolder(path: string): void {
+  rmSync(path, { recursive: true, force: true })
+  folders.delete(path)
+}
+
+/** The command is run when everything has to end, unless `unguardCommand` was called before. */
+export function guardCommand(key: string, command: GuardedCommand, timeoutMs: number): void {
+  startGuard()
+  commands.set(key, { command, timeoutMs })
+  tell({ do: 'keep', key, command, timeoutMs })
+}
+
+export function unguardCommand(key: string): void {
+  if (commands.delete(key)) tell({ do: 'drop', key })
+}
+
+/**
+ * Everything ends at that time of the host's clock, unless a later one is said before. Undefined: there is no such
+ * time. `key`: whose time it is; the first one counts.
+ */
+export function guardUntil(key: string, until: number | undefined): void {
+  if (until !== undefined) {
+    startGuard()
+    leases.set(key, until)
+    tell({ do: 'lease', key, until })
+  } else if (leases.delete(key)) tell({ do: 'lease', key, until: null })
+}
+
+/** This program is killed at that time of the host's clock, unless a later one is said before. */
+export function killUnlessAwake(until: number): void {
+  startGuard()
+  tell({ do: 'awake', until })
+}
+
+/** Resolves when others can see that this program has a guard. */
+export async function guardReady(): Promise<void> {
+  startGuard()
+  while (!(await isGuarded(GUARD_NAME))) await pause(READY_MS)
+}
+
+/** What a program of this host has started may still run: its guard is there. `name`: its GUARD_NAME. */
+export function isGuarded(name: string): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = connect(placeOf(name))
+    socket.on('connect', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', () => resolve(false))
+  })
+}

@@ -1,0 +1,71 @@
+// A component that another component speaks for, its proxy (spec: ais 9.4): the one of this node that is active for the
+// component service instance that the configuration names. In: orders. Out: whether the proxy has carried them out.
+
+import type { Component } from '../../../engine/config/amf/model.js'
+import { isPreinstantiable } from '../manager/catalog.js'
+import { assignWork } from './component-calls.js'
+import { runCommand } from './component-commands.js'
+import type { ComponentWork } from './component-frames.js'
+import type { ComponentProgram, WorkAssignment } from './component-program.js'
+import type { ComponentRegistry } from './component-registry.js'
+import type { ConnectedProgram } from './component-server.js'
+
+/** How a component gets work that no other one has had. */
+const ALONE = { isGraceful: false, standbyRank: 0, activeName: '', transition: 'new' } as const
+
+export class ProxiedProgram implements ComponentProgram {
+  readonly #dn: string
+  readonly #component: Component
+  readonly #registry: ComponentRegistry
+  /** Of a component that runs only while it is active. */
+  #work: readonly ComponentWork[] = []
+
+  constructor(dn: string, component: Component, registry: ComponentRegistry) {
+    this.#dn = dn
+    this.#component = component
+    this.#registry = registry
+  }
+
+  async instantiate(work: readonly ComponentWork[]): Promise<void> {
+    if (this.#registry.programOf(this.#dn) !== undefined) return
+    const program = this.#findProxy()
+    if (program === undefined) throw new Error(`no component is active for '${this.#component.proxyInstance}' here`)
+    if (isPreinstantiable(this.#component)) {
+      const { set } = this.#component.callbacks
+      const registered = this.#registry.expect(this.#dn, this.#component.commands.instantiate?.timeoutMs ?? set)
+      await Promise.all([program.call(this.#dn, { call: 'instantiate' }, set), registered])
+      return
+    }
+    // It runs only while it is active, so it starts with its work.
+    this.#registry.register(this.#dn, program)
+    this.#work = work
+    await this.#assignAll('active')
+  }
+
+  async terminate(): Promise<void> {
+    const { terminate: timeoutMs } = this.#component.callbacks
+    if (!isPreinstantiable(this.#component)) await this.#assignAll('none')
+    else await this.#registry.demand(this.#dn).call(this.#dn, { call: 'terminate' }, timeoutMs)
+    this.#registry.forget(this.#dn)
+  }
+
+  /** Without a proxy, nothing is done for it any more. */
+  async cleanUp(): Promise<void> {
+    this.#registry.forget(this.#dn)
+    if (this.#component.commands.cleanup !== undefined) await runCommand(this.#dn, this.#component, 'cleanup')
+    else await this.#findProxy()?.call(this.#dn, { call: 'cleanup' }, this.#component.callbacks.terminate)
+  }
+
+  assign(assignment: WorkAssignment): Promise<void> {
+    return assignWork(this.#registry, this.#dn, this.#component, assignment)
+  }
+
+  async #assignAll(to: 'active' | 'none'): Promise<void> {
+    await Promise.all(this.#work.map(work => this.assign({ ...ALONE, work, to })))
+  }
+
+  #findProxy(): ConnectedProgram | undefined {
+    const proxy = this.#registry.activeFor(this.#component.proxyInstance ?? '')
+    return proxy === undefined ? undefined : this.#registry.programOf(proxy)
+  }
+}

@@ -1,0 +1,260 @@
+// The availability manager for programs: what runs where, and what an administrator can do about it. With the name of a
+// node, this program also starts and ends the components of that node. In: calls, names in any unambiguous form. Out:
+// the manager's state and answers.
+
+import { isDeepStrictEqual } from 'node:util'
+import { CsError } from '../../base/cs-errors.js'
+import type { AmfModel } from '../../engine/config/amf/model.js'
+import type { Cluster } from '../cluster.js'
+import type { ReadOptions } from '../coordination/maps/api.js'
+import { checkBoolean, checkOptions, checkText, wrongArgument } from '../core/arguments.js'
+import { ClusterError, EngineError } from '../core/errors.js'
+import { remark } from '../core/log.js'
+import { checkName } from '../core/values.js'
+import { AmfAgent } from './agent/agent.js'
+import { managerChanges } from './agent/manager-changes.js'
+import { type AmfService, amfServiceOf } from './agent/manager-service.js'
+import { loadAmfModel } from './agent/model-source.js'
+import { guardProblem } from './agent/process-guard.js'
+import type { AmfOperation } from './manager/administration.js'
+import type { Catalog } from './manager/catalog.js'
+import type { ModelDescription } from './manager/describe-model.js'
+import { explainAmf } from './manager/explain.js'
+import type { AmfManager } from './manager/manager.js'
+import { AmfNames } from './manager/names.js'
+import { type AmfOverview, overviewOfAmf } from './manager/overview.js'
+import { isAmfSettled } from './manager/progress.js'
+import type { AmfState } from './manager/state.js'
+
+export interface AvailabilityOptions {
+  /** This program starts and ends the components of that node of the model. */
+  readonly node?: string
+  /**
+   * What is managed: an object, the path of an `amf.conf`, or its text. The first model counts that any program gives
+   * to the cluster.
+   */
+  readonly model?: ModelDescription | string | URL
+  /**
+   * With `node`: the path of a socket for programs that the manager has not started. They look for it at
+   * /run/corosync-amf.sock, or where COROSYNC_AMF_SOCKET says.
+   */
+  readonly socket?: string
+}
+
+/** Names that an error lists. */
+const LISTED_MAX = 10
+
+export class Availability {
+  readonly #service: AmfService
+  readonly #agent: AmfAgent | undefined
+  readonly #closed = new AbortController()
+  /** Why the cluster has ended, if the program has not closed it. */
+  #lost: Error | undefined
+
+  /** Resolves when the manager has a model, if there is one among the options. */
+  static async open(cluster: Cluster, options: AvailabilityOptions): Promise<Availability> {
+    checkOptions(options, { node: checkName, model: checkModel, socket: checkText })
+    const model = options.model === undefined ? undefined : loadAmfModel(options.model)
+    const { node } = options
+    const problem = node === undefined ? undefined : guardProblem()
+    if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
+    if (node !== undefined && model !== undefined) checkNode(node, model)
+    const availability = new Availability(cluster, node, options.socket)
+    await availability.#agent?.listen().catch(({ message }: Error) => {
+      remark(cluster, 'warning', `Only components find the availability manager here: ${message}.`)
+    })
+    if (model === undefined || (await availability.#load(model))) return availability
+    remark(cluster, 'warning', OTHER_MODEL)
+    // Its nodes may be others.
+    const inForce = availability.#service.manager.state?.model
+    if (node === undefined || inForce === undefined) return availability
+    try {
+      checkNode(node, inForce)
+      return availability
+    } catch (error) {
+      await availability.close()
+      throw error
+    }
+  }
+
+  private constructor(cluster: Cluster, node: string | undefined, socket: string | undefined) {
+    this.#service = amfServiceOf(cluster)
+    cluster.once('end', error => {
+      this.#lost = error
+      this.#closed.abort()
+    })
+    this.#agent = node === undefined ? undefined : new AmfAgent(cluster, node, socket)
+  }
+
+  /** An agent waits until the nodes are there. */
+  #load(model: AmfModel): Promise<boolean> {
+    return this.#agent === undefined ? this.#service.load(model) : this.#agent.load(model)
+  }
+
+  /** The manager as it is now on all nodes. */
+  manager(): Promise<AmfManager> {
+    return this.#service.sync()
+  }
+
+  /** Applications, and what runs where. */
+  async state(options: ReadOptions = {}): Promise<AmfOverview> {
+    checkOptions(options, { local: checkBoolean })
+    return overviewOfAmf((await this.#managed(options)).state)
+  }
+
+  /** Why something is as it is, what it waits for, and the next step: lines for people, the answer first. */
+  async explain(typed: string, options: ReadOptions = {}): Promise<readonly string[]> {
+    checkText('name', typed)
+    checkOptions(options, { local: checkBoolean })
+    const { state, catalog } = await this.#managed(options)
+    return explainAmf(state, findName(catalog, typed, 'explain')) ?? []
+  }
+
+  /** The state now, and each time that it has changed, until this is closed. Throws when the node has stopped. */
+  async *changes(): AsyncGenerator<AmfOverview, void> {
+    let before: AmfOverview | undefined
+    for await (const { state } of managerChanges(this.#service, this.#closed.signal)) {
+      const next = state && overviewOfAmf(state)
+      if (next !== undefined && !isDeepStrictEqual(next, before)) yield next
+      before = next
+    }
+    if (this.#lost !== undefined) throw this.#lost
+  }
+
+  /** Resolves when everything that was decided about it is done. False: not before the signal. */
+  async settled(typed: string, { signal }: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
+    checkText('name', typed)
+    const name = findName((await this.#managed()).catalog, typed, 'explain')
+    const ends = AbortSignal.any([this.#closed.signal, ...(signal === undefined ? [] : [signal])])
+    for await (const { state } of managerChanges(this.#service, ends)) {
+      if (state !== undefined && isAmfSettled(state, name)) return true
+    }
+    return false
+  }
+
+  async #managed(options: ReadOptions = {}): Promise<{ readonly state: AmfState; readonly catalog: Catalog }> {
+    const { state, catalog } = await (options.local === true ? this.#service.open() : this.#service.sync())
+    if (state === undefined || catalog === undefined) throw new ClusterError(CsError.NOT_EXIST, NO_MODEL)
+    return { state, catalog }
+  }
+
+  /** Its units do no more work, and others take over at once. */
+  lock(name: string): Promise<boolean> {
+    return this.#administer('lock', name)
+  }
+
+  unlock(name: string): Promise<boolean> {
+    return this.#administer('unlock', name)
+  }
+
+  /** As `lock`, but units finish what they have begun. */
+  shutdown(name: string): Promise<boolean> {
+    return this.#administer('shutdown', name)
+  }
+
+  /** The components of something that is locked end. */
+  lockInstantiation(name: string): Promise<boolean> {
+    return this.#administer('lock-instantiation', name)
+  }
+
+  unlockInstantiation(name: string): Promise<boolean> {
+    return this.#administer('unlock-instantiation', name)
+  }
+
+  restart(name: string): Promise<boolean> {
+    return this.#administer('restart', name)
+  }
+
+  /** What was given up after failures is used again. */
+  repair(name: string): Promise<boolean> {
+    return this.#administer('repaired', name)
+  }
+
+  /** The active unit of a service instance and its standby change roles. */
+  swap(name: string): Promise<boolean> {
+    return this.#administer('swap', name)
+  }
+
+  /** The work of a service group goes where the ranks want it. */
+  adjust(name: string): Promise<boolean> {
+    return this.#administer('adjust', name)
+  }
+
+  /**
+   * The model takes the place of the one that the cluster has. Service groups that are the same in both go on; the
+   * others end, and begin again as the new model has them. False: there is no difference.
+   */
+  replaceModel(model: ModelDescription | string | URL): Promise<boolean> {
+    checkModel('model', model)
+    return this.#service.replace(loadAmfModel(model))
+  }
+
+  /** The components that this program has started end. */
+  async close(): Promise<void> {
+    this.#closed.abort()
+    await this.#agent?.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** False: it was so already. */
+  async #administer(operation: AmfOperation, typed: string): Promise<boolean> {
+    checkText('name', typed)
+    const { catalog } = await this.#managed()
+    const name = findName(catalog, typed, operation)
+    const { isDone, refusal, reason } = await this.#service.submit({ do: 'administer', operation, name })
+    if (isDone || refusal === 'no_op') return isDone
+    throw new ClusterError(
+      CsError.BAD_OPERATION,
+      `${operation === 'repaired' ? 'repair' : operation} ${typed}: ${reason}`,
+    )
+  }
+}
+
+const OTHER_MODEL =
+  'The cluster has another availability model than this program: the one that it was given first stays until ' +
+  'somebody replaces it (corosync-amf load, or replaceModel()).'
+const NO_MODEL = 'there is nothing to manage yet: no program has given the cluster a model'
+
+function checkModel(name: string, value: unknown): void {
+  if (typeof value !== 'string' && typeof value !== 'object') {
+    throw wrongArgument(name, 'an object, or the path or the text of an amf.conf', value)
+  }
+}
+
+function checkNode(node: string, { nodes }: AmfModel): void {
+  if (nodes.some(({ name }) => name === node)) return
+  const names = nodes.map(({ name }) => name)
+  const others = names.length === 0 ? 'which has no nodes' : `which has ${listed(names)}`
+  throw new ClusterError(CsError.NOT_EXIST, `there is no node '${node}' in the availability model, ${others}`)
+}
+
+/** What the operation is possible with. */
+function namesFor(operation: AmfOperation | 'explain', catalog: Catalog): readonly string[] {
+  const { nodes, units, components, groups, instances, lockable } = catalog
+  if (operation === 'explain') return [...lockable, ...components.keys()]
+  if (operation === 'swap') return [...instances.keys()]
+  if (operation === 'adjust') return [...groups.keys()]
+  if (operation === 'repaired') return [...nodes.keys(), ...units.keys(), ...components.keys()]
+  if (operation === 'restart') return [...lockable, ...components.keys()].filter(name => !instances.has(name))
+  return [...lockable]
+}
+
+function findName(catalog: Catalog, typed: string, operation: AmfOperation | 'explain'): string {
+  const possible = namesFor(operation, catalog)
+  const found = new AmfNames(catalog).match(typed).filter(name => possible.includes(name))
+  const [name, another] = found
+  if (name !== undefined && another === undefined) return name
+  if (name !== undefined) {
+    throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: say which one`)
+  }
+  const others = possible.length === 0 ? 'nothing' : listed(possible)
+  throw new ClusterError(CsError.NOT_EXIST, `there is no '${typed}' for ${operation}, which is possible with ${others}`)
+}
+
+function listed(names: readonly string[]): string {
+  const others = names.length - LISTED_MAX
+  return `${names.slice(0, LISTED_MAX).join(' or ')}${others > 0 ? `, or ${others} others` : ''}`
+}

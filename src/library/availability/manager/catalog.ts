@@ -1,0 +1,141 @@
+// The things of a model by their distinguished names, with what is around them. In: a model. Out: lists and lookups.
+
+import type {
+  AmfApplication,
+  AmfModel,
+  AmfNode,
+  Component,
+  ServiceGroup,
+  ServiceInstance,
+  ServiceUnit,
+} from '../../../engine/config/amf/model.js'
+
+export interface CatalogGroup {
+  readonly dn: string
+  readonly group: ServiceGroup
+  /** The preferred ones first. */
+  readonly units: readonly CatalogUnit[]
+  /** Those with the best ranks first, but none before what it needs. */
+  readonly instances: readonly CatalogInstance[]
+}
+
+export interface CatalogUnit {
+  readonly dn: string
+  readonly unit: ServiceUnit
+  readonly groupDn: string
+  readonly nodeDn: string
+  /** What it is in, from the cluster on, and itself. Locking one of them locks the unit. */
+  readonly around: readonly string[]
+  readonly components: readonly CatalogComponent[]
+}
+
+export interface CatalogComponent {
+  readonly dn: string
+  readonly component: Component
+  readonly unitDn: string
+  readonly isPreinstantiable: boolean
+}
+
+export interface CatalogInstance {
+  readonly dn: string
+  readonly instance: ServiceInstance
+  readonly groupDn: string
+  /** What it depends on. */
+  readonly needed: readonly { readonly dn: string; readonly toleranceMs: number }[]
+}
+
+export class Catalog {
+  readonly clusterDn: string
+  readonly nodes: ReadonlyMap<string, AmfNode>
+  readonly groups: ReadonlyMap<string, CatalogGroup>
+  readonly units: ReadonlyMap<string, CatalogUnit>
+  readonly components: ReadonlyMap<string, CatalogComponent>
+  readonly instances: ReadonlyMap<string, CatalogInstance>
+  /** Everything that can be locked. */
+  readonly lockable: ReadonlySet<string>
+
+  constructor(model: AmfModel) {
+    this.clusterDn = `safAmfCluster=${model.name}`
+    this.nodes = new Map(model.nodes.map(node => [nodeDnOf(node.name), node]))
+    const groups = model.applications.flatMap(application =>
+      application.groups.map(group => catalogGroup(this.clusterDn, application, group)),
+    )
+    this.groups = byDn(groups)
+    this.units = byDn(groups.flatMap(group => group.units))
+    this.components = byDn(groups.flatMap(group => group.units.flatMap(unit => unit.components)))
+    this.instances = byDn(groups.flatMap(group => group.instances))
+    const applications = model.applications.map(({ name }) => `safApp=${name}`)
+    this.lockable = new Set([
+      this.clusterDn,
+      ...applications,
+      ...this.nodes.keys(),
+      ...this.groups.keys(),
+      ...this.units.keys(),
+      ...this.instances.keys(),
+    ])
+  }
+}
+
+export function nodeDnOf(name: string): string {
+  return `safAmfNode=${name}`
+}
+
+function byDn<Entry extends { readonly dn: string }>(entries: readonly Entry[]): ReadonlyMap<string, Entry> {
+  return new Map(entries.map(entry => [entry.dn, entry]))
+}
+
+function catalogGroup(clusterDn: string, application: AmfApplication, group: ServiceGroup): CatalogGroup {
+  const applicationDn = `safApp=${application.name}`
+  const dn = `safSg=${group.name},${applicationDn}`
+  const around = [clusterDn, applicationDn, dn]
+  return {
+    dn,
+    group,
+    units: inRankOrder(group.units).map(unit => catalogUnit(around, dn, unit)),
+    instances: neededFirst(application.instances.filter(instance => instance.group === group.name)).map(instance => ({
+      dn: `safSi=${instance.name},${applicationDn}`,
+      instance,
+      groupDn: dn,
+      needed: instance.dependencies.map(({ instance: name, toleranceMs }) => ({
+        dn: `safSi=${name},${applicationDn}`,
+        toleranceMs,
+      })),
+    })),
+  }
+}
+
+function catalogUnit(around: readonly string[], groupDn: string, unit: ServiceUnit): CatalogUnit {
+  const dn = `safSu=${unit.name},${groupDn}`
+  const nodeDn = nodeDnOf(unit.node)
+  const components = unit.components.map(component => ({
+    dn: `safComp=${component.name},${dn}`,
+    component,
+    unitDn: dn,
+    isPreinstantiable: isPreinstantiable(component),
+  }))
+  return { dn, unit, groupDn, nodeDn, around: [...around, nodeDn, dn], components }
+}
+
+/** It runs without work. Others start when they get some, and end with it. */
+export function isPreinstantiable({ category, capability }: Component): boolean {
+  return category !== 'local' && capability !== 'non_preinstantiable'
+}
+
+/** 1 is the best. Ties stay in the order of the file. */
+export function inRankOrder<Ranked extends { readonly rank: number }>(all: readonly Ranked[]): readonly Ranked[] {
+  return all.toSorted((a, b) => (a.rank === b.rank ? 0 : a.rank - b.rank))
+}
+
+/** In rank order, but for that. */
+function neededFirst(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
+  const ordered = new Set<ServiceInstance>()
+  const add = (instance: ServiceInstance) => {
+    for (const { instance: name } of instance.dependencies) {
+      const needed = instances.find(each => each.name === name)
+      if (needed !== undefined && !ordered.has(needed)) add(needed)
+    }
+    ordered.add(instance)
+  }
+  for (const instance of inRankOrder(instances)) add(instance)
+  return [...ordered]
+}

@@ -1,0 +1,277 @@
+// A model as a program describes it: an object in which everything can be left out that has a default in amf.conf. In:
+// the description, perhaps of a program without types. Out: the whole model, or everything that is wrong.
+
+import {
+  type AmfApplication,
+  type AmfModel,
+  type AmfNode,
+  type CallbackName,
+  type CommandName,
+  type Component,
+  type ComponentCapability,
+  type ComponentCategory,
+  type ComponentCommand,
+  type ComponentServiceInstance,
+  ERROR_RECOVERIES,
+  type RedundancyModel,
+  type ServiceGroup,
+  type ServiceInstance,
+  type ServiceUnit,
+} from '../../../engine/config/amf/model.js'
+import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
+import { type AmfReading, readAmfModel } from '../../../engine/config/amf/read-model.js'
+
+type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<Thing>
+type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
+
+export interface ModelDescription extends Partial<Pick<AmfModel, 'name' | 'startupTimeoutMs'>> {
+  /** Their names in the cluster, or more than that. */
+  readonly nodes: readonly (string | Needing<AmfNode, 'name'>)[]
+  readonly applications: readonly ApplicationDescription[]
+}
+
+export interface ApplicationDescription {
+  readonly name: string
+  readonly groups: readonly GroupDescription[]
+  /** The work that the units of the groups do. */
+  readonly instances: readonly InstanceDescription[]
+}
+
+export interface GroupDescription extends Needing<Omit<ServiceGroup, 'units'>, 'name' | 'redundancy'> {
+  readonly units: readonly UnitDescription[]
+}
+
+export interface UnitDescription extends Needing<Omit<ServiceUnit, 'components'>, 'name' | 'node'> {
+  readonly components: readonly ComponentDescription[]
+}
+
+export interface ComponentDescription
+  extends Needing<Omit<Component, 'commands' | 'callbacks' | 'attempts'>, 'name' | 'category'> {
+  /** Each as the path of a program and its arguments, or with the time that it may take. */
+  readonly commands?: Readonly<Partial<Record<CommandName, readonly string[] | Needing<ComponentCommand, 'path'>>>>
+  readonly callbacks?: Readonly<Partial<Record<CallbackName, number>>>
+  readonly attempts?: Partial<Component['attempts']>
+}
+
+export interface InstanceDescription extends Needing<Omit<ServiceInstance, 'parts'>, 'name'> {
+  /** What components find in their work, if it has one part. */
+  readonly attributes?: Attributes
+  readonly parts?: readonly PartDescription[]
+}
+
+export interface PartDescription extends Needing<Omit<ComponentServiceInstance, 'attributes'>, 'name'> {
+  readonly attributes?: Attributes
+}
+
+/** Of parts and components that do not say what they are for. */
+const TYPE = 'work'
+const CAPABILITIES: Readonly<Record<RedundancyModel, ComponentCapability>> = {
+  '2n': 'x_active_or_y_standby',
+  nplusm: 'x_active_or_y_standby',
+  nway: 'x_active_and_y_standby',
+  nwayactive: 'x_active',
+  noredundancy: 'x_active_or_y_standby',
+}
+
+const CATEGORIES: readonly ComponentCategory[] = ['sa_aware', 'proxy', 'proxied', 'local']
+const COMMANDS: readonly CommandName[] = ['instantiate', 'terminate', 'cleanup', 'startMonitor', 'stopMonitor']
+
+/** What amf.conf makes of the least that it may say. */
+function leastModel(capability: string): AmfModel {
+  const reading = readAmfModel(`safAmfCluster = cluster {
+safAmfNode = node {
+}
+safApp = application {
+safSg = group {
+saAmfSGRedundancyModel = noredundancy
+safSu = unit {
+saAmfSUHostedByNode = node
+safComp = component {
+saAmfCompCategory = sa_aware
+saAmfCompCapability = ${capability}
+saAmfCompInstantiateCmd = /program
+saAmfCompCsTypes {
+${TYPE}
+}
+}
+}
+}
+safSi = instance {
+safCsi = part {
+saAmfCSTypeName = ${TYPE}
+}
+}
+}
+}`)
+  if ('problems' in reading) throw new RangeError(reading.problems[0]?.message)
+  return reading.model
+}
+
+export function describeModel(description: ModelDescription): AmfReading {
+  const problems: AmfProblem[] = []
+  const model = new Describer(problems).model(description)
+  return problems.length > 0 ? { problems } : { model, warnings: [] }
+}
+
+class Describer {
+  readonly #problems: AmfProblem[]
+  readonly #least = leastModel(CAPABILITIES.noredundancy)
+
+  constructor(problems: AmfProblem[]) {
+    this.#problems = problems
+  }
+
+  #report(message: string, help: string): void {
+    this.#problems.push({ line: 0, message, help })
+  }
+
+  #checkWord(what: string, word: string, words: readonly string[]): void {
+    if (!words.includes(word)) this.#report(`${what} is '${word}'`, `it may be: ${words.join(', ')}`)
+  }
+
+  model(description: ModelDescription): AmfModel {
+    const { applications, nodes, ...own } = this.#complete('the model', this.#least, description, [
+      'nodes',
+      'applications',
+    ])
+    const [leastNode] = this.#least.nodes
+    return {
+      ...own,
+      nodes: this.#each('nodes', nodes, node => {
+        const given = typeof node === 'string' ? { name: node } : node
+        return this.#complete('a node', { ...leastNode!, clusterNode: given?.name }, given, ['name'])
+      }),
+      applications: this.#each('applications', applications, application => this.#application(application)),
+    }
+  }
+
+  #application(description: ApplicationDescription): AmfApplication {
+    const { name, groups, instances } = this.#complete('an application', this.#least.applications[0]!, description, [
+      'name',
+      'groups',
+      'instances',
+    ])
+    const all = this.#each(`instances of ${name}`, instances, instance => {
+      return this.#instance(instance, Array.isArray(groups) ? groups[0]?.name : '')
+    })
+    const types = [...new Set(all.flatMap(({ parts }) => parts.map(part => part.type)))]
+    return { name, groups: this.#each(`groups of ${name}`, groups, group => this.#group(group, types)), instances: all }
+  }
+
+  #group(description: GroupDescription, types: readonly string[]): ServiceGroup {
+    const { units, ...own } = this.#complete('a group', this.#least.applications[0]!.groups[0]!, description, [
+      'name',
+      'redundancy',
+      'units',
+    ])
+    this.#checkWord(`redundancy of group ${own.name}`, own.redundancy, Object.keys(CAPABILITIES))
+    const capability = CAPABILITIES[own.redundancy] ?? CAPABILITIES.noredundancy
+    return {
+      ...own,
+      units: this.#each(`units of ${own.name}`, units, given => {
+        const unit = this.#complete('a unit', this.#least.applications[0]!.groups[0]!.units[0]!, given, [
+          'name',
+          'node',
+          'components',
+        ])
+        const components = this.#each(`components of ${unit.name}`, unit.components, component =>
+          this.#component(component, capability, types),
+        )
+        return { ...unit, components }
+      }),
+    }
+  }
+
+  #component(description: ComponentDescription, usual: ComponentCapability, types: readonly string[]): Component {
+    const least = this.#leastComponent(description?.capability ?? usual)
+    const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'])
+    const where = `of component ${given.name}`
+    this.#checkWord(`category ${where}`, given.category, CATEGORIES)
+    this.#checkWord(`recovery ${where}`, given.recovery, ERROR_RECOVERIES)
+    const usualCommand = least.commands.instantiate!
+    const commands = Object.entries(description?.commands ?? {}).map(([name, command]) => {
+      this.#checkWord(`a command ${where}`, name, COMMANDS)
+      const [path, ...words] = Array.isArray(command) ? command : []
+      const whole = this.#complete(
+        `the command ${name} ${where}`,
+        usualCommand,
+        Array.isArray(command) ? { path, arguments: words } : command,
+      )
+      if (!`${whole.path}`.startsWith('/')) {
+        this.#report(`the path of ${name} ${where} is '${whole.path}'`, 'write the whole path')
+      }
+      return [name, whole]
+    })
+    return {
+      ...given,
+      commands: Object.fromEntries(commands),
+      callbacks: this.#complete(`callbacks ${where}`, least.callbacks, description?.callbacks ?? {}),
+      attempts: this.#complete(`attempts ${where}`, least.attempts, description?.attempts ?? {}),
+    }
+  }
+
+  #leastComponent(capability: string): Component {
+    try {
+      return leastModel(capability).applications[0]!.groups[0]!.units[0]!.components[0]!
+    } catch (error) {
+      this.#report((error as Error).message, 'see corosync.conf(5)')
+      return this.#leastComponent(CAPABILITIES.noredundancy)
+    }
+  }
+
+  #instance(description: InstanceDescription, group: string | undefined): ServiceInstance {
+    const least = { ...this.#least.applications[0]!.instances[0]!, group: group ?? '', attributes: {} }
+    const { attributes, parts, ...own } = this.#complete('an instance', least, description, ['name'])
+    const given = description?.parts === undefined ? [{ name: own.name, attributes }] : parts
+    return { ...own, parts: this.#each(`parts of ${own.name}`, given, part => this.#part(part)) }
+  }
+
+  #part(description: PartDescription): ComponentServiceInstance {
+    const least = this.#least.applications[0]!.instances[0]!.parts[0]!
+    const part = this.#complete('a part', least, description, ['name'])
+    const attributes = Object.entries(part.attributes).map(([name, values]) => [name, [values].flat().map(String)])
+    return { ...part, attributes: Object.fromEntries(attributes) }
+  }
+
+  #each<Given, Made extends { readonly name: string }>(
+    what: string,
+    list: readonly Given[],
+    make: (given: Given) => Made,
+  ): readonly Made[] {
+    const made = list.map(make)
+    const names = made.map(({ name }) => name)
+    const twice = names.find((name, i) => names.indexOf(name) < i)
+    // Placeholders for what is wrong share their names.
+    if (twice !== undefined && this.#problems.length === 0)
+      this.#report(`of the ${what}, two are called '${twice}'`, 'rename one of them')
+    return made
+  }
+
+  /** `least`: says which keys there are, and of which type. */
+  #complete<Whole extends object>(what: string, least: Whole, given: object, needed: readonly string[] = []): Whole {
+    if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+      this.#report(`${what} is ${JSON.stringify(given)}`, 'write an object')
+      return least
+    }
+    const thing = 'name' in given && what !== 'the model' ? `${what.replace(/^an? /, '')} ${given.name}` : what
+    for (const key of needed) {
+      if ((given as Record<string, unknown>)[key] === undefined) this.#report(`${thing} has no ${key}`, `write ${key}`)
+    }
+    const whole = { ...least } as Record<string, unknown>
+    for (const [key, value] of Object.entries(given)) {
+      if (value === undefined) continue
+      const usual = (least as Record<string, unknown>)[key]
+      if (!Object.hasOwn(least, key)) {
+        this.#report(`${thing} has an unknown key: '${key}'`, `it may have: ${Object.keys(least).join(', ')}`)
+      } else if (usual !== undefined && kindOf(value) !== kindOf(usual)) {
+        this.#report(`${key} of ${thing} is ${JSON.stringify(value)}`, `write a ${kindOf(usual)}`)
+      } else whole[key] = value
+    }
+    return whole as Whole
+  }
+}
+
+function kindOf(value: unknown): string {
+  if (typeof value === 'number') return value >= 0 ? 'number from 0' : 'number below 0'
+  return Array.isArray(value) ? 'list' : typeof value
+}

@@ -1,0 +1,269 @@
+// Why something is as it is, what it waits for, and what an administrator can do about it. In: the manager's state, a
+// distinguished name. Out: lines for people, the answer first. All follows from the state.
+
+import type { RedundancyModel } from '../../../engine/config/amf/model.js'
+import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
+import { AmfNames } from './names.js'
+import { Obstacles, type UnitObstacle } from './obstacles.js'
+import { unitsWith, wantedAssignments } from './overview.js'
+import { Scene } from './scene.js'
+import type { AmfState, PartState } from './state.js'
+import { counted, seconds } from './words.js'
+
+const REDUNDANCY: Readonly<Record<RedundancyModel, string>> = {
+  '2n': 'one unit does all work, another one is ready to take over',
+  nplusm: 'some units work, others are ready to take over from any of them',
+  nway: 'each unit can work and be ready for the work of others',
+  nwayactive: 'several units do the same work',
+  noredundancy: 'each unit does one thing',
+}
+
+/** Undefined: there is nothing of that name. `timeText`: how lines tell a time, in ms since 1970. */
+export function explainAmf(
+  state: AmfState,
+  dn: string,
+  timeText: (ms: number) => string = isoSecond,
+): readonly string[] | undefined {
+  const scene = new Scene(new Catalog(state.model), state)
+  const isKnown = scene.catalog.lockable.has(dn) || scene.catalog.components.has(dn)
+  return isKnown ? new Explainer(scene, timeText).explain(dn) : undefined
+}
+
+/** What pages show: explanations of all service instances, units and nodes by their distinguished names. */
+export function explainAllAmf(state: AmfState): Readonly<Record<string, readonly string[]>> {
+  const scene = new Scene(new Catalog(state.model), state)
+  const explainer = new Explainer(scene, isoSecond)
+  const { instances, units, nodes } = scene.catalog
+  return Object.fromEntries(
+    [...instances.keys(), ...units.keys(), ...nodes.keys()].map(dn => [dn, explainer.explain(dn)]),
+  )
+}
+
+/** `2026-12-22T03:07:17Z` */
+function isoSecond(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+/, '')
+}
+
+class Explainer {
+  readonly #scene: Scene
+  readonly #obstacles: Obstacles
+
+  constructor(scene: Scene, timeText: (ms: number) => string) {
+    this.#scene = scene
+    this.#obstacles = new Obstacles(scene, new AmfNames(scene.catalog), timeText)
+  }
+
+  explain(dn: string): readonly string[] {
+    // Several units may have the same obstacle.
+    return [...new Set(this.#linesOf(dn))].map(line => `${line[0]!.toUpperCase()}${line.slice(1)}`)
+  }
+
+  #linesOf(dn: string): readonly string[] {
+    const { components, units, instances, groups, nodes } = this.#scene.catalog
+    const component = components.get(dn)
+    if (component !== undefined) return this.#component(component)
+    const unit = units.get(dn)
+    if (unit !== undefined) return this.#unit(unit)
+    const instance = instances.get(dn)
+    if (instance !== undefined) return this.#instance(instance)
+    const group = groups.get(dn)
+    if (group !== undefined) return this.#group(group)
+    return nodes.has(dn) ? this.#node(dn) : this.#whole(dn)
+  }
+
+  #words(dn: string): string {
+    return this.#obstacles.words(dn)
+  }
+
+  /** `instance w`, `instances w, v`. */
+  #instances(dns: readonly string[]): string {
+    const names = dns.map(dn => this.#words(dn).replace(/^instance /, ''))
+    return `instance${names.length > 1 ? 's' : ''} ${names.join(', ')}`
+  }
+
+  #idleLine(dn: string, { cause }: UnitObstacle): string {
+    const words = this.#words(dn)
+    return `${words} does not work: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
+  }
+
+  #component(component: CatalogComponent): readonly string[] {
+    const { dn, unitDn } = component
+    const unit = this.#scene.catalog.units.get(unitDn)!
+    const { presence } = this.#scene.component(component)
+    const obstacle = this.#obstacles.ofNode(unit.nodeDn) ?? this.#obstacles.ofComponent(component)
+    if (presence === 'instantiated' && obstacle === undefined) {
+      const where = `${this.#words(dn)} runs on ${this.#words(unit.nodeDn)}${this.#obstacles.since(dn)}.`
+      const work = this.#scene.partsOf({ component: dn }).map(part => this.#partLine(part))
+      return [where, ...(work.length === 0 ? ['It has no work.', ...this.#unit(unit)] : work)]
+    }
+    const cause = obstacle ?? this.#obstacles.ofUnit(unit)
+    if (cause !== undefined) return [this.#idleLine(dn, cause), ...stepOf(cause)]
+    return [`${this.#words(dn)} runs only while its unit is active.`, ...this.#unit(unit)]
+  }
+
+  #partLine({ instance, part, state, order }: PartState): string {
+    const what = `${part} of ${this.#words(instance)}`
+    if (order !== undefined) return `It is told to be ${order.to === 'none' ? 'done with' : `${order.to} for`} ${what}.`
+    return state === 'none' ? `It is to get ${what}.` : `It is ${state} for ${what}.`
+  }
+
+  /** The first line says where it is and what it does, or why it does not. */
+  #unit(unit: CatalogUnit): readonly string[] {
+    const obstacle = this.#obstacles.ofUnit(unit)
+    const own = this.#scene.partsOf({ unit: unit.dn })
+    const instances = [...new Set(own.map(({ instance }) => instance))]
+    const active = instances.filter(dn => unitsWith(this.#scene, dn, 'active').includes(unit))
+    const standby = instances.filter(dn => unitsWith(this.#scene, dn, 'standby').includes(unit))
+    const roles = [...this.#roles(unit, 'active', active), ...this.#roles(unit, 'standby', standby)]
+    const where = `${this.#words(unit.dn)} runs on ${this.#words(unit.nodeDn)}`
+    const moves = own.filter(({ order }) => order !== undefined).map(part => this.#moveLine(part))
+    if (roles.length > 0) {
+      const lines = obstacle === undefined ? [] : linesOf(obstacle)
+      return [`${where} and is ${roles.join(', and ')}.`, ...lines, ...this.#reasonsToBeReady(standby), ...moves]
+    }
+    if (obstacle !== undefined) return [this.#idleLine(unit.dn, obstacle), ...stepOf(obstacle)]
+    return [`${where} and has nothing to do.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
+  }
+
+  #roles(unit: CatalogUnit, role: 'active' | 'standby', instances: readonly string[]): readonly string[] {
+    const [first] = instances
+    if (first === undefined) return []
+    return [`${role} for ${this.#instances(instances)}${this.#obstacles.since(`${unit.dn} ${first}`)}`]
+  }
+
+  #moveLine({ component, instance, order }: PartState): string {
+    const { to } = order!
+    const role = to === 'none' ? 'to give up' : `to be ${to} for`
+    return `${this.#words(component)} is told ${role} ${this.#words(instance)}, and has not answered yet.`
+  }
+
+  #reasonsToBeReady(instances: readonly string[]): readonly string[] {
+    const others = new Map<string, string[]>()
+    for (const dn of instances) {
+      for (const unit of unitsWith(this.#scene, dn, 'active')) {
+        others.set(unit.dn, [...(others.get(unit.dn) ?? []), dn])
+      }
+    }
+    return Array.from(others, ([dn, [first]]) => {
+      return `It takes over when ${this.#words(dn)} fails, which is active${this.#obstacles.since(`${dn} ${first}`)}.`
+    })
+  }
+
+  #reasonsToBeIdle(unit: CatalogUnit): readonly string[] {
+    const { group, instances, dn } = this.#scene.catalog.groups.get(unit.groupDn)!
+    if (!this.#scene.state.isStarted) return [this.#startLine()]
+    if (instances.length === 0) return [`${this.#words(dn)} has no service instances.`]
+    const planned = (this.#scene.state.plans.get(dn) ?? []).filter(each => each.unit === unit.unit.name)
+    if (planned.length > 0) {
+      const next = planned.map(({ instance, role }) => `${role} for instance ${instance}`).join(', ')
+      return [`It is to be ${next}, when it is certain that others have stopped.`]
+    }
+    const waiting = instances.find(instance => unitsWith(this.#scene, instance.dn, 'active').length === 0)
+    const spare = `It is a spare. In ${this.#words(dn)}, ${REDUNDANCY[group.redundancy]}.`
+    return waiting === undefined ? [spare] : this.#instance(waiting)
+  }
+
+  #startLine(): string {
+    const { startupTimeoutMs } = this.#scene.state.model
+    return `Work is given out when all units run, and ${seconds(startupTimeoutMs)} after the first start at the latest.`
+  }
+
+  #instance(instance: CatalogInstance): readonly string[] {
+    const { dn, groupDn } = instance
+    const { group, units } = this.#scene.catalog.groups.get(groupDn)!
+    const active = unitsWith(this.#scene, dn, 'active')
+    const standby = unitsWith(this.#scene, dn, 'standby')
+    const wanted = wantedAssignments(group, instance.instance)
+    const lines = [
+      active.length > 0
+        ? `${this.#words(dn)} is active on ${active.map(unit => this.#unitSince(unit, dn)).join(' and ')}.`
+        : `${this.#words(dn)} has no active unit${this.#obstacles.since(dn)}.`,
+    ]
+    if (active.length === 0) lines.push(...this.#reasonsToWait(instance))
+    else
+      for (const { dn, nodeDn } of standby)
+        lines.push(`${this.#words(dn)} on ${this.#words(nodeDn)} is ready to take over.`)
+    if (active.length >= wanted.active && standby.length >= wanted.standby) return lines
+    const idle = units.filter(unit => !active.includes(unit) && !standby.includes(unit))
+    const missing = wanted.active - active.length
+    if (active.length > 0) lines.push(missing > 0 ? `${missing} more should be active.` : 'No other one can take over.')
+    return [...lines, ...idle.flatMap(unit => this.#obstacleLines(unit))]
+  }
+
+  #unitSince({ dn, nodeDn }: CatalogUnit, instance: string): string {
+    return `${this.#words(dn)} on ${this.#words(nodeDn)}${this.#obstacles.since(`${dn} ${instance}`)}`
+  }
+
+  #obstacleLines(unit: CatalogUnit): readonly string[] {
+    const obstacle = this.#obstacles.ofUnit(unit)
+    return obstacle === undefined ? [] : linesOf(obstacle)
+  }
+
+  /** Of an instance without an active unit. */
+  #reasonsToWait(instance: CatalogInstance): readonly string[] {
+    const { dn, groupDn, needed } = instance
+    const { units } = this.#scene.catalog.groups.get(groupDn)!
+    const locks = this.#obstacles.ofLocks([...(units[0]?.around.slice(0, 3) ?? []), dn])
+    if (locks !== undefined) return linesOf(locks)
+    if (!this.#scene.state.isStarted) return [this.#startLine()]
+    const missing = needed.filter(each => unitsWith(this.#scene, each.dn, 'active').length === 0)
+    if (missing.length > 0) {
+      const all = missing.map(each => each.dn)
+      const step = `To see why: ${this.#obstacles.command('explain', all[0]!)}`
+      return [`It needs ${this.#instances(all)}, with no active unit.`, step]
+    }
+    const planned = (this.#scene.state.plans.get(groupDn) ?? []).find(
+      each => each.role === 'active' && each.instance === instance.instance.name,
+    )
+    if (planned !== undefined) {
+      const next = `safSu=${planned.unit},${groupDn}`
+      const before = this.#scene.partsOf({ instance: dn }).find(part => part.mayBeActive && part.unit !== next)
+      if (before === undefined) return [`${this.#words(next)} is becoming active.`]
+      return [`${this.#words(next)} takes over when ${this.#words(before.unit)} has certainly stopped.`]
+    }
+    const free = units.filter(unit => this.#obstacles.ofUnit(unit) === undefined)
+    if (free.length === 0) return ['No unit can work:']
+    return [`${counted(free.length, 'unit')} can work, and none has room for it.`]
+  }
+
+  #group({ dn, group, units, instances }: CatalogGroup): readonly string[] {
+    const locks = this.#obstacles.ofLocks(units[0]?.around.slice(0, 3) ?? [dn])
+    return [
+      `In ${this.#words(dn)}, ${REDUNDANCY[group.redundancy]} (${group.redundancy}).`,
+      ...(locks === undefined ? [] : linesOf(locks)),
+      ...units.map(unit => this.#unit(unit)[0]!),
+      ...instances.map(instance => this.#instance(instance)[0]!),
+    ]
+  }
+
+  #node(dn: string): readonly string[] {
+    const obstacle = this.#obstacles.ofNode(dn) ?? this.#obstacles.ofLocks([dn])
+    const units = [...this.#scene.catalog.units.values()].filter(({ nodeDn }) => nodeDn === dn)
+    return [
+      ...(obstacle === undefined ? [`${this.#words(dn)} works${this.#obstacles.since(dn)}.`] : linesOf(obstacle)),
+      ...units.map(unit => this.#unit(unit)[0]!),
+    ]
+  }
+
+  /** An application, or the cluster. */
+  #whole(dn: string): readonly string[] {
+    const { catalog, state } = this.#scene
+    const isCluster = dn === catalog.clusterDn
+    const locks = this.#obstacles.ofLocks([dn])
+    const nodes = isCluster ? [...state.nodes.keys()].flatMap(node => this.#obstacles.ofNode(node) ?? []) : []
+    const own = [...catalog.instances.values()].filter(each => isCluster || each.dn.endsWith(`,${dn}`))
+    return [
+      ...(locks === undefined ? [`${this.#words(dn)} is unlocked.`] : linesOf(locks)),
+      ...nodes.flatMap(linesOf),
+      ...own.map(instance => this.#instance(instance)[0]!),
+    ]
+  }
+}
+
+function linesOf(obstacle: UnitObstacle): readonly string[] {
+  return [`${obstacle.cause}.`, ...stepOf(obstacle)]
+}
+
+function stepOf({ step }: UnitObstacle): readonly string[] {
+  return step === undefined ? [] : [step]
+}

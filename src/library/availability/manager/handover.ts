@@ -1,0 +1,221 @@
+// Hands work over: who had it is told to stop, and only when that is certain, another unit becomes active. In: plans of
+// each group. Out: orders for parts of service instances.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { ServiceGroup } from '../../../engine/config/amf/model.js'
+import { type PlannedAssignment, planAssignments } from './assignment.js'
+import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
+import { partKey, type Scene } from './scene.js'
+import type { HaState, PartState } from './state.js'
+
+/** Work does not return by itself in a group with a unit that has failed more often. */
+const RETURNS_MAX = 3
+
+export class Handover {
+  readonly #scene: Scene
+  /** What the plan of the present group wants of each part. */
+  #wants: ReadonlyMap<PartState, HaState> = new Map()
+
+  constructor(scene: Scene) {
+    this.#scene = scene
+  }
+
+  /** `wanted`: units whose components should run. */
+  step(group: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
+    this.#plan(group, wanted)
+    const waiting = new Set(group.instances.filter(instance => !this.#hasWhatItNeeds(instance)))
+    this.#wants = new Map(group.instances.flatMap(instance => this.#partsOf(group, instance, waiting.has(instance))))
+    for (const [part, want] of this.#wants) this.#stepPart(part, want, 'active')
+    // A unit is ready for work only when another one does that, or cannot.
+    const isActivating = [...this.#wants].some(
+      ([{ state, mayBeActive, order }, want]) =>
+        state !== 'active' && (mayBeActive || (want === 'active' && order !== undefined)),
+    )
+    if (!isActivating) for (const [part, want] of this.#wants) this.#stepPart(part, want, 'standby')
+  }
+
+  #plan({ dn, group, units, instances }: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
+    const inService = units.filter(unit => wanted.has(unit) && this.#isInService(unit))
+    const unlocked = instances.filter(instance => this.#scene.adminOf(instance.dn) === 'unlocked')
+    const names = new Set(inService.map(({ unit }) => unit.name))
+    const before = this.#scene.state.plans.get(dn)
+    const plan = this.#planFor(group, unlocked, names, before)
+    const isNew = !isDeepStrictEqual(plan, before)
+    this.#scene.state.plans.set(dn, plan)
+    // Other groups may need what this one does.
+    if (isNew) this.#scene.isChanged = true
+    if (!group.isAdjusted) return
+    const timer = `adjust ${dn}`
+    const isIdeal = isDeepStrictEqual(plan, this.#planFor(group, unlocked, names))
+    // The time begins with the last change.
+    if (isIdeal || isNew) this.#scene.stopTimer(timer)
+    if (isIdeal) return
+    // It would return and fail without end.
+    if (units.some(unit => this.#scene.unit(unit).failovers > RETURNS_MAX)) this.#scene.stopTimer(timer)
+    else this.#scene.startTimer(timer, group.adjustAfterMs)
+  }
+
+  /** Without instances that need what nobody shall do: they would take the place of others. */
+  #planFor(
+    group: ServiceGroup,
+    instances: readonly CatalogInstance[],
+    inService: ReadonlySet<string>,
+    current?: readonly PlannedAssignment[],
+  ): readonly PlannedAssignment[] {
+    const configured = instances.map(({ instance }) => instance)
+    const plan = planAssignments(group, configured, inService, current)
+    const possible = instances.filter(({ needed }) => needed.every(({ dn }) => this.#isPlanned(dn, instances, plan)))
+    return possible.length === instances.length ? plan : this.#planFor(group, possible, inService, current)
+  }
+
+  /** `plan`: of these instances, instead of the last one. */
+  #isPlanned(dn: string, instances: readonly CatalogInstance[], plan: readonly PlannedAssignment[]): boolean {
+    const { instance, groupDn } = this.#scene.catalog.instances.get(dn)!
+    const isOfGroup = instances[0]?.groupDn === groupDn
+    const known = isOfGroup ? plan : (this.#scene.state.plans.get(groupDn) ?? [])
+    return known.some(({ instance: name, role }) => name === instance.name && role === 'active')
+  }
+
+  #isInService(unit: CatalogUnit): boolean {
+    return (
+      this.#scene.adminOf(...unit.around) === 'unlocked' &&
+      unit.components.every(component => {
+        const { presence } = this.#scene.component(component)
+        return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
+      })
+    )
+  }
+
+  #hasWhatItNeeds({ dn, needed }: CatalogInstance): boolean {
+    const state = this.#scene.state.instances.get(dn)!
+    const missing = needed.filter(each => !this.#scene.isActive(each.dn))
+    const timer = `missing ${dn}`
+    if (missing.length === 0) {
+      this.#scene.stopTimer(timer)
+      state.isSuspended = false
+      return true
+    }
+    if (state.isSuspended || !this.#scene.partsOf({ instance: dn }).some(({ mayBeActive }) => mayBeActive)) return false
+    const toleranceMs = Math.min(...missing.map(each => each.toleranceMs))
+    if (toleranceMs > 0) this.#scene.startTimer(timer, toleranceMs)
+    else state.isSuspended = true
+    return !state.isSuspended
+  }
+
+  /** Parts that somebody has, or should have. What waits for other instances keeps its place, and is not done. */
+  #partsOf(
+    group: CatalogGroup,
+    { dn, instance }: CatalogInstance,
+    isWaiting: boolean,
+  ): readonly (readonly [PartState, HaState])[] {
+    const planned = new Map<string, HaState>()
+    for (const { unit, role, parts: wanted, instance: name } of this.#scene.state.plans.get(group.dn) ?? []) {
+      if (isWaiting || name !== instance.name) continue
+      const unitDn = `safSu=${unit},${group.dn}`
+      for (const { component, part } of wanted) {
+        const key = partKey({ unit: unitDn, instance: dn, part })
+        planned.set(key, role)
+        if (this.#scene.state.parts.has(key)) continue
+        this.#scene.addPart({
+          unit: unitDn,
+          component: `safComp=${component},${unitDn}`,
+          instance: dn,
+          part,
+          state: 'none',
+          order: undefined,
+          mayBeActive: false,
+        })
+      }
+    }
+    return this.#scene.partsOf({ instance: dn }).map(part => [part, planned.get(partKey(part)) ?? 'none'] as const)
+  }
+
+  #stepPart(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
+    const component = this.#scene.catalog.components.get(part.component)!
+    const unit = this.#scene.catalog.units.get(part.unit)!
+    if (part.order !== undefined || !this.#scene.isReachable(unit)) return
+    if (part.state === want) {
+      if (want === 'none' && !part.mayBeActive) this.#drop(part)
+    } else if (!component.isPreinstantiable) this.#stepPassive(part, want, phase)
+    else {
+      const { presence, order } = this.#scene.component(component)
+      if (presence === 'instantiated' && order === undefined) this.#orderNext(part, want, phase)
+    }
+  }
+
+  #orderNext(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
+    if (part.state === 'active') {
+      if (phase === 'active' && this.#mayStop(part)) this.#scene.orderPart(part, 'quiesced', this.#isShuttingDown(part))
+    } else if (want === 'active') {
+      if (phase === 'active' && this.#mayActivate(part)) this.#scene.orderPart(part, 'active')
+    } else if (want === 'none') this.#scene.orderPart(part, 'none')
+    else if (phase === 'standby' && this.#mayStandBy(part)) this.#scene.orderPart(part, 'standby')
+  }
+
+  /** Of a component that runs only while it is active: it is started and ended for that (lifecycle.ts). */
+  #stepPassive(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
+    if (part.mayBeActive) {
+      // It ends with its component, which has nothing else to do.
+      if (part.state !== 'active' || !this.#mayStop(part)) return
+      part.state = 'quiesced'
+    } else if (want === 'active') {
+      if (phase === 'standby' || !this.#mayActivate(part)) return
+      part.mayBeActive = true
+      part.state = 'none'
+    } else part.state = want
+    this.#scene.isChanged = true
+  }
+
+  #drop(part: PartState): void {
+    this.#scene.dropPart(part)
+    // Its component may end now.
+    this.#scene.isChanged = true
+  }
+
+  #isShuttingDown({ unit, instance }: PartState): boolean {
+    return this.#scene.adminOf(...this.#scene.catalog.units.get(unit)!.around, instance) === 'shutting_down'
+  }
+
+  /** Parts of the same instance on the same unit that depend on this one have stopped. */
+  #mayStop({ unit, instance, part }: PartState): boolean {
+    const { instance: configured } = this.#scene.catalog.instances.get(instance)!
+    const dependents = configured.parts.filter(({ dependencies }) => dependencies.includes(part))
+    const others = this.#scene.partsOf({ unit, instance })
+    return dependents.every(({ name }) => others.every(other => other.part !== name || !other.mayBeActive))
+  }
+
+  #mayActivate({ unit, instance, part, component }: PartState): boolean {
+    const { instance: configured, groupDn } = this.#scene.catalog.instances.get(instance)!
+    const others = this.#scene.partsOf({ instance })
+    const plan = this.#scene.state.plans.get(groupDn) ?? []
+    const isPlanned = (other: PartState) =>
+      plan.some(
+        each =>
+          each.role === 'active' && each.instance === configured.name && other.unit === `safSu=${each.unit},${groupDn}`,
+      )
+    if (others.some(other => other.unit !== unit && other.mayBeActive && !isPlanned(other))) return false
+    const needed = configured.parts.find(({ name }) => name === part)?.dependencies ?? []
+    const isThere = (name: string) =>
+      others.some(
+        other => other.unit === unit && other.part === name && other.state === 'active' && other.order === undefined,
+      )
+    return needed.every(isThere) && !this.#mustGiveUpOthers(component)
+  }
+
+  /** A component first stops other work that it loses. With one role at a time, it is not standby for it either. */
+  #mustGiveUpOthers(component: string): boolean {
+    const hasBothRoles = this.#hasBothRoles(component)
+    const isStandby = ({ state, order }: PartState) => state !== 'none' || order !== undefined
+    return this.#scene
+      .partsOf({ component })
+      .some(part => this.#wants.get(part) !== 'active' && (part.mayBeActive || (!hasBothRoles && isStandby(part))))
+  }
+
+  #mayStandBy({ component }: PartState): boolean {
+    return this.#hasBothRoles(component) || !this.#scene.partsOf({ component }).some(part => part.mayBeActive)
+  }
+
+  #hasBothRoles(component: string): boolean {
+    return this.#scene.catalog.components.get(component)!.component.capability === 'x_active_and_y_standby'
+  }
+}

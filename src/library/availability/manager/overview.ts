@@ -1,0 +1,273 @@
+// Everything that the availability manager knows, as a tree for people and programs: applications, who does what, and
+// the states of the SA Forum under their names (spec: ais 9.3). In: the manager's state. Out: plain data.
+
+import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
+import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
+import { amfEventLines } from './event-lines.js'
+import { isDoneNow } from './history.js'
+import { Scene } from './scene.js'
+import type { AdminState, AmfEventKind, AmfOwner, AmfState, PartState, Presence } from './state.js'
+
+export type OperationalState = 'enabled' | 'disabled'
+export type ReadinessState = 'out_of_service' | 'in_service' | 'stopping'
+export type AmfHaState = 'active' | 'standby' | 'quiesced' | 'quiescing'
+export type InstanceAssignmentState = 'unassigned' | 'partially_assigned' | 'fully_assigned'
+
+/** `dn` is the distinguished name. Times are by the clocks of the nodes that told them. */
+interface NamedThing {
+  readonly name: string
+  readonly dn: string
+}
+
+export interface AmfOverview extends NamedThing {
+  readonly administrative: AdminState
+  /** False: units may still start, and get no work yet. */
+  readonly isStarted: boolean
+  readonly nodes: readonly AmfNodeInfo[]
+  readonly applications: readonly AmfApplicationInfo[]
+  /** The latest ones, in their order. */
+  readonly events: readonly AmfEventInfo[]
+}
+
+export interface AmfNodeInfo extends NamedThing {
+  readonly administrative: AdminState
+  readonly operational: OperationalState
+  /** The program that starts and ends components there. */
+  readonly agent: AmfOwner | undefined
+  readonly since: Date | undefined
+}
+
+export interface AmfApplicationInfo extends NamedThing {
+  readonly administrative: AdminState
+  readonly groups: readonly ServiceGroupInfo[]
+  readonly instances: readonly ServiceInstanceInfo[]
+}
+
+export interface ServiceGroupInfo extends NamedThing {
+  readonly administrative: AdminState
+  readonly redundancy: RedundancyModel
+  readonly units: readonly ServiceUnitInfo[]
+}
+
+export interface ServiceUnitInfo extends NamedThing {
+  readonly node: string
+  readonly administrative: AdminState
+  readonly operational: OperationalState
+  readonly readiness: ReadinessState
+  readonly presence: Presence
+  readonly assignments: readonly UnitAssignmentInfo[]
+  readonly components: readonly ComponentInfo[]
+}
+
+export interface UnitAssignmentInfo {
+  readonly instance: string
+  readonly ha: AmfHaState
+  readonly since: Date | undefined
+}
+
+export interface ComponentInfo extends NamedThing {
+  readonly operational: OperationalState
+  readonly readiness: ReadinessState
+  readonly presence: Presence
+  readonly since: Date | undefined
+  /** `part`: the component service instance. */
+  readonly assignments: readonly { readonly instance: string; readonly part: string; readonly ha: AmfHaState }[]
+}
+
+export interface ServiceInstanceInfo extends NamedThing {
+  readonly group: string
+  readonly administrative: AdminState
+  readonly assignment: InstanceAssignmentState
+  /** It has been active, or has had no active unit. */
+  readonly since: Date | undefined
+  /** Names of units. */
+  readonly active: readonly string[]
+  readonly standby: readonly string[]
+}
+
+export interface AmfEventInfo {
+  /** Higher than that of all earlier events. */
+  readonly number: number
+  readonly at: Date | undefined
+  readonly what: AmfEventKind
+  /** Distinguished names. */
+  readonly name: string
+  readonly instance?: string
+  readonly reason?: string | undefined
+  /** In words. */
+  readonly text: string
+  /** Something has failed or is missing. */
+  readonly isBad: boolean
+}
+
+export function overviewOfAmf(state: AmfState): AmfOverview {
+  return new Overview(new Scene(new Catalog(state.model), state)).all()
+}
+
+/** How many units should have an instance in each role. */
+export function wantedAssignments(
+  { redundancy, standbyUnits }: ServiceGroup,
+  { activeAssignments, standbyAssignments }: ServiceInstance,
+): { readonly active: number; readonly standby: number } {
+  if (redundancy === 'nwayactive') return { active: activeAssignments, standby: 0 }
+  if (redundancy === 'noredundancy') return { active: 1, standby: 0 }
+  return { active: 1, standby: redundancy === 'nway' ? standbyAssignments : Math.min(1, standbyUnits) }
+}
+
+class Overview {
+  readonly #scene: Scene
+
+  constructor(scene: Scene) {
+    this.#scene = scene
+  }
+
+  all(): AmfOverview {
+    const { catalog, state } = this.#scene
+    const { model } = state
+    return {
+      name: model.name,
+      dn: catalog.clusterDn,
+      administrative: this.#admin(catalog.clusterDn),
+      isStarted: state.isStarted,
+      nodes: Array.from(catalog.nodes, ([dn, { name }]) => {
+        const { owner, isEnabled } = state.nodes.get(dn)!
+        const operational = isEnabled ? 'enabled' : 'disabled'
+        return { name, dn, administrative: this.#admin(dn), operational, agent: owner, since: this.since(dn) }
+      }),
+      applications: model.applications.map(({ name }) => {
+        const dn = `safApp=${name}`
+        const groups = [...catalog.groups.values()].filter(group => group.dn.endsWith(`,${dn}`))
+        return {
+          name,
+          dn,
+          administrative: this.#admin(dn),
+          groups: groups.map(group => this.#group(group)),
+          instances: groups.flatMap(group => group.instances.map(instance => this.#instance(instance, group))),
+        }
+      }),
+      events: amfEventLines(state).map(({ event, ...line }) => ({ ...event, at: dateOfMs(event.at), ...line })),
+    }
+  }
+
+  #admin(dn: string): AdminState {
+    return this.#scene.adminOf(dn)
+  }
+
+  since(key: string): Date | undefined {
+    return dateOfMs(this.#scene.state.facts.get(key)?.since)
+  }
+
+  #group({ dn, group, units }: CatalogGroup): ServiceGroupInfo {
+    return {
+      name: group.name,
+      dn,
+      administrative: this.#admin(dn),
+      redundancy: group.redundancy,
+      units: units.map(unit => this.#unit(unit)),
+    }
+  }
+
+  #unit(unit: CatalogUnit): ServiceUnitInfo {
+    const { dn, components } = unit
+    const parts = this.#scene.partsOf({ unit: dn }).filter(part => isDoneNow(this.#scene, part))
+    const instances = [...new Set(parts.map(({ instance }) => instance))]
+    const readiness = readinessOf(this.#scene, unit)
+    return {
+      name: unit.unit.name,
+      dn,
+      node: unit.unit.node,
+      administrative: this.#admin(dn),
+      operational: this.#scene.unit(unit).isEnabled ? 'enabled' : 'disabled',
+      readiness,
+      presence: presenceOf(this.#scene, components),
+      assignments: instances.flatMap(instance => {
+        const ha = haStateOf(parts.filter(part => part.instance === instance))
+        return ha === undefined ? [] : { instance: nameInDn(instance), ha, since: this.since(`${dn} ${instance}`) }
+      }),
+      components: components.map(component => this.#component(component, readiness)),
+    }
+  }
+
+  #component(component: CatalogComponent, ofUnit: ReadinessState): ComponentInfo {
+    const { dn } = component
+    const { presence } = this.#scene.component(component)
+    const isEnabled = presence !== 'instantiation_failed' && presence !== 'termination_failed'
+    return {
+      name: component.component.name,
+      dn,
+      operational: isEnabled ? 'enabled' : 'disabled',
+      readiness: isEnabled ? ofUnit : 'out_of_service',
+      presence,
+      since: this.since(dn),
+      assignments: this.#scene.partsOf({ component: dn }).flatMap(part => {
+        const ha = isDoneNow(this.#scene, part) ? haStateOf([part]) : undefined
+        return ha === undefined ? [] : { instance: nameInDn(part.instance), part: part.part, ha }
+      }),
+    }
+  }
+
+  #instance({ dn, instance }: CatalogInstance, { dn: groupDn, group }: CatalogGroup): ServiceInstanceInfo {
+    const having = (ha: AmfHaState) => unitsWith(this.#scene, dn, ha).map(({ unit }) => unit.name)
+    const [active, standby] = [having('active'), having('standby')]
+    const wanted = wantedAssignments(group, instance)
+    const isFull = active.length >= wanted.active && standby.length >= wanted.standby
+    return {
+      name: instance.name,
+      dn,
+      group: nameInDn(groupDn),
+      administrative: this.#admin(dn),
+      assignment: active.length === 0 ? 'unassigned' : isFull ? 'fully_assigned' : 'partially_assigned',
+      since: this.since(dn),
+      active,
+      standby,
+    }
+  }
+}
+
+/** Units that do it now. */
+export function unitsWith(scene: Scene, instanceDn: string, ha: AmfHaState): readonly CatalogUnit[] {
+  const parts = scene.partsOf({ instance: instanceDn }).filter(part => isDoneNow(scene, part))
+  const units = [...new Set(parts.map(({ unit }) => unit))]
+  return units
+    .filter(dn => haStateOf(parts.filter(({ unit }) => unit === dn)) === ha)
+    .map(dn => scene.catalog.units.get(dn)!)
+}
+
+/** Of what one unit or component has of an instance. Undefined: nothing that was answered. */
+function haStateOf(parts: readonly PartState[]): AmfHaState | undefined {
+  if (parts.some(({ order }) => order?.to === 'quiesced' && order.isGraceful)) return 'quiescing'
+  const [{ state }] = parts as [PartState]
+  if (parts.every(part => part.state === state)) return state === 'none' ? undefined : state
+  return parts.some(part => part.state === 'quiesced') ? 'quiesced' : undefined
+}
+
+export function readinessOf(scene: Scene, unit: CatalogUnit): ReadinessState {
+  const admin = scene.adminOf(...unit.around)
+  const runs = unit.components.every(component => {
+    const { presence } = scene.component(component)
+    return !component.isPreinstantiable || presence === 'instantiated' || presence === 'restarting'
+  })
+  if (!runs || !scene.isFit(unit) || admin === 'locked') return 'out_of_service'
+  return admin === 'shutting_down' ? 'stopping' : 'in_service'
+}
+
+function presenceOf(scene: Scene, components: readonly CatalogComponent[]): Presence {
+  const all = components.map(component => scene.component(component).presence)
+  const some: readonly Presence[] = ['termination_failed', 'instantiation_failed', 'terminating', 'instantiating']
+  const found = some.find(presence => all.includes(presence))
+  if (found !== undefined) return found
+  if (all.every(presence => presence === 'restarting')) return 'restarting'
+  const own = components.filter(component => component.isPreinstantiable)
+  const counted = own.length === 0 ? components : own
+  const isOff = counted.some(component => scene.component(component).presence === 'uninstantiated')
+  return isOff ? 'uninstantiated' : 'instantiated'
+}
+
+/** `a` of `safSu=a,safSg=g`. */
+export function nameInDn(dn: string): string {
+  return /=([^,]*)/.exec(dn)?.[1] ?? dn
+}
+
+function dateOfMs(ms: number | undefined): Date | undefined {
+  return ms === undefined ? undefined : new Date(ms)
+}

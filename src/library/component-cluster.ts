@@ -1,0 +1,49 @@
+// The cluster as a component has it: that of the daemon on its host, or of the node inside the program that has started
+// the component. Of the latter, it has what programs share. In: environment. Out: a cluster handle.
+
+import { CsError } from '../base/cs-errors.js'
+import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'
+import { Cluster } from './cluster.js'
+import { connect } from './connect.js'
+import { keepHostSocket } from './coordination/backend/service-backend.js'
+import type { EngineLink, EngineListener } from './core/engine-connection.js'
+import { ClusterError } from './core/errors.js'
+
+export async function clusterOfComponent(): Promise<Cluster> {
+  const [, nodeId, path] = /^(\d+) (.+)$/.exec(process.env[NODE_VARIABLE] ?? '') ?? []
+  if (path === undefined) return connect()
+  const cluster = new Cluster(listener => new AgentLink(Number(nodeId), listener))
+  keepHostSocket(cluster, path)
+  return cluster
+}
+
+/** To a node that offers nothing but what programs share (node-sharing.ts). */
+class AgentLink implements EngineLink {
+  readonly engine = 'agent'
+  readonly nodeId: number
+  readonly configuredNodeIds: readonly number[]
+  readonly services = { timeoutMs: 0, connect: async () => refuse() }
+  readonly #listener: EngineListener
+
+  constructor(nodeId: number, listener: EngineListener) {
+    this.nodeId = nodeId
+    this.configuredNodeIds = [nodeId]
+    this.#listener = listener
+  }
+
+  open(): never {
+    return refuse()
+  }
+
+  async stop(): Promise<void> {
+    this.#listener.ended(undefined)
+  }
+}
+
+function refuse(): never {
+  throw new ClusterError(
+    CsError.NOT_SUPPORTED,
+    'a component of a node inside another program has locks, elections, maps and queues. For all else, ' +
+      'let that program do it, or use a daemon',
+  )
+}

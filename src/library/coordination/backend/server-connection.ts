@@ -1,0 +1,206 @@
+// A program's way to the host of shared services on its machine. In: commands. Out: their results. The program has a
+// copy of the service's state, to which it applies what the host tells it, in the same order; so it reads without
+// asking.
+
+import { connect, type Socket } from 'node:net'
+import { CsError } from '../../../base/cs-errors.js'
+import type { Cluster } from '../../cluster.js'
+import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
+import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
+import type { ReplicaState } from '../../replication/machine/types.js'
+import { WAITING_COMMANDS_MAX } from '../../replication/replicate.js'
+import type { OwnedMachine } from '../state/connections.js'
+import type { Owner } from '../state/tickets.js'
+import {
+  decodeFrame,
+  encodeFrame,
+  FrameReader,
+  HOST_FRAME_BYTES_MAX,
+  HOST_VERSION,
+  type HostFrame,
+  type ProgramFrame,
+} from './server-frames.js'
+import type { ServiceBackend } from './service-backend.js'
+
+export interface HostLinkOptions<Result> {
+  /** The link ends with it. */
+  readonly cluster: Cluster
+  readonly path: string
+  readonly service: string
+  readonly machine: OwnedMachine<Result>
+  /** The program is this owner from now on. Called once, before anything is applied. */
+  readonly welcomed: (self: Owner) => void
+  /** The machine has got a later state. */
+  readonly replaced: () => void
+  readonly changed: (state: ReplicaState) => void
+  /** Not called for a link that `open` has not returned: that rejects. */
+  readonly ended: (error: Error) => void
+}
+
+interface Waiting<Value> {
+  readonly resolve: (value: Value) => void
+  readonly reject: (error: unknown) => void
+}
+
+export class HostLink<Result> implements ServiceBackend<Result> {
+  readonly #options: HostLinkOptions<Result>
+  readonly #socket: Socket
+  readonly #frames = new FrameReader(HOST_FRAME_BYTES_MAX)
+  readonly #submitted = new Map<number, Waiting<Result>>()
+  readonly #syncs = new Map<number, Waiting<void>>()
+  #self: Owner | undefined
+  /** Number 0 opens the link. */
+  #last = -1
+  #closedBy: Error | undefined
+  state: ReplicaState = 'joining'
+
+  /**
+   * Undefined if there is no host at that place. 'ending': there is one that accepts programs and does not answer them,
+   * as the system does for a process that ends.
+   */
+  static async open<Result>(options: HostLinkOptions<Result>): Promise<HostLink<Result> | 'ending' | undefined> {
+    const link = new HostLink(options)
+    const isThere = await new Promise<boolean>(resolve => {
+      link.#socket.once('connect', () => resolve(true))
+      link.#socket.once('close', () => resolve(false))
+    })
+    if (!isThere) return undefined
+    try {
+      await link.#ask(link.#syncs, () => ({ kind: 'open', version: HOST_VERSION, service: options.service }))
+      return link
+    } catch (error) {
+      if (error instanceof ConnectionLostError && link.#closedBy === undefined) return 'ending'
+      throw error
+    }
+  }
+
+  private constructor(options: HostLinkOptions<Result>) {
+    this.#options = options
+    this.#socket = connect(options.path)
+    this.#socket.on('data', chunk => this.#take(chunk))
+    this.#socket.on('error', () => {})
+    this.#socket.on('close', () => this.#end())
+    options.cluster.once('end', this.#clusterEnded)
+  }
+
+  async submit(command: Uint8Array): Promise<Result> {
+    if (this.#submitted.size >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
+    if (command.length > MAX_GROUP_MESSAGE_BYTES) {
+      const words = `commands have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
+      throw callError(CsError.TOO_BIG, `the service of ${this.#options.service}`, words)
+    }
+    return this.#ask(this.#submitted, number => ({ kind: 'submit', number, command }))
+  }
+
+  sync(): Promise<void> {
+    return this.#ask(this.#syncs, number => ({ kind: 'sync', number }))
+  }
+
+  #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ProgramFrame): Promise<Value> {
+    if (this.state === 'closed') return Promise.reject(this.#endError)
+    const number = ++this.#last
+    return new Promise((resolve, reject) => {
+      waiting.set(number, { resolve, reject })
+      this.#send(frameOf(number))
+    })
+  }
+
+  #send(frame: ProgramFrame): void {
+    this.#socket.write(encodeFrame(frame))
+  }
+
+  #take(chunk: Uint8Array): void {
+    try {
+      for (const bytes of this.#frames.take(chunk)) {
+        const frame = decodeFrame(bytes)
+        if (frame !== undefined) this.#handle(frame as HostFrame)
+      }
+    } catch (error) {
+      // The copy may not be that of the others any more.
+      const words = `this program cannot follow the host of shared services: ${(error as Error).message}`
+      this.#close(new ConnectionLostError(words, { cause: error }))
+    }
+  }
+
+  #handle(frame: HostFrame): void {
+    const { machine, replaced } = this.#options
+    switch (frame.kind) {
+      case 'welcome':
+        this.#self = frame.self
+        this.#options.welcomed(frame.self)
+        machine.restore(frame.snapshot)
+        replaced()
+        this.state = 'readonly'
+        this.#settle(this.#syncs, 0)?.resolve()
+        break
+      case 'state':
+        machine.restore(frame.snapshot)
+        replaced()
+        break
+      case 'active':
+        this.#setState(frame.isActive ? 'active' : 'readonly')
+        break
+      case 'applied':
+        this.#apply(frame)
+        break
+      case 'left':
+        machine.left(frame.owners)
+        break
+      case 'synced':
+        this.#settle(this.#syncs, frame.number)?.resolve()
+        break
+      case 'failed':
+        this.#settle(this.#submitted, frame.number)?.reject(frame.error)
+        this.#settle(this.#syncs, frame.number)?.reject(frame.error)
+    }
+  }
+
+  #apply({ owner, number, command }: HostFrame & { kind: 'applied' }): void {
+    const isOwn = owner.nodeId === this.#self?.nodeId && owner.pid === this.#self.pid
+    const waiting = isOwn ? this.#settle(this.#submitted, number) : undefined
+    try {
+      const result = this.#options.machine.apply(command, owner)
+      waiting?.resolve(result)
+    } catch (error) {
+      // A machine that refuses a command refuses it everywhere.
+      waiting?.reject(error)
+    }
+  }
+
+  #settle<Value>(waiting: Map<number, Waiting<Value>>, number: number): Waiting<Value> | undefined {
+    const found = waiting.get(number)
+    waiting.delete(number)
+    return found
+  }
+
+  #setState(state: ReplicaState): void {
+    this.state = state
+    this.#options.changed(state)
+  }
+
+  get #endError(): Error {
+    return this.#closedBy ?? new ConnectionLostError('the host of shared services has ended')
+  }
+
+  #end(): void {
+    const wasOpen = this.state !== 'joining'
+    this.state = 'closed'
+    this.#options.cluster.off('end', this.#clusterEnded)
+    const error = this.#endError
+    for (const { reject } of [...this.#submitted.values(), ...this.#syncs.values()]) reject(error)
+    this.#submitted.clear()
+    this.#syncs.clear()
+    if (wasOpen) this.#options.ended(error)
+  }
+
+  /** `error`: why, if that was not the program's wish. */
+  readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
+    this.#close(error)
+  }
+
+  /** The host frees what this program has. */
+  #close(error: Error): void {
+    this.#closedBy ??= error
+    this.#socket.destroy()
+  }
+}

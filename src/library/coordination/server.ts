@@ -1,0 +1,239 @@
+// The host of shared services: one replica of each service for all programs of this machine. In: programs on a socket.
+// Out: the state of a service, and each change of it, in order; answers. The state outlives the programs, and a program
+// that ends loses what it had, at one place in the order. Which services there are, Applications says.
+
+import { randomInt } from 'node:crypto'
+import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
+import { connect, createServer, type Server, type Socket } from 'node:net'
+import { dirname } from 'node:path'
+import {
+  decodeFrame,
+  encodeFrame,
+  FrameReader,
+  HOST_VERSION,
+  type HostFrame,
+  PROGRAM_FRAME_BYTES_MAX,
+  type ProgramFrame,
+} from './backend/server-frames.js'
+import type { AnyServiceReplica, StateFollower } from './backend/service-replica.js'
+import { FIRST_CONNECTION } from './state/connections.js'
+import type { Owner } from './state/tickets.js'
+
+/** Half of the numbers, so that as many are left to count on. */
+const CONNECTION_STARTS = 2 ** 30
+/** What may wait for a program that does not read, beside the state that it begins with. */
+const UNREAD_BYTES_MAX = 256 << 20
+/** With so many commands or bytes on their way, no more are read from a program. The others do not wait for it. */
+const COMMANDS_AHEAD = 4096
+const BYTES_AHEAD = 16 << 20
+
+export interface SharingHostOptions {
+  readonly path: string
+  /** Of the socket: who may use the services. */
+  readonly mode: number
+  /** Undefined for a service that does not exist. */
+  readonly replicaOf: (service: string) => Promise<AnyServiceReplica | undefined>
+  readonly log: (line: string) => void
+}
+
+export class SharingHost {
+  readonly #options: SharingHostOptions
+  readonly #server: Server
+  readonly #programs = new Set<HostedProgram>()
+  /** Another host on this machine must not give the same numbers: its programs would be the same owners. */
+  #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
+
+  constructor(options: SharingHostOptions) {
+    this.#options = options
+    this.#server = createServer(socket => this.#accept(socket))
+  }
+
+  /** Resolves when programs can connect. Rejects if another host is there. */
+  async listen(): Promise<void> {
+    const { path, mode } = this.#options
+    // The system would say that it is forbidden.
+    if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
+    // A host that was killed leaves its socket behind.
+    if (existsSync(path) && !(await isServed(path))) rmSync(path)
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', reject)
+      this.#server.listen(path, resolve)
+    })
+    chmodSync(path, mode)
+  }
+
+  async close(): Promise<void> {
+    for (const program of this.#programs) program.end()
+    await new Promise(resolve => this.#server.close(resolve))
+  }
+
+  #accept(socket: Socket): void {
+    const program = new HostedProgram(socket, ++this.#lastConnection, this.#options)
+    this.#programs.add(program)
+    socket.on('close', () => this.#programs.delete(program))
+  }
+}
+
+/** True also for what is no socket, and for one that does not answer now: they are left alone. */
+export function isServed(path: string): Promise<boolean> {
+  return new Promise(resolve => {
+    const socket = connect(path, () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(code !== 'ECONNREFUSED' || !statSync(path, { throwIfNoEntry: false })?.isSocket()),
+    )
+  })
+}
+
+/** One program's use of one service. */
+class HostedProgram implements StateFollower {
+  readonly #socket: Socket
+  readonly #connection: number
+  readonly #options: SharingHostOptions
+  readonly #frames = new FrameReader(PROGRAM_FRAME_BYTES_MAX)
+  #replica: AnyServiceReplica | undefined
+  #isOpening = false
+  #stateBytes = 0
+  /** Commands of the program that are not committed yet. */
+  #commands = 0
+  #commandBytes = 0
+
+  constructor(socket: Socket, connection: number, options: SharingHostOptions) {
+    this.#socket = socket
+    this.#connection = connection
+    this.#options = options
+    socket.on('data', chunk => this.#take(chunk))
+    socket.on('error', () => {})
+    socket.on('close', () => this.#replica?.unfollow(this, connection))
+  }
+
+  end(): void {
+    this.#socket.destroy()
+  }
+
+  #take(chunk: Uint8Array): void {
+    try {
+      for (const bytes of this.#frames.take(chunk)) this.#handle(decodeFrame(bytes) as ProgramFrame | undefined)
+    } catch (error) {
+      this.#drop((error as Error).message)
+    }
+  }
+
+  #drop(reason: string): void {
+    this.#options.log(`A program was disconnected: ${reason}.`)
+    this.#socket.destroy()
+  }
+
+  #handle(frame: ProgramFrame | undefined): void {
+    if (frame?.kind === 'open') this.#open(frame)
+    else if (frame?.kind === 'begin') this.#begin(frame)
+    else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
+    else if (frame.kind === 'submit') {
+      this.#submit(this.#replica, frame)
+    } else if (frame.kind === 'sync') {
+      const { number } = frame
+      this.#replica.sync().then(
+        () => this.#send({ kind: 'synced', number }),
+        error => this.#fail(number, error),
+      )
+    }
+  }
+
+  /** The service may have no state yet, so nobody can open it. */
+  async #begin({ service }: ProgramFrame & { kind: 'begin' }): Promise<void> {
+    try {
+      const replica = await this.#serviceOf(service)
+      this.#send({ kind: 'begun', isNeeded: await replica.begin() })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
+  }
+
+  async #serviceOf(name: string): Promise<AnyServiceReplica> {
+    const replica = await this.#options.replicaOf(name)
+    if (replica === undefined) throw new Error(`there is no service '${name}'`)
+    return replica
+  }
+
+  async #submit(replica: AnyServiceReplica, { number, command }: ProgramFrame & { kind: 'submit' }): Promise<void> {
+    this.#count(1, command.length)
+    try {
+      await replica.submitFor(this.#connection, number, command)
+    } catch (error) {
+      // What the service itself refuses is refused by the program's copy, too, and before this.
+      this.#fail(number, error as Error)
+    }
+    this.#count(-1, -command.length)
+  }
+
+  #count(commands: number, bytes: number): void {
+    this.#commands += commands
+    this.#commandBytes += bytes
+    const isAhead = this.#commands >= COMMANDS_AHEAD || this.#commandBytes >= BYTES_AHEAD
+    if (isAhead && !this.#socket.isPaused()) this.#socket.pause()
+    else if (!isAhead && this.#socket.isPaused()) this.#socket.resume()
+  }
+
+  async #open({ version, service }: ProgramFrame & { kind: 'open' }): Promise<void> {
+    if (version !== HOST_VERSION) {
+      const reason = `it speaks version ${version} to the host, which speaks version ${HOST_VERSION}`
+      this.#fail(0, new Error(`the host of shared services has refused this program: ${reason}`))
+      this.#drop(reason)
+      return
+    }
+    if (this.#isOpening) {
+      this.#drop('it wants a second service on one connection')
+      return
+    }
+    this.#isOpening = true
+    try {
+      const replica = await this.#serviceOf(service)
+      await replica.open()
+      if (this.#socket.destroyed) return
+      this.#replica = replica
+      const self = { nodeId: replica.self.nodeId, pid: this.#connection }
+      this.#send({ kind: 'welcome', self, snapshot: replica.machine.snapshot() })
+      replica.follow(this)
+    } catch (error) {
+      this.#fail(0, error as Error)
+      this.#socket.end()
+    }
+  }
+
+  // What the replica tells.
+
+  applied(owner: Owner, number: number, command: Uint8Array): void {
+    this.#send({ kind: 'applied', owner, number, command })
+  }
+
+  left(owners: readonly Owner[]): void {
+    this.#send({ kind: 'left', owners })
+  }
+
+  replaced(snapshot: Uint8Array): void {
+    this.#send({ kind: 'state', snapshot })
+  }
+
+  activeChanged(isActive: boolean): void {
+    this.#send({ kind: 'active', isActive })
+  }
+
+  ended(): void {
+    this.#socket.end()
+  }
+
+  #fail(number: number, error: Error): void {
+    this.#send({ kind: 'failed', number, error })
+  }
+
+  #send(frame: HostFrame): void {
+    if (this.#socket.destroyed) return
+    if ('snapshot' in frame) this.#stateBytes = frame.snapshot.length
+    this.#socket.write(encodeFrame(frame))
+    const unreadMax = this.#stateBytes + UNREAD_BYTES_MAX
+    if (this.#socket.writableLength > unreadMax) this.#drop('it does not read what it is told')
+  }
+}

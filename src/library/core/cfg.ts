@@ -1,0 +1,177 @@
+// The configuration service for programs: state of links and nodes, reload, killing nodes, shutdown of the daemon
+// (spec: services 6). In: calls. Out: promises; questions whether the daemon may shut down.
+
+import { CsError } from '../../base/cs-errors.js'
+import {
+  CFG_REASON_LENGTH_MAX,
+  CfgRequest,
+  CfgResponse,
+  cfgKillRequest,
+  cfgNodeStatusRequest,
+  cfgRequest,
+  cfgWordRequest,
+  type NodeStatus,
+  type RingStatusText,
+  readCfgWord,
+  readNodeAddresses,
+  readNodeStatus,
+  readRingStatus,
+  ShutdownFlag,
+} from '../../base/wire/cfg-ipc.js'
+import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
+import { formatIp } from '../../engine/config/ip.js'
+import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './arguments.js'
+import { type ClusterError, callError } from './errors.js'
+import { EventStream, type Tracking } from './event-stream.js'
+import { type ServiceAccess, ServiceLink } from './service-client.js'
+
+/**
+ * `request`: programs that follow shutdowns may refuse. `regardless`: they are asked, but cannot refuse. `immediate`:
+ * they are not asked.
+ */
+export type ShutdownKind = keyof typeof ShutdownFlag
+
+/** A request to shut down this host's daemon. A program that does not reply in time (5 s by default) refuses. */
+export interface ShutdownQuestion {
+  readonly kind: ShutdownKind
+  /** Rejects with ACCESS if the request has already been decided. */
+  reply(agree: boolean): Promise<void>
+}
+
+export class ClusterConfiguration {
+  readonly #link: ServiceLink
+  #questions: EventStream<ShutdownQuestion> | undefined
+
+  /** Made by `connect`. */
+  constructor(access: ServiceAccess) {
+    this.#link = new ServiceLink('cfg', access, {
+      event: (buf, off, len) => this.#asked(buf, off, len),
+      lost: error => this.#questions?.end(error),
+    })
+  }
+
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
+  connect(): Promise<void> {
+    return this.#link.open()
+  }
+
+  async localNodeId(): Promise<number> {
+    const answer = await this.#bare(CfgRequest.localGet, 'asking for the node id')
+    return sound(readCfgWord(answer, 0, answer.length), 'asking for the node id')
+  }
+
+  /** The links of this node: number, address and a text about their state; with knet, the state per node. */
+  async ringStatus(): Promise<readonly RingStatusText[]> {
+    const what = 'asking for the state of the links'
+    return sound(readRingStatus(await this.#bare(CfgRequest.ringStatusGet, what)), what)
+  }
+
+  /** The state of a node as seen from this one. Rejects with FAILED_OPERATION if knet does not know the node. */
+  async nodeStatus(nodeId: number): Promise<NodeStatus> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    const what = `asking for the state of node ${nodeId}`
+    return sound(readNodeStatus(await this.#link.call(what, cfgNodeStatusRequest(nodeId))), what)
+  }
+
+  /** The addresses of a node, one per link; by default of this node. Rejects with NOT_EXIST if it is unknown. */
+  async addresses(nodeId = 0): Promise<readonly string[]> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    const what = `asking for the addresses of node ${nodeId}`
+    return sound(readNodeAddresses(await this.#word(CfgRequest.getNodeAddresses, nodeId, what)), what).map(formatIp)
+  }
+
+  /**
+   * Makes every node reload its configuration file. Resolves when this node has done so; rejects with INVALID_PARAM if
+   * its file is invalid.
+   */
+  async reload(): Promise<void> {
+    await this.#bare(CfgRequest.reloadConfig, 'reloading the configuration')
+  }
+
+  /**
+   * Redundant rings of the wire generations 1.4 and 2.4: all nodes use all rings again. A ring that is still broken
+   * becomes FAULTY again. Rejects with NOT_SUPPORTED if the cluster has links, which recover by themselves.
+   */
+  async reenableRings(): Promise<void> {
+    await this.#bare(CfgRequest.ringReenable, 're-enabling the rings')
+  }
+
+  async reopenLogFiles(): Promise<void> {
+    await this.#bare(CfgRequest.reopenLogFiles, 'reopening the log files')
+  }
+
+  /**
+   * Kills the daemon of a node at once; it logs `reason`. Rejects with NOT_EXIST if the node is not a member.
+   */
+  async kill(nodeId: number, reason: string): Promise<void> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    checkText('reason', reason)
+    const bytes = new TextEncoder().encode(reason)
+    if (bytes.length > CFG_REASON_LENGTH_MAX) {
+      const limit = `the reason has at most ${CFG_REASON_LENGTH_MAX} bytes, not ${bytes.length}`
+      throw callError(CsError.NAME_TOO_LONG, `killing node ${nodeId}`, limit)
+    }
+    await this.#link.call(`killing node ${nodeId}`, cfgKillRequest(nodeId, bytes))
+  }
+
+  /**
+   * Shuts down the daemon of this host. Rejects with BUSY if a program refuses, with EXIST if another shutdown request
+   * is pending, and with ConnectionLostError if the daemon stops before it replies.
+   */
+  async tryShutdown(kind: ShutdownKind = 'request'): Promise<void> {
+    checkWord('kind', kind, Object.keys(ShutdownFlag))
+    await this.#word(CfgRequest.tryShutdown, ShutdownFlag[kind], 'asking for shutdown')
+  }
+
+  /**
+   * From now on this program is asked before the daemon shuts down, except for its own requests. One tracking at a
+   * time.
+   */
+  async trackShutdown(): Promise<Tracking<ShutdownQuestion>> {
+    if (this.#questions !== undefined) throw callError(CsError.EXIST, 'following shutdowns')
+    const stream = new EventStream<ShutdownQuestion>('following shutdowns', async () => {
+      if (this.#questions === stream) this.#questions = undefined
+      await this.#bare(CfgRequest.trackStop, 'the end of following shutdowns')
+    })
+    this.#questions = stream
+    try {
+      await this.#word(CfgRequest.trackStart, 0, 'following shutdowns')
+    } catch (error) {
+      this.#questions = undefined
+      throw error
+    }
+    return stream
+  }
+
+  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  close(error?: ClusterError): void {
+    this.#questions?.end(error)
+    this.#questions = undefined
+    this.#link.close(error)
+  }
+
+  #asked(buf: Uint8Array, off: number, len: number): void {
+    if (readS32(buf, off, HOST_LITTLE_ENDIAN) !== CfgResponse.testShutdown) return
+    const flags = readCfgWord(buf, off, len)
+    this.#questions?.push({
+      kind: flags === ShutdownFlag.regardless ? 'regardless' : 'request',
+      reply: async agree => {
+        checkBoolean('agree', agree)
+        await this.#word(CfgRequest.replyToShutdown, agree ? 1 : 0, 'answering about shutdown')
+      },
+    })
+  }
+
+  #bare(id: number, what: string): Promise<Uint8Array> {
+    return this.#link.call(what, cfgRequest(id))
+  }
+
+  #word(id: number, word: number, what: string): Promise<Uint8Array> {
+    return this.#link.call(what, cfgWordRequest(id, word))
+  }
+}
+
+function sound<T>(answer: T | undefined, what: string): T {
+  if (answer === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+  return answer
+}

@@ -1,0 +1,319 @@
+// The daemon's maps for programs: the configuration map and the stats map, with typed values (spec: services 7). In:
+// calls. Out: promises of values, iterators, changes.
+
+import { CsError } from '../../base/cs-errors.js'
+import {
+  CMAP_KEY_LENGTH_MAX,
+  CMAP_TRACK_PREFIX,
+  type CmapEntry,
+  CmapMapId,
+  type CmapRawValue,
+  CmapRequest,
+  CmapType,
+  cmapAdjustRequest,
+  cmapDeleteRequest,
+  cmapGetRequest,
+  cmapHandleRequest,
+  cmapIterationRequest,
+  cmapMapRequest,
+  cmapSetRequest,
+  cmapTrackRequest,
+  readCmapGetAnswer,
+  readCmapHandleAnswer,
+  readCmapIterNextAnswer,
+  readCmapNotify,
+} from '../../base/wire/cmap-ipc.js'
+import { textLength } from '../../base/wire/text.js'
+import {
+  isKeyName,
+  isMapValue,
+  KEY_LENGTH_MAX,
+  KEY_LENGTH_MIN,
+  type MapValue,
+  VALUE_LENGTH_MAX,
+} from '../../engine/config/map.js'
+import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../engine/services/cmap/limits.js'
+import { readValue, typeNumber, valueLength, writeValue } from '../../engine/services/cmap/value-bytes.js'
+import {
+  type Bytes,
+  bytesOf,
+  checkObject,
+  checkOptions,
+  checkText,
+  checkWhole,
+  checkWord,
+  wrongArgument,
+} from './arguments.js'
+import { ClusterError, callError } from './errors.js'
+import { EventStream, type Tracking } from './event-stream.js'
+import { callOn, type ServiceAccess, ServiceLink } from './service-client.js'
+
+/** A change of a key. */
+export interface MapChange {
+  readonly key: string
+  readonly event: 'add' | 'modify' | 'delete'
+  /** Undefined for a new key, and in the stats map, which does not report old values. */
+  readonly before: MapValue | undefined
+  /** Undefined for a deleted key. */
+  readonly after: MapValue | undefined
+}
+
+/** A value to be written: as it is read, but binary values may come as any bytes. */
+export type MapInput = MapValue | { readonly type: 'bin'; readonly value: Bytes }
+
+export interface TrackOptions {
+  /** Follow all keys that start with the given key; with an empty key, all keys. */
+  readonly prefix?: boolean
+  /** The kinds of changes to report; all by default. */
+  readonly events?: readonly MapChange['event'][]
+}
+
+const EVENT_BITS: Readonly<Record<MapChange['event'], number>> = { delete: 1, modify: 2, add: 4 }
+const EVENTS = Object.keys(EVENT_BITS) as MapChange['event'][]
+
+/** Values of up to this number of bytes are fetched with one request. Most values are shorter. */
+const ROOM = 512
+const INSTANCE_BYTES = 8
+const MAP_TYPES = Object.keys(CmapType).filter(type => type !== 'none')
+/** Limits of a daemon, which its answers do not name. */
+const KEYS_LIMIT = { [CsError.NO_MEMORY]: `the map has ${PROGRAM_KEYS_MAX} keys, its limit` }
+const TRACKERS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} trackers, its limit` }
+const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} iterators, its limit` }
+/** Steps are signed, of 32 bits. */
+const STEP_MAX = 0x7fffffff
+
+export class ConfigurationMap {
+  readonly #link: ServiceLink
+  readonly #trackings = new Map<number, EventStream<MapChange>>()
+  #serial = 0
+
+  /** Created by `connect`. */
+  constructor(map: keyof typeof CmapMapId, access: ServiceAccess) {
+    this.#link = new ServiceLink(
+      'cmap',
+      access,
+      {
+        event: (buf, off, len) => this.#changed(buf, off, len),
+        lost: error => {
+          for (const stream of this.#trackings.values()) stream.end(error)
+        },
+      },
+      async connection => {
+        await callOn(connection, 'choosing a map', cmapMapRequest(CmapMapId[map]), access.timeoutMs)
+      },
+    )
+  }
+
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
+  connect(): Promise<void> {
+    return this.#link.open()
+  }
+
+  /** The value of a key; undefined if the key does not exist. */
+  async get(key: string): Promise<MapValue | undefined> {
+    checkKey(key)
+    for (let room = ROOM; ; ) {
+      try {
+        const answer = readCmapGetAnswer(await this.#link.call(`get ${key}`, cmapGetRequest(key, room)))
+        if (answer === undefined) throw callError(CsError.MESSAGE_ERROR, `get ${key}`)
+        if (room > 0) return received(key, answer)
+        room = answer.length
+        // It may have grown since, or shrunk to nothing.
+        if (room === 0) return received(key, answer)
+      } catch (error) {
+        if (isCode(error, CsError.NOT_EXIST)) return undefined
+        // Too little room: its length is asked for.
+        if (!isCode(error, CsError.INVALID_PARAM) || room === 0) throw error
+        room = 0
+      }
+    }
+  }
+
+  /**
+   * Writes a value; the type of an existing key may change. Rejects with ACCESS if programs may not write the key,
+   * NAME_TOO_LONG for an invalid key, INVALID_PARAM for a value that does not match its type.
+   */
+  async set(key: string, value: MapInput): Promise<void> {
+    checkKey(key)
+    const stored = typedValue(value)
+    if (!isMapValue(stored)) throw callError(CsError.INVALID_PARAM, `set ${key}`, valueLimit(stored))
+    await this.#link.call(`set ${key}`, cmapSetRequest(key, typeNumber(stored), storable(stored)), KEYS_LIMIT)
+  }
+
+  /** Deletes a key. Rejects with NOT_EXIST if it does not exist, ACCESS if programs may not delete it. */
+  async delete(key: string): Promise<void> {
+    checkKey(key)
+    await this.#link.call(`delete ${key}`, cmapDeleteRequest(key))
+  }
+
+  /** Adds one to an integer; it wraps at the width of its type. */
+  inc(key: string): Promise<void> {
+    return this.adjust(key, 1)
+  }
+
+  dec(key: string): Promise<void> {
+    return this.adjust(key, -1)
+  }
+
+  /** Adds to an integer. Rejects with NOT_EXIST, ACCESS, or INVALID_PARAM if the value is not an integer. */
+  async adjust(key: string, step: number): Promise<void> {
+    checkKey(key)
+    checkWhole('step', step, -STEP_MAX - 1, STEP_MAX)
+    await this.#link.call(`adjust ${key}`, cmapAdjustRequest(key, step))
+  }
+
+  /** Keys that start with `prefix`, in byte order. Keys that are added or deleted meanwhile may or may not appear. */
+  async *keys(prefix = ''): AsyncGenerator<string, void, undefined> {
+    for await (const { key } of this.#iterate(prefix)) yield key
+  }
+
+  /** Keys and values. */
+  async *entries(prefix = ''): AsyncGenerator<readonly [string, MapValue], void, undefined> {
+    for await (const { key } of this.#iterate(prefix)) {
+      const value = await this.get(key)
+      if (value !== undefined) yield [key, value]
+    }
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<readonly [string, MapValue], void, undefined> {
+    return this.entries()
+  }
+
+  /**
+   * Follows the changes of a key, or of all keys with a prefix. Resolves when the tracking has started; the key need
+   * not exist. The stats map reports changed values for single keys only. For a prefix it reports only added and
+   * deleted keys: ask for the events add and delete there.
+   */
+  async track(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
+    if (key !== '') checkKey(key)
+    checkOptions(options, { events: checkEvents })
+    const { prefix = false, events = EVENTS } = options
+    const mask = events.reduce((bits, event) => bits | EVENT_BITS[event], prefix ? CMAP_TRACK_PREFIX : 0)
+    const serial = ++this.#serial
+    const instance = new Uint8Array(INSTANCE_BYTES)
+    new DataView(instance.buffer).setUint32(0, serial, true)
+    const what = `tracking ${key === '' ? 'all keys' : key}`
+    let handle: Uint8Array | undefined
+    const stream = new EventStream<MapChange>(what, async () => {
+      if (handle === undefined) return
+      await this.#link.call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle))
+      this.#trackings.delete(serial)
+    })
+    this.#trackings.set(serial, stream)
+    try {
+      const request = cmapTrackRequest(key, mask, instance)
+      handle = readCmapHandleAnswer(await this.#link.call(what, request, TRACKERS_LIMIT))
+    } catch (error) {
+      this.#trackings.delete(serial)
+      throw error
+    }
+    return stream
+  }
+
+  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  close(error?: ClusterError): void {
+    for (const stream of this.#trackings.values()) stream.end(error)
+    this.#trackings.clear()
+    this.#link.close(error)
+  }
+
+  async *#iterate(prefix: string): AsyncGenerator<CmapEntry, void, undefined> {
+    checkText('prefix', prefix)
+    if (prefix.length > CMAP_KEY_LENGTH_MAX)
+      throw callError(CsError.NAME_TOO_LONG, `iterating over ${prefix}`, keyLimit(prefix))
+    const what = `iterating over '${prefix}'`
+    const handle = readCmapHandleAnswer(await this.#link.call(what, cmapIterationRequest(prefix), ITERATORS_LIMIT))
+    if (handle === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+    try {
+      const next = cmapHandleRequest(CmapRequest.iterNext, handle)
+      for (;;) {
+        const entry = readCmapIterNextAnswer(await this.#link.call(what, next))
+        if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+        yield entry
+      }
+    } catch (error) {
+      if (!isCode(error, CsError.NO_SECTIONS)) throw error
+    } finally {
+      await this.#link.call(what, cmapHandleRequest(CmapRequest.iterFinalize, handle)).catch(() => {})
+    }
+  }
+
+  #changed(buf: Uint8Array, off: number, len: number): void {
+    const change = readCmapNotify(buf, off, len)
+    if (change === undefined) return
+    const { instance, key, before, after } = change
+    const stream = this.#trackings.get(new DataView(instance.buffer).getUint32(0, true))
+    const event = EVENTS.find(name => EVENT_BITS[name] === change.event)
+    if (stream === undefined || event === undefined) return
+    stream.push({
+      key,
+      event,
+      before: typed(before),
+      after: typed(after),
+    })
+  }
+}
+
+/** The daemon checks only the names of new keys, so names that do not fit the request are rejected here. */
+function checkKey(key: string): void {
+  checkText('key', key)
+  if (key.length > CMAP_KEY_LENGTH_MAX || !isKeyName(key))
+    throw callError(CsError.NAME_TOO_LONG, `'${key}' is not a valid key`, keyLimit(key))
+}
+
+function keyLimit(key: string): string {
+  const length = textLength(key)
+  return length < KEY_LENGTH_MIN || length > KEY_LENGTH_MAX
+    ? `names of keys have ${KEY_LENGTH_MIN} to ${KEY_LENGTH_MAX} bytes, not ${length}`
+    : 'names of keys consist of letters, digits and . _ - / :'
+}
+
+/** Why a value that suits its type is refused. */
+function valueLimit(value: MapValue): string {
+  const { type } = value
+  if (type !== 'str' && type !== 'bin') return `${value.value} is out of range for the type '${type}'`
+  const length = type === 'str' ? textLength(value.value) : value.value.length
+  return length > VALUE_LENGTH_MAX
+    ? `values have at most ${VALUE_LENGTH_MAX} bytes, not ${length}`
+    : 'texts must not contain NUL'
+}
+
+/** The value, if what it holds suits its type; binary values may come as any bytes. Ranges are checked elsewhere. */
+function typedValue(value: MapInput): MapValue {
+  checkObject('value', value)
+  checkWord('value.type', value.type, MAP_TYPES)
+  const { type } = value
+  if (type === 'bin') return { type, value: bytesOf('value.value', value.value) }
+  const wanted = type === 'str' ? 'string' : type === 'i64' || type === 'u64' ? 'bigint' : 'number'
+  if (typeof value.value !== wanted)
+    throw wrongArgument('value.value', `a ${wanted} for the type '${type}'`, value.value)
+  return value
+}
+
+function checkEvents(name: string, events: unknown): void {
+  if (!Array.isArray(events)) throw wrongArgument(name, 'an array', events)
+  for (const event of events) checkWord(`${name}[]`, event, EVENTS)
+}
+
+/** The bytes that the daemon expects: a text without its terminating NUL. */
+function storable(value: MapValue): Uint8Array {
+  const bytes = new Uint8Array(valueLength(value))
+  writeValue(value, bytes, 0)
+  return value.type === 'str' ? bytes.subarray(0, -1) : bytes
+}
+
+/** Type 0 is that of keys without a value. */
+function received(key: string, { type, bytes }: CmapRawValue): MapValue {
+  if (type === CmapType.none) return { type: 'bin', value: new Uint8Array(0) }
+  const value = typed({ type, bytes })
+  if (value === undefined) throw callError(CsError.MESSAGE_ERROR, `get ${key}`)
+  return value
+}
+
+function typed({ type, bytes }: CmapRawValue): MapValue | undefined {
+  return readValue(type, bytes, 0, bytes.length)
+}
+
+function isCode(error: unknown, code: number): boolean {
+  return error instanceof ClusterError && error.number === code
+}

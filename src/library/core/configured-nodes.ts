@@ -1,0 +1,98 @@
+// The nodes of the configuration, and those of them that keep what programs share (`shared_state`). In: the
+// configuration map of this node, and word of its changes. Out: both lists as of now. Must not know: replicas.
+
+import type { Cluster } from '../cluster.js'
+import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
+
+/** Lists stay the same objects until they change. */
+export interface NodeLists {
+  readonly nodes: readonly number[]
+  /** Those that vote on shared state. */
+  readonly voters: readonly number[]
+}
+
+const known = new WeakMap<Cluster, Promise<ConfiguredNodes>>()
+
+export class ConfiguredNodes {
+  readonly #cluster: Cluster
+  #lists: NodeLists | undefined
+  #isLoading = false
+  #isStale = false
+  /** By what they are for. */
+  readonly #waiting = new Map<string, () => void>()
+
+  private constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** One for all replicas of this program, until the cluster is closed. Never rejects. */
+  static of(cluster: Cluster): Promise<ConfiguredNodes> {
+    const nodes = known.get(cluster) ?? new ConfiguredNodes(cluster).#start()
+    known.set(cluster, nodes)
+    return nodes
+  }
+
+  /** Undefined as long as the map could not be read. */
+  get lists(): NodeLists | undefined {
+    return this.#lists
+  }
+
+  /** Acts once this node votes: now, if it does or if that is not known. `purpose`: waits once. */
+  whenVoting(purpose: string, act: () => void): void {
+    if (this.#isVoting) act()
+    else this.#waiting.set(purpose, act)
+  }
+
+  get #isVoting(): boolean {
+    return this.#lists?.voters.includes(this.#cluster.nodeId) ?? true
+  }
+
+  async #start(): Promise<this> {
+    const changes = await this.#cluster.cmap.track(NODE_LIST, { prefix: true }).catch(() => undefined)
+    await this.#load()
+    const follow = async () => {
+      for await (const _ of changes ?? []) this.#load()
+    }
+    follow().catch(() => {})
+    return this
+  }
+
+  /** Never rejects: without an answer, the last lists stay. */
+  async #load(): Promise<void> {
+    this.#isStale = true
+    if (this.#isLoading) return
+    this.#isLoading = true
+    while (this.#isStale) {
+      this.#isStale = false
+      await this.#read().catch(() => {})
+    }
+    this.#isLoading = false
+  }
+
+  /** A reload may come between two keys, so the map has to say the same twice. */
+  async #read(): Promise<void> {
+    let before: string | undefined = ''
+    for (;;) {
+      const lists = await this.#readOnce()
+      const text: string | undefined = JSON.stringify(lists)
+      if (text !== before) {
+        before = text
+        continue
+      }
+      if (lists !== undefined && text !== JSON.stringify(this.#lists)) this.#lists = lists
+      break
+    }
+    if (!this.#isVoting) return
+    for (const act of this.#waiting.values()) act()
+    this.#waiting.clear()
+  }
+
+  /** Undefined when a node has no id. */
+  async #readOnce(): Promise<NodeLists | undefined> {
+    const nodes = await readNodeKeys(this.#cluster.cmap)
+    if (nodes.length === 0 || !nodes.every(node => node.has('nodeid'))) return undefined
+    const idOf = (node: NodeKeys) => Number(node.get('nodeid'))
+    const sorted = nodes.toSorted((a, b) => idOf(a) - idOf(b))
+    return { nodes: sorted.map(idOf), voters: sorted.filter(node => node.get('shared_state') !== 'no').map(idOf) }
+  }
+}

@@ -1,0 +1,91 @@
+// The events of a tracking, in order, for one consumer. In: events. Out: an async iterator. Unread events wait, up to a
+// limit; beyond it the stream ends with an error.
+
+import { CsError } from '../../base/cs-errors.js'
+import { ClosedError, ClusterError } from './errors.js'
+import { UnreadEvents } from './unread-events.js'
+
+/** Maximum number of unread events. */
+export const STREAM_EVENTS_MAX = 65_536
+/** What they may take up, without the largest one. */
+const STREAM_BYTES_MAX = 64 << 20
+
+interface Unread {
+  readonly event: unknown
+  readonly bytes: number
+}
+
+/** An ordered sequence of events that continues until it is stopped. */
+export interface Tracking<Event> extends AsyncIterable<Event> {
+  /** Stops the tracking; earlier events can still be read. */
+  stop(): Promise<void>
+}
+
+export class EventStream<Event> implements Tracking<Event> {
+  readonly #what: string
+  readonly #onStop: () => Promise<void>
+  /** Untyped, so that a stream of texts is also one of unknown events. */
+  readonly #events = new UnreadEvents<Unread>(({ bytes }) => bytes)
+  #first: Iterator<Event> | undefined
+  #over: { readonly error: Error | undefined } | undefined
+  #iterating = false
+  #wake: (() => void) | undefined
+  #stopping: Promise<void> | undefined
+
+  /** `onStop` informs the daemon. It is called once, also if the consumer is too slow. */
+  constructor(what: string, onStop: () => Promise<void>) {
+    this.#what = what
+    this.#onStop = onStop
+  }
+
+  /** `bytes`: how much memory it takes up, if that is worth counting. */
+  push(event: Event, bytes = 0): void {
+    if (this.#over !== undefined) return
+    this.#events.push({ event, bytes })
+    if (this.#events.length > STREAM_EVENTS_MAX || this.#events.bytes > STREAM_BYTES_MAX) {
+      this.end(new ClusterError(CsError.NO_RESOURCES, `${this.#what} has ended: too many events were left unread`))
+      this.stop().catch(() => {})
+    }
+    this.#wake?.()
+  }
+
+  /** These come before all others, each when the program is ready for it: they do not count as unread. */
+  beginWith(events: Iterable<Event>): void {
+    this.#first = events[Symbol.iterator]()
+  }
+
+  /** Ends the stream; with an error if the program did not stop it. */
+  end(error: Error | undefined): void {
+    this.#over ??= { error: error instanceof ClosedError ? undefined : error }
+    this.#wake?.()
+  }
+
+  stop(): Promise<void> {
+    // What the daemon tells before it knows still comes.
+    this.#stopping ??= this.#onStop().finally(() => this.end(undefined))
+    return this.#stopping
+  }
+
+  /** Events in order. One iterator at a time; leaving the loop does not stop the tracking. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Event, void, undefined> {
+    if (this.#iterating) throw new ClusterError(CsError.BUSY, `the events of ${this.#what} are already being read`)
+    this.#iterating = true
+    try {
+      for (;;) {
+        const first = this.#first?.next()
+        if (first?.done === true) this.#first = undefined
+        const unread = first?.done === false ? { event: first.value } : this.#events.shift()
+        if (unread !== undefined) yield unread.event as Event
+        else if (this.#over === undefined) {
+          await new Promise<void>(resolve => {
+            this.#wake = resolve
+          })
+          this.#wake = undefined
+        } else if (this.#over.error !== undefined) throw this.#over.error
+        else return
+      }
+    } finally {
+      this.#iterating = false
+    }
+  }
+}

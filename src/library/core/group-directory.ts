@@ -1,0 +1,82 @@
+// Who is in which group, cluster-wide, as the daemon of this host knows it (spec: services 2.4, 2.9). In: questions.
+// Out: names and members, as of one moment.
+
+import { CsError } from '../../base/cs-errors.js'
+import {
+  CpgRequest,
+  iterationHandleRequest,
+  iterationRequest,
+  membershipRequest,
+  readIterationEntry,
+  readIterationHandle,
+  readMembership,
+} from '../../base/wire/cpg-ipc.js'
+import { readText, textBytes } from '../../base/wire/text.js'
+import { ITERATIONS_MAX } from '../../engine/services/cpg/library.js'
+import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
+import { checkText } from './arguments.js'
+import { ClusterError, callError } from './errors.js'
+import type { GroupMember, Member } from './events.js'
+import { toMember } from './events.js'
+import { type ServiceAccess, ServiceLink } from './service-client.js'
+
+/** What an iteration goes over. */
+const Iteration = { NAMES: 1, ALL: 3 } as const
+
+const ITERATIONS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${ITERATIONS_MAX} iterations, its limit` }
+
+export class GroupDirectory {
+  readonly #link: ServiceLink
+
+  constructor(access: ServiceAccess) {
+    this.#link = new ServiceLink('cpg', access)
+  }
+
+  /** Connects now, and not at the first call. Rejects with ConnectionError. */
+  connect(): Promise<void> {
+    return this.#link.open()
+  }
+
+  async groups(): Promise<readonly string[]> {
+    return (await this.#iterate(Iteration.NAMES)).map(({ group }) => group)
+  }
+
+  processes(): Promise<readonly GroupMember[]> {
+    return this.#iterate(Iteration.ALL)
+  }
+
+  async members(group: string): Promise<readonly Member[]> {
+    checkText('name', group)
+    const name = textBytes(group)
+    if (name.length > CPG_MAX_NAME_LENGTH) {
+      const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${name.length}`
+      throw callError(CsError.NAME_TOO_LONG, `the members of '${group}'`, limit)
+    }
+    return readMembership(await this.#link.call(`the members of '${group}'`, membershipRequest(name))).map(toMember)
+  }
+
+  close(error?: ClusterError): void {
+    this.#link.close(error)
+  }
+
+  async #iterate(type: number): Promise<GroupMember[]> {
+    const what = 'iterating over groups'
+    const request = iterationRequest(new Uint8Array(0), type)
+    const handle = readIterationHandle(await this.#link.call(what, request, ITERATIONS_LIMIT))
+    const found: GroupMember[] = []
+    try {
+      const next = iterationHandleRequest(CpgRequest.iterationNext, handle)
+      for (;;) {
+        const entry = readIterationEntry(await this.#link.call(what, next))
+        if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+        const { group, nodeId, pid } = entry
+        found.push({ group: readText(group, 0, group.length), nodeId, pid })
+      }
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.number !== CsError.NO_SECTIONS) throw error
+    } finally {
+      await this.#link.call(what, iterationHandleRequest(CpgRequest.iterationFinalize, handle)).catch(() => {})
+    }
+    return found
+  }
+}

@@ -1,0 +1,363 @@
+// A process's membership in a closed process group: one stream of messages and membership changes, in the order that
+// all members see, taken by an async iterator or a callback; and sending. In: events from the channel to the node; out:
+// requests to it. What is not taken waits in the channel or behind it; when it is too much, the membership ends.
+
+import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { Fifo } from '../../base/fifo.js'
+import { JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
+import { textBytes } from '../../base/wire/text.js'
+import {
+  CPG_DELIVER_INITIAL_TOTEM_CONF,
+  CPG_MAX_NAME_LENGTH,
+  CPG_MEMBERS_MAX,
+} from '../../engine/services/cpg/types.js'
+import { type Bytes, bytesOf, checkBoolean, checkFunction, checkOptions, checkText, checkWord } from './arguments.js'
+import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
+import { callProgram } from './callbacks.js'
+import type { EngineLink } from './engine-connection.js'
+import {
+  ClosedError,
+  ClusterError,
+  callError,
+  DeliveryUnknownError,
+  NotJoinedError,
+  QueueFullError,
+  SlowConsumerError,
+  serviceError,
+} from './errors.js'
+import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
+import type { ChannelEnd, MemberChannel } from './member-connection.js'
+
+interface EventOptions<Event> {
+  /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
+  readonly onEvent?: (event: Event) => void
+  /** With `onEvent`: called at the end; with an error if the membership did not end by `leave` or `close`. */
+  readonly onEnd?: (error: Error | undefined) => void
+  /**
+   * Others got a long message of this member, and this process did not: it joined while the message was under way.
+   * Called between the events before and after the message.
+   */
+  readonly onMissed?: (from: Member) => void
+}
+
+export interface JoinOptions extends EventOptions<GroupEvent> {
+  /** Events come as soon as their place in the order is known. */
+  readonly delivery?: 'agreed'
+}
+
+export interface SafeJoinOptions extends EventOptions<SafeGroupEvent> {
+  /** Events come when every node of the ring has them. A daemon of C corosync cannot tell. */
+  readonly delivery: 'safe'
+}
+
+export interface SendOptions {
+  /** `send` resolves when every node of the ring has the message. A daemon of C corosync cannot tell. */
+  readonly safe?: boolean
+}
+
+const SAFE_LIMIT = 'this daemon, of C corosync or an older corosync-ts, does not tell what every node has'
+const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
+
+/** Number of events passed to a callback in a row before other work of the thread gets a turn. */
+const EVENTS_PER_TURN = 512
+
+export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIterable<Event> {
+  readonly name: string
+  readonly #nameBytes: Uint8Array
+  readonly #link: EngineLink
+  readonly #options: EventOptions<SafeGroupEvent>
+  readonly #isSafe: boolean
+  readonly #channel: MemberChannel
+  /** Events that arrived while joining, not yet passed to the program. */
+  readonly #early = new Fifo<SafeGroupEvent>()
+  /** Came before the membership, and may come again right after it. */
+  #earlyRing: RingEvent | undefined
+  #state: 'joining' | 'joined' | 'leaving' | 'ended' = 'joining'
+  #members: readonly Member[] = []
+  /** Why the membership ended, if the program did not end it. */
+  #endError: Error | undefined
+  /** The engine has stopped or the membership was abandoned: no more events arrive in the channel. */
+  #cut = false
+  #iterating = false
+  #scheduled = false
+  /** Messages whose senders wait until every node has them. */
+  #safeSends = 0
+  /** The program has called `leave`. */
+  #left = false
+  /** Wakes the iterator, or a pending `join` or `leave`. */
+  #wake: (() => void)[] = []
+
+  /** Created by `cluster.cpg.join`. */
+  constructor(link: EngineLink, name: string, options: JoinOptions | SafeJoinOptions) {
+    checkText('name', name)
+    checkOptions(options, {
+      onEvent: checkFunction,
+      onEnd: checkFunction,
+      onMissed: checkFunction,
+      delivery: checkDelivery,
+    })
+    this.name = name
+    this.#nameBytes = textBytes(name)
+    if (this.#nameBytes.length > CPG_MAX_NAME_LENGTH) {
+      const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${this.#nameBytes.length}`
+      throw callError(CsError.NAME_TOO_LONG, `joining '${name}'`, limit)
+    }
+    this.#link = link
+    // Those of agreed delivery never get the events that their type lacks.
+    this.#options = options as EventOptions<SafeGroupEvent>
+    this.#isSafe = options.delivery === 'safe'
+    this.#channel = link.open()
+  }
+
+  /** All members of the group, as of the last event that was read. */
+  get members(): readonly Member[] {
+    return this.#members
+  }
+
+  /** This process as a member of the group. */
+  get self(): Member {
+    return { nodeId: this.#link.nodeId, pid: process.pid }
+  }
+
+  /**
+   * Sends a message of up to 256 MiB to every member, including this one. Resolves when the ring has accepted it, and
+   * waits while the ring is busy; the message then reaches every member that stays connected. Do not change the bytes
+   * before it resolves. Rejects with NotJoinedError after `leave`, ClosedError after `close`, and QueueFullError if too
+   * many messages are waiting.
+   *
+   * With `safe`, it resolves when every node of the ring has the message. Rejects with DeliveryUnknownError if the ring
+   * ends first and not all of its nodes are in the next one.
+   */
+  async send(data: Bytes, options?: SendOptions): Promise<void> {
+    const bytes = bytesOf('data', data)
+    if (options !== undefined) checkOptions(options, { safe: checkBoolean })
+    if (this.#state !== 'joined') throw this.#endError ?? this.#notJoined()
+    if (bytes.length > MAX_GROUP_MESSAGE_BYTES) {
+      const limit = `messages have at most ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${bytes.length}`
+      throw callError(CsError.TOO_BIG, `sending to '${this.name}'`, limit)
+    }
+    const code = options?.safe === true ? await this.#sendSafely(bytes) : await this.#channel.mcast(bytes)
+    if (code !== CsError.OK) throw this.#failure(code, 'sending to')
+  }
+
+  async #sendSafely(bytes: Uint8Array): Promise<CsErrorCode> {
+    this.#safeSends++
+    const answer = await this.#channel.mcastSafely(bytes)
+    this.#safeSends--
+    this.#changed()
+    if (typeof answer !== 'number') throw new DeliveryUnknownError(answer)
+    if (answer === CsError.NOT_SUPPORTED) throw callError(answer, `sending to '${this.name}'`, SAFE_LIMIT)
+    return answer
+  }
+
+  /**
+   * Leaves the group, as soon as messages sent with `safe` have their answers. Resolves when all members know. An
+   * iterator or callback still receives the earlier events, and the leave event as the last one.
+   */
+  async leave(): Promise<void> {
+    if (this.#state === 'joined') {
+      this.#state = 'leaving'
+      this.#left = true
+      while (this.#safeSends > 0) await this.#change()
+      const code = await this.#channel.leave(this.#nameBytes, process.pid)
+      if (code !== CsError.OK) throw this.#failure(code, 'leaving')
+    }
+    while (!this.released) await this.#change()
+    if (!this.#iterating && this.#options.onEvent === undefined) this.#finish(undefined)
+  }
+
+  /** Events in order. One iterator at a time; leaving the loop does not leave the group. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<Event, void, undefined> {
+    if (this.#iterating || this.#options.onEvent !== undefined) {
+      throw new ClusterError(CsError.BUSY, `the events of the group '${this.name}' are already being read`)
+    }
+    this.#iterating = true
+    try {
+      for (;;) {
+        const event = this.#take()
+        if (event !== undefined) yield event as Event
+        else if (this.#state !== 'ended') await this.#change()
+        else if (this.#endError !== undefined) throw this.#endError
+        else return
+      }
+    } finally {
+      this.#iterating = false
+    }
+  }
+
+  /**
+   * For replicas, which hear of the end of the membership in any case: resolves when the message is accepted, or never
+   * will be. `isQuiet`: perhaps only with the next event. `placed`: see MemberChannel.
+   */
+  async post(bytes: Uint8Array, isQuiet: boolean, placed?: () => void): Promise<void> {
+    if (this.#state === 'joined') await this.#channel.mcast(bytes, isQuiet, placed)
+  }
+
+  /** What is posted during `act` costs one wake-up of the node, and not one each. */
+  together(act: () => void): void {
+    if (this.#channel.together === undefined) act()
+    else this.#channel.together(act)
+  }
+
+  // The methods below are for the cluster handle that created the group.
+
+  /** The service has released this membership: the process can join the same group again. */
+  get released(): boolean {
+    return this.#state === 'ended' || this.#cut || this.#channel.ended
+  }
+
+  /** Nothing is left to be served. */
+  get finished(): boolean {
+    return this.#state === 'ended'
+  }
+
+  /** Joins; resolves when all members know. */
+  async start(): Promise<void> {
+    const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | (this.#isSafe ? JOIN_SAFELY : 0)
+    const code = await this.#channel.join(this.#nameBytes, process.pid, flags)
+    if (code !== CsError.OK) {
+      const isFull = code === CsError.NO_RESOURCES && this.#endError === undefined && !this.#channel.ended
+      const limit = isFull ? MEMBERS_LIMIT : this.#isSafe && code === CsError.NOT_SUPPORTED ? SAFE_LIMIT : undefined
+      const failure =
+        limit === undefined ? this.#failure(code, 'joining') : callError(code, `joining '${this.name}'`, limit)
+      this.#finish(failure)
+      throw failure
+    }
+    // The ring is told after the next membership change of any group, so perhaps before that of this one.
+    let ring: RingEvent | undefined
+    while (this.#state === 'joining') {
+      const event = this.#read()
+      if (event === undefined) await this.#change()
+      else if (event.type === 'ring') ring = event
+      else if (event.type === 'uncertain') ring = undefined
+      else if (event.type === 'membership') {
+        this.#state = 'joined'
+        this.#members = event.members
+        this.#early.push(event)
+        if (ring !== undefined) this.#early.push(ring)
+        this.#earlyRing = ring
+      }
+    }
+    if (this.#state === 'ended') throw this.#endError ?? new ClosedError(`the group '${this.name}'`)
+    this.service()
+  }
+
+  /** The node has signalled that something changed. */
+  service(): void {
+    if (this.#state === 'ended') return
+    this.#channel.service()
+    // Ended, and not by the program: nothing that waits will be sent. The reason comes as the last event.
+    if (this.#channel.ended && (!this.#left || this.#safeSends > 0)) this.#channel.refuse(CsError.NO_RESOURCES)
+    if (this.#options.onEvent !== undefined && this.#state !== 'joining') this.#callBack(this.#options.onEvent)
+    this.#changed()
+  }
+
+  /** The engine has stopped; events that have arrived can still be read. */
+  cut(error: Error): void {
+    if (this.#state === 'ended') return
+    this.#endError ??= error
+    this.#cut = true
+    this.service()
+    this.#channel.refuse(CsError.LIBRARY)
+    if (this.#state === 'joining') this.#finish(error)
+  }
+
+  /** The program has closed the cluster. */
+  close(): void {
+    this.#finish(undefined)
+  }
+
+  #callBack(onEvent: (event: SafeGroupEvent) => void): void {
+    if (this.#scheduled) return
+    for (let n = 0; n < EVENTS_PER_TURN; n++) {
+      const event = this.#take()
+      if (event === undefined) return
+      callProgram(() => onEvent(event))
+    }
+    this.#scheduled = true
+    setImmediate(() => {
+      this.#scheduled = false
+      this.#callBack(onEvent)
+    })
+  }
+
+  #take(): SafeGroupEvent | undefined {
+    if (this.#state === 'ended') return undefined
+    const event = this.#early.shift() ?? this.#read()
+    if (event?.type === 'membership') this.#apply(event)
+    else if (event === undefined && this.#cut) this.#finish(this.#endError)
+    return event
+  }
+
+  #apply(event: MembershipEvent): void {
+    this.#members = event.members
+    const { nodeId, pid } = this.self
+    const own = event.left.find(member => member.nodeId === nodeId && member.pid === pid)
+    if (own === undefined) return
+    // A process that has gone hears nothing: this one has lost its place, when a C node came.
+    const isExpelled = own.reason === 'procdown' && !this.#left
+    this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `the end of '${this.name}'`, MEMBERS_LIMIT) : undefined)
+  }
+
+  /** The next event of the channel. */
+  #read(): SafeGroupEvent | undefined {
+    const event = this.#next()
+    const early = this.#earlyRing
+    if (early !== undefined && event !== undefined) {
+      this.#earlyRing = undefined
+      if (event.type === 'ring' && event.ring.seq === early.ring.seq && event.ring.nodeId === early.ring.nodeId) {
+        return this.#read()
+      }
+    }
+    if (event?.type !== 'end') return event
+    this.#finish(event.reason === 'slow' ? new SlowConsumerError(this.name) : event.reason)
+    return undefined
+  }
+
+  #next(): SafeGroupEvent | ChannelEnd | undefined {
+    for (;;) {
+      const event = this.#channel.next()
+      if (event?.type !== 'missed') return event
+      callProgram(() => this.#options.onMissed?.(event.from))
+    }
+  }
+
+  #finish(error: Error | undefined): void {
+    if (this.#state === 'ended') return
+    const joined = this.#state !== 'joining'
+    this.#state = 'ended'
+    this.#endError = error
+    this.#channel.close(CsError.BAD_HANDLE)
+    this.#changed()
+    const { onEnd } = this.#options
+    // After the event that is being handed over.
+    if (onEnd !== undefined && joined) queueMicrotask(() => onEnd(error))
+  }
+
+  #notJoined(): Error {
+    return this.#left ? new NotJoinedError(this.name) : new ClosedError(`the group '${this.name}'`)
+  }
+
+  #failure(code: CsErrorCode, what: string): Error {
+    const ended = this.#endError ?? this.#channel.lostBy
+    if (ended !== undefined) return ended
+    if (code === CsError.BAD_HANDLE) return this.#notJoined()
+    if (code === CsError.QUEUE_FULL) return new QueueFullError()
+    return serviceError(code, what, this.name)
+  }
+
+  #change(): Promise<void> {
+    return new Promise(resolve => this.#wake.push(resolve))
+  }
+
+  #changed(): void {
+    if (this.#wake.length === 0) return
+    const waiting = this.#wake
+    this.#wake = []
+    for (const resolve of waiting) resolve()
+  }
+}
+
+function checkDelivery(name: string, value: unknown): void {
+  checkWord(name, value, ['agreed', 'safe'])
+}

@@ -1,0 +1,127 @@
+// The quorum service for programs: whether this partition may act, and which nodes belong to it (spec: services 3). In:
+// calls. Out: promises, events.
+
+import { CsError } from '../../base/cs-errors.js'
+import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
+import {
+  QUORUM_MODEL_0,
+  QUORUM_MODEL_1,
+  QuorumEvent,
+  QuorumRequest,
+  quorumRequest,
+  quorumValueRequest,
+  readQuorumAnswer,
+  readQuorumNotification,
+  readQuorumV1NodeList,
+  readQuorumV1Quorum,
+  TrackFlag,
+} from '../../base/wire/quorum-ipc.js'
+import { checkOptions, checkWord } from './arguments.js'
+import { type ClusterError, callError } from './errors.js'
+import type { Tracking } from './event-stream.js'
+import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { Trackings } from './trackings.js'
+
+export interface RingId {
+  /** 0 if the daemon does not report it (model 0). */
+  readonly nodeId: number
+  readonly seq: number
+}
+
+/** The decision of the quorum provider. */
+export interface QuorumDecision {
+  readonly type: 'quorum'
+  readonly quorate: boolean
+  /** Ring 0.0 without members if there is no provider. */
+  readonly ring: RingId
+  readonly members: readonly number[]
+}
+
+/** The members of the ring. This event comes before the quorum decision about them. Model 1 only. */
+export interface QuorumMembership {
+  readonly type: 'nodes'
+  readonly ring: RingId
+  readonly members: readonly number[]
+  /** Compared with the previous membership; empty in the first event. */
+  readonly joined: readonly number[]
+  readonly left: readonly number[]
+}
+
+export type QuorumTrackEvent = QuorumDecision | QuorumMembership
+
+export interface QuorumTrackOptions {
+  /** 1 (default) also reports nodes that joined and left; 0, for older programs, reports quorum decisions only. */
+  readonly model?: 0 | 1
+  /** Start with the current state (true). */
+  readonly current?: boolean
+}
+
+export class Quorum {
+  readonly #link: ServiceLink
+  readonly #trackings: Trackings<QuorumTrackEvent>
+
+  /** Created by `connect`. */
+  constructor(access: ServiceAccess) {
+    this.#link = new ServiceLink('quorum', access)
+    this.#trackings = new Trackings('quorum', access, readEvent)
+  }
+
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
+  connect(): Promise<void> {
+    return this.#link.open()
+  }
+
+  /** Whether this side of a partition may act. Without a quorum provider, every side may. */
+  async isQuorate(): Promise<boolean> {
+    return (await this.#value(QuorumRequest.getQuorate, 'asking for quorum')) !== 0
+  }
+
+  /** Whether there is a quorum provider. */
+  async hasProvider(): Promise<boolean> {
+    return (await this.#value(QuorumRequest.getType, 'asking for the provider of quorum')) !== 0
+  }
+
+  /** Follows quorum decisions and memberships. */
+  async track(options: QuorumTrackOptions = {}): Promise<Tracking<QuorumTrackEvent>> {
+    checkOptions(options, { model: (name, value) => checkWord(name, value, [0, 1]) })
+    const { model = 1, current = true } = options
+    return this.#trackings.start('tracking quorum', async link => {
+      const number = model === 1 ? QUORUM_MODEL_1 : QUORUM_MODEL_0
+      await link.call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
+      const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
+      await link.call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
+    })
+  }
+
+  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  close(error?: ClusterError): void {
+    this.#trackings.close(error)
+    this.#link.close(error)
+  }
+
+  async #value(id: number, what: string): Promise<number> {
+    const value = readQuorumAnswer(await this.#link.call(what, quorumRequest(id)))
+    if (value === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+    return value
+  }
+}
+
+/** Returns undefined for unknown or malformed events. */
+function readEvent(buf: Uint8Array, off: number, len: number): QuorumTrackEvent | undefined {
+  switch (readS32(buf, off, HOST_LITTLE_ENDIAN)) {
+    case QuorumEvent.notification:
+      return decision(readQuorumNotification(buf, off, len))
+    case QuorumEvent.quorum:
+      return decision(readQuorumV1Quorum(buf, off, len))
+    case QuorumEvent.nodeList: {
+      const list = readQuorumV1NodeList(buf, off, len)
+      return list === undefined ? undefined : { type: 'nodes', ...list }
+    }
+    default:
+      return undefined
+  }
+}
+
+function decision(view: ReturnType<typeof readQuorumV1Quorum>): QuorumDecision | undefined {
+  return view === undefined ? undefined : { type: 'quorum', ...view }
+}

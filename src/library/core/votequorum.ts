@@ -1,0 +1,254 @@
+// The votequorum service for programs: the votes of each node, the votes needed for quorum, and the calls of a quorum
+// device (spec: services 4). In: calls. Out: promises, events. It is available if the quorum provider is
+// corosync_votequorum; otherwise calls reject with ConnectionError.
+
+import { CsError } from '../../base/cs-errors.js'
+import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
+import { TrackFlag } from '../../base/wire/quorum-ipc.js'
+import { QDEVICE_NAME_FIELD } from '../../base/wire/votequorum.js'
+import {
+  InfoFlag,
+  readVotequorumExpected,
+  readVotequorumInfo,
+  readVotequorumNodeList,
+  readVotequorumQuorum,
+  VotequorumEvent,
+  VotequorumRequest,
+  type VotequorumRequestFields,
+  writeVotequorumRequest,
+} from '../../base/wire/votequorum-ipc.js'
+import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './arguments.js'
+import { type ClusterError, callError } from './errors.js'
+import type { Tracking } from './event-stream.js'
+import type { RingId } from './quorum.js'
+import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { Trackings } from './trackings.js'
+
+/** `none`: the quorum device has no state. */
+export type VoterState = 'member' | 'dead' | 'leaving' | 'none'
+
+export interface VoteInfo {
+  readonly nodeId: number
+  readonly state: VoterState
+  /** The votes of this node. */
+  readonly votes: number
+  readonly expectedVotes: number
+  /** The highest expected votes among the members. */
+  readonly highestExpected: number
+  /** The votes of all members, and of the device if it casts its vote. */
+  readonly totalVotes: number
+  /** The number of votes needed for quorum. */
+  readonly quorum: number
+  readonly quorate: boolean
+  /** Settings of the node that replies. */
+  readonly twoNode: boolean
+  readonly waitForAll: boolean
+  readonly lastManStanding: boolean
+  readonly autoTieBreaker: boolean
+  readonly allowDownscale: boolean
+  readonly device: {
+    /** Empty when there is none. */
+    readonly name: string
+    readonly votes: number
+    readonly registered: boolean
+    readonly alive: boolean
+    readonly castsVote: boolean
+    readonly masterWins: boolean
+  }
+}
+
+/** The decision, and every known node, in the order of the service. A registered device appears as node 0. */
+export interface VoteDecision {
+  readonly type: 'quorum'
+  readonly quorate: boolean
+  readonly nodes: readonly { readonly nodeId: number; readonly state: VoterState }[]
+}
+
+/** The expected votes have changed. */
+export interface ExpectedVotesChange {
+  readonly type: 'expected'
+  readonly votes: number
+}
+
+/** The members of the new ring. Sent during the synchronisation, before the quorum decision. */
+export interface VoterMembership {
+  readonly type: 'nodes'
+  readonly ring: RingId
+  readonly members: readonly number[]
+}
+
+export type VoteTrackEvent = VoteDecision | ExpectedVotesChange | VoterMembership
+
+/** As in corosync-quorumtool. */
+const VOTES_MAX = 0x7fffffff
+
+const STATES: Readonly<Record<number, VoterState>> = { 1: 'member', 2: 'dead', 3: 'leaving' }
+
+export class VoteQuorum {
+  /** Calls of the program that is the quorum device of this node. */
+  readonly device: QuorumDevice
+  readonly #link: ServiceLink
+  readonly #trackings: Trackings<VoteTrackEvent>
+
+  /** Created by `connect`. */
+  constructor(access: ServiceAccess) {
+    this.#link = new ServiceLink('votequorum', access)
+    this.#trackings = new Trackings('votequorum', access, readEvent)
+    this.device = new QuorumDevice((what, request, fields) => this.#call(what, request, fields))
+  }
+
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
+  connect(): Promise<void> {
+    return this.#link.open()
+  }
+
+  /** The votes of a node; by default of this node. Rejects with NOT_EXIST for a node that was never a member. */
+  async info(nodeId = 0): Promise<VoteInfo> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    const what = `asking for the votes of node ${nodeId}`
+    const info = readVotequorumInfo(await this.#call(what, VotequorumRequest.getInfo, { nodeId }))
+    if (info === undefined) throw callError(CsError.MESSAGE_ERROR, what)
+    const { flags, state, qdeviceName, qdeviceVotes, ...counts } = info
+    const has = (flag: number): boolean => (flags & flag) !== 0
+    return {
+      ...counts,
+      state: STATES[state] ?? 'none',
+      quorate: has(InfoFlag.QUORATE),
+      twoNode: has(InfoFlag.TWO_NODE),
+      waitForAll: has(InfoFlag.WAIT_FOR_ALL),
+      lastManStanding: has(InfoFlag.LAST_MAN_STANDING),
+      autoTieBreaker: has(InfoFlag.AUTO_TIE_BREAKER),
+      allowDownscale: has(InfoFlag.ALLOW_DOWNSCALE),
+      device: {
+        name: qdeviceName,
+        votes: qdeviceVotes,
+        registered: has(InfoFlag.QDEVICE_REGISTERED),
+        alive: has(InfoFlag.QDEVICE_ALIVE),
+        castsVote: has(InfoFlag.QDEVICE_CAST_VOTE),
+        masterWins: has(InfoFlag.QDEVICE_MASTER_WINS),
+      },
+    }
+  }
+
+  /**
+   * Changes the expected votes of the cluster. Rejects with INVALID_PARAM if they are too low, or if quorum would be
+   * lost.
+   */
+  async setExpected(votes: number): Promise<void> {
+    checkWhole('votes', votes, 1, VOTES_MAX)
+    await this.#call('setting the expected votes', VotequorumRequest.setExpected, { value: votes })
+  }
+
+  /**
+   * Changes the votes of a node. Rejects with NAME_NOT_FOUND for an unknown node, INVALID_PARAM when quorum would be
+   * lost.
+   */
+  async setVotes(nodeId: number, votes: number): Promise<void> {
+    checkWhole('nodeId', nodeId, 0, U32_MAX)
+    checkWhole('votes', votes, 0, VOTES_MAX)
+    await this.#call(`setting the votes of node ${nodeId}`, VotequorumRequest.setVotes, { nodeId, value: votes })
+  }
+
+  /**
+   * Follows quorum decisions, memberships and changes of the expected votes. By default it starts with the current
+   * state.
+   */
+  async track({ current = true }: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
+    const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
+    return this.#trackings.start('tracking votes', async link => {
+      await link.call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
+    })
+  }
+
+  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  close(error?: ClusterError): void {
+    this.#trackings.close(error)
+    this.#link.close(error)
+  }
+
+  #call(what: string, request: number, fields: VotequorumRequestFields): Promise<Uint8Array> {
+    return this.#link.call(what, writeVotequorumRequest(request, fields))
+  }
+}
+
+type Call = (what: string, request: number, fields: VotequorumRequestFields) => Promise<Uint8Array>
+
+/**
+ * A quorum device: a program that adds a vote to this node. After registering it must poll within the configured
+ * timeout, or it loses its vote. All calls reject with ACCESS if the configuration has no device, with NOT_EXIST if no
+ * device is registered, and with INVALID_PARAM if the registered device has another name.
+ */
+export class QuorumDevice {
+  readonly #call: Call
+
+  /** Created by VoteQuorum. */
+  constructor(call: Call) {
+    this.#call = call
+  }
+
+  /** Resolves when all nodes know. Rejects with EXIST if a device with another name is registered. */
+  async register(name: string): Promise<void> {
+    await this.#call(`registering the device '${name}'`, VotequorumRequest.qdeviceRegister, { name: checked(name) })
+  }
+
+  async unregister(name: string): Promise<void> {
+    await this.#call(`unregistering the device '${name}'`, VotequorumRequest.qdeviceUnregister, { name: checked(name) })
+  }
+
+  async rename(name: string, newName: string): Promise<void> {
+    const fields = { name: checked(name), newName: checked(newName) }
+    await this.#call(`renaming the device '${name}'`, VotequorumRequest.qdeviceUpdate, fields)
+  }
+
+  /**
+   * Reports that the device is running, and whether it casts its vote. `ring` is the ring of the last membership event;
+   * a synchronisation waits for this call. Rejects with MESSAGE_ERROR if there is a newer ring.
+   */
+  async poll(name: string, castVote: boolean, ring: RingId): Promise<void> {
+    checkBoolean('castVote', castVote)
+    checkObject('ring', ring)
+    checkWhole('ring.nodeId', ring.nodeId, 0, U32_MAX)
+    checkWhole('ring.seq', ring.seq, 0, Number.MAX_SAFE_INTEGER)
+    const fields = { name: checked(name), value: castVote ? 1 : 0, ring }
+    await this.#call(`a poll of the device '${name}'`, VotequorumRequest.qdevicePoll, fields)
+  }
+
+  /** Whether the side with the device's vote stays quorate without a majority. */
+  async setMasterWins(name: string, allow: boolean): Promise<void> {
+    checkBoolean('allow', allow)
+    const fields = { name: checked(name), value: allow ? 1 : 0 }
+    await this.#call(`a setting of the device '${name}'`, VotequorumRequest.qdeviceMasterWins, fields)
+  }
+}
+
+/** Names are in a field of fixed length, with a terminating zero. */
+function checked(name: string): string {
+  checkText('name', name)
+  if (name.length === 0 || new TextEncoder().encode(name).length >= QDEVICE_NAME_FIELD) {
+    const limit = `names of devices have 1 to ${QDEVICE_NAME_FIELD - 1} bytes`
+    throw callError(CsError.INVALID_PARAM, `'${name}' is not a valid device name`, limit)
+  }
+  return name
+}
+
+/** Returns undefined for unknown or malformed events. */
+function readEvent(buf: Uint8Array, off: number, len: number): VoteTrackEvent | undefined {
+  switch (readS32(buf, off, HOST_LITTLE_ENDIAN)) {
+    case VotequorumEvent.quorum: {
+      const event = readVotequorumQuorum(buf, off, len)
+      if (event === undefined) return undefined
+      const nodes = event.nodes.map(({ nodeId, state }) => ({ nodeId, state: STATES[state] ?? 'none' }))
+      return { type: 'quorum', quorate: event.quorate, nodes }
+    }
+    case VotequorumEvent.expectedVotes: {
+      const votes = readVotequorumExpected(buf, off, len)
+      return votes === undefined ? undefined : { type: 'expected', votes }
+    }
+    case VotequorumEvent.nodeList: {
+      const event = readVotequorumNodeList(buf, off, len)
+      return event === undefined ? undefined : { type: 'nodes', ...event }
+    }
+    default:
+      return undefined
+  }
+}

@@ -1,0 +1,125 @@
+// A member's channel to an executive of this process: requests and events through rings in shared memory. In: the link
+// that has the memory. Out: events as programs see them. Pieces of long messages are put together here.
+
+import type { CsErrorCode } from '../../base/cs-errors.js'
+import { decodeAddresses, decodeNodeIds, EventKind, type SharedMemory } from '../../runtime/executive/mailbox.js'
+import type { RingReader } from '../../runtime/ipc/ring-buffer.js'
+import { Assembly } from '../core/assembly.js'
+import { toMember, toMemberChange } from '../core/events.js'
+import { assembledEvent, type ChannelEvent, type MemberChannel } from '../core/member-connection.js'
+import type { SendAnswer } from '../core/open-sends.js'
+import { ChannelClient } from './mailbox-client.js'
+
+/** Where channels come from and go to. */
+export interface ChannelMemory {
+  /** Memory of a channel, of the sort that the executive can reach. */
+  allocate(bytes: number): SharedMemory
+  /**
+   * This side is done with a channel's memory; it may serve another member once the executive has let go of it, too.
+   */
+  release(memory: SharedMemory): void
+  /** Hands a channel over: a new member that is about to join. */
+  addMember(memory: SharedMemory): void
+  /** Wakes the executive if it does not know already. */
+  ring(): void
+}
+
+export class MemoryMemberChannel implements MemberChannel {
+  readonly #memory: ChannelMemory
+  readonly #channel: ChannelClient
+  readonly #assembly = new Assembly()
+  /** Of the last UNCERTAIN. */
+  #companions: readonly number[] = []
+
+  constructor(memory: ChannelMemory) {
+    this.#memory = memory
+    this.#channel = new ChannelClient(
+      bytes => memory.allocate(bytes),
+      () => memory.ring(),
+    )
+    memory.addMember(this.#channel.memory)
+  }
+
+  join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode> {
+    return this.#channel.join(name, pid, flags)
+  }
+
+  leave(name: Uint8Array, pid: number): Promise<CsErrorCode> {
+    return this.#channel.leave(name, pid)
+  }
+
+  mcast(bytes: Uint8Array, isQuiet?: boolean, placed?: () => void): Promise<CsErrorCode> {
+    return this.#channel.mcast(bytes, isQuiet, placed)
+  }
+
+  together(act: () => void): void {
+    this.#channel.together(act)
+  }
+
+  mcastSafely(bytes: Uint8Array): Promise<SendAnswer> {
+    return this.#channel.mcastSafely(bytes)
+  }
+
+  get ended(): boolean {
+    return this.#channel.ended
+  }
+
+  service(): void {
+    this.#channel.service()
+  }
+
+  refuse(failure: CsErrorCode): void {
+    this.#channel.refuse(failure)
+  }
+
+  close(failure: CsErrorCode): void {
+    this.#channel.close(failure)
+    this.#memory.release(this.#channel.memory)
+  }
+
+  next(): ChannelEvent | undefined {
+    for (let record = this.#channel.peekEvent(); record !== undefined; record = this.#channel.peekEvent()) {
+      const event = this.#convert(record)
+      this.#channel.consumeEvent()
+      if (event !== undefined) return event
+    }
+    return undefined
+  }
+
+  #convert(record: RingReader): ChannelEvent | undefined {
+    const { kind, a, b, c, buf, off, len } = record
+    switch (kind) {
+      case EventKind.DELIVER:
+        return { type: 'message', nodeId: a, pid: b, data: buf.slice(off, off + len) }
+      case EventKind.PARTIAL_FIRST:
+        this.#assembly.first(a, b, c, buf.slice(off, off + len))
+        return undefined
+      case EventKind.PARTIAL_CONTINUED:
+      case EventKind.PARTIAL_LAST: {
+        const data = this.#assembly.next(a, b, buf.slice(off, off + len), kind === EventKind.PARTIAL_LAST)
+        return data === undefined ? undefined : assembledEvent(a, b, data)
+      }
+      case EventKind.MEMBERSHIP: {
+        const left = decodeAddresses(buf, off, a, b).map(toMemberChange)
+        for (const member of left) this.#assembly.drop(member.nodeId, member.pid)
+        return {
+          type: 'membership',
+          members: decodeAddresses(buf, off, 0, a).map(toMember),
+          left,
+          joined: decodeAddresses(buf, off, a + b, c).map(toMemberChange),
+        }
+      }
+      case EventKind.RING:
+        return { type: 'ring', ring: { nodeId: a, seq: c * 0x1_0000_0000 + b }, members: decodeNodeIds(buf, off, len) }
+      case EventKind.UNCERTAIN:
+        this.#companions = decodeNodeIds(buf, off, len)
+        return { type: 'uncertain', nodes: this.#companions, torn: false }
+      case EventKind.TORN:
+        return { type: 'uncertain', nodes: this.#companions, torn: true }
+      case EventKind.DISCONNECTED:
+        return { type: 'end', reason: 'slow' }
+      default:
+        throw new Error(`unknown event ${kind}`)
+    }
+  }
+}

@@ -1,0 +1,140 @@
+// A cluster that is described in a program instead of a file. The description is converted to the text of a
+// corosync.conf and loaded like a file, so the same rules apply.
+
+import { CsError } from '../../base/cs-errors.js'
+import {
+  checkBoolean,
+  checkObject,
+  checkText,
+  checkWhole,
+  isPromise,
+  U32_MAX,
+  wrongArgument,
+} from '../core/arguments.js'
+import { ClusterError } from '../core/errors.js'
+
+export interface NodeDescription {
+  /** The id of this node; one of `nodes`. */
+  readonly nodeId: number
+  readonly nodes: readonly {
+    readonly nodeId: number
+    /** A numeric address, or a name that resolves. */
+    readonly address: string
+    readonly name?: string
+    /** False: the node does not keep what programs share, such as locks. It can use everything all the same. */
+    readonly sharedState?: boolean
+  }[]
+  /** UDP port, the same on all nodes (5405). */
+  readonly port?: number
+  /** Token timeout in milliseconds (1000); the other timers are derived from it. */
+  readonly token?: number
+  /**
+   * How long the other nodes take at most to notice that a node has died, and to continue: 500 to 600 000 ms. It
+   * takes the place of `token`, and sets `token`, `token_coefficient` and `consensus` of the totem section. Give all
+   * nodes the same value.
+   */
+  readonly continueAfterMs?: number
+  readonly clusterName?: string
+  /**
+   * More keys of the totem section, with their names in corosync.conf. Encryption is set here and nowhere else:
+   * `{ transport: 'knet', secauth: 'on', key }`.
+   */
+  readonly totem?: Readonly<Record<string, string | number>>
+  /** Keys of the quorum section; `provider: 'corosync_votequorum'` enables votes. */
+  readonly quorum?: Readonly<Record<string, string | number>>
+}
+
+/** The rule of the C engine for its default. */
+const CONSENSUS_PER_TOKEN = 1.2
+/** Below this a busy host loses the token without a fault. */
+const CONTINUE_MIN_MS = 500
+const CONTINUE_MAX_MS = 600_000
+
+const KEY = /^[a-z_0-9]+$/
+
+/** The equivalent text of a corosync.conf. Throws ClusterError for an invalid key or value. */
+export function configurationText(description: NodeDescription): string {
+  const totem: Record<string, string | number> = {
+    version: 2,
+    transport: 'udpu',
+    ...timers(description),
+    ...(description.clusterName === undefined ? {} : { cluster_name: description.clusterName }),
+    ...description.totem,
+  }
+  const lines = ['totem {', ...entries('config.totem', totem)]
+  lines.push('interface {', ...entries('config', { linknumber: 0, mcastport: description.port ?? 5405 }), '}', '}')
+  lines.push('nodelist {')
+  for (const [i, { nodeId, address, name, sharedState }] of description.nodes.entries()) {
+    const node = {
+      ring0_addr: address,
+      nodeid: nodeId,
+      ...(name === undefined ? {} : { name }),
+      ...(sharedState === false ? { shared_state: 'no' } : {}),
+    }
+    lines.push('node {', ...entries(`config.nodes[${i}]`, node), '}')
+  }
+  lines.push('}')
+  if (description.quorum !== undefined) lines.push('quorum {', ...entries('config.quorum', description.quorum), '}')
+  return `${lines.join('\n')}\n`
+}
+
+/** What decides how long a dead node holds up the others: they wait for the token, then for consensus. */
+function timers({ token, continueAfterMs, totem }: NodeDescription): Record<string, string | number> {
+  if (continueAfterMs === undefined || continueAfterMs === null) return { token: token ?? 1000 }
+  const others = [token, totem?.token, totem?.token_coefficient, totem?.consensus]
+  if (others.some(other => other !== undefined && other !== null)) {
+    throw new ClusterError(
+      CsError.INVALID_PARAM,
+      'continueAfterMs sets token, token_coefficient and consensus: leave those out',
+    )
+  }
+  const tokenMs = Math.floor(continueAfterMs / (1 + CONSENSUS_PER_TOKEN))
+  return { token: tokenMs, token_coefficient: 0, consensus: continueAfterMs - tokenMs }
+}
+
+/** Types only: the rules of corosync.conf cover the rest. */
+export function checkDescription(description: NodeDescription): void {
+  const { nodeId, nodes, clusterName, continueAfterMs } = description
+  checkWhole('config.nodeId', nodeId, 1, U32_MAX)
+  if (!Array.isArray(nodes)) throw wrongArgument('config.nodes', 'an array', nodes)
+  for (const [i, node] of (nodes as NodeDescription['nodes']).entries()) {
+    checkObject(`config.nodes[${i}]`, node)
+    checkWhole(`config.nodes[${i}].nodeId`, node.nodeId, 1, U32_MAX)
+    checkText(`config.nodes[${i}].address`, node.address)
+    if (node.name !== undefined) checkText(`config.nodes[${i}].name`, node.name)
+    if (node.sharedState !== undefined) checkBoolean(`config.nodes[${i}].sharedState`, node.sharedState)
+  }
+  if (clusterName !== undefined) checkText('config.clusterName', clusterName)
+  if (continueAfterMs !== undefined && continueAfterMs !== null) {
+    checkWhole('config.continueAfterMs', continueAfterMs, CONTINUE_MIN_MS, CONTINUE_MAX_MS)
+  }
+  for (const name of ['port', 'token'] as const) checkSetting(`config.${name}`, description[name] ?? 0)
+  for (const section of ['totem', 'quorum'] as const) {
+    const settings = description[section] ?? {}
+    checkObject(`config.${section}`, settings)
+    // A forgotten `await`: the promise has no fields, so the node would start without these settings.
+    if (isPromise(settings)) throw wrongArgument(`config.${section}`, 'an object', settings)
+    for (const [key, value] of Object.entries(settings)) checkSetting(`config.${section}.${key}`, value)
+  }
+}
+
+function checkSetting(name: string, value: unknown): void {
+  if (!['number', 'string', 'boolean'].includes(typeof value)) throw wrongArgument(name, 'a number or text', value)
+}
+
+/** Errors never show a value: it may be the encryption key. */
+function entries(place: string, section: Readonly<Record<string, string | number>>): string[] {
+  return Object.entries(section).map(([key, value]) => {
+    const fault = KEY.test(key) ? valueFault(String(value)) : 'a name may contain only a-z, 0-9 and underscores'
+    if (fault === undefined) return `${key}: ${value}`
+    throw new ClusterError(CsError.INVALID_PARAM, `'${key}' of ${place} is not valid in a configuration: ${fault}`)
+  })
+}
+
+/** A value must not end the line or open a section. */
+function valueFault(value: string): string | undefined {
+  if (value === '') return 'its value is empty'
+  if (/[\n\r]/.test(value)) return 'its value contains a line break'
+  if (/[{}]/.test(value)) return 'its value contains a brace'
+  return value === value.trim() ? undefined : 'its value starts or ends with white space'
+}

@@ -1,0 +1,129 @@
+// The link to a node whose executive runs in a worker thread: channels over shared memory, rings over doorbells.
+
+import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/handle.js'
+import { CHANNEL_WORDS, ChannelWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
+import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
+import type { ExecutiveEnd } from '../../runtime/executive/types.js'
+import type { LogRecord } from '../../runtime/log/record.js'
+import type { EngineRecording } from '../../runtime/recorder/engine-recording.js'
+import type { EngineLink, EngineListener } from '../core/engine-connection.js'
+import { EngineError } from '../core/errors.js'
+import type { MemberChannel } from '../core/member-connection.js'
+import { forgetSignal, leaveAtSignal } from './exit-signals.js'
+import { LocalAccess } from './local-access.js'
+import { type ChannelMemory, MemoryMemberChannel } from './memory-member.js'
+
+/** How long a process that just exits waits for its node to say good-bye. */
+const EXIT_TIMEOUT_MS = 500
+/** Channels kept for later members; of more than that at once the collector takes care. */
+const USED_MAX = 16
+
+export class WorkerLink implements EngineLink, ChannelMemory {
+  readonly engine = 'native'
+  readonly nodeId: number
+  readonly configuredNodeIds: readonly number[]
+  readonly services: LocalAccess
+  readonly #executive: ExecutiveThread
+  readonly #ended: Promise<void>
+  /** Channels that the program is done with. */
+  readonly #used: SharedArrayBuffer[] = []
+  #stopping = false
+  #died = false
+
+  constructor(
+    setup: ExecutiveSetup,
+    listener: EngineListener,
+    log: (record: LogRecord) => void,
+    recording: EngineRecording | undefined,
+  ) {
+    this.nodeId = setup.nodeId
+    this.configuredNodeIds = setup.memberNodeIds
+    let ended: () => void = () => {}
+    this.#ended = new Promise(resolve => {
+      ended = resolve
+    })
+    const atExit = () => {
+      this.#executive.stopNow(EXIT_TIMEOUT_MS)
+    }
+    const embedded: EmbeddedListener = {
+      log,
+      rung: () => listener.rung(),
+      ringChanged: (ring, members) => listener.ringChanged(ring, members),
+      synchronized: () => {},
+      service: message => this.services.take(message),
+      ended: end => {
+        process.off('exit', atExit)
+        forgetSignal(atExit)
+        this.#died = end.kind === 'died'
+        listener.ended(this.#errorOf(end))
+        this.services.end()
+        ended()
+      },
+    }
+    this.#executive = new ExecutiveThread(setup, embedded, recording)
+    this.services = new LocalAccess(message => this.#executive.program(message))
+    process.on('exit', atExit)
+    leaveAtSignal(atExit)
+  }
+
+  /** The thread itself has failed, not the ring or its configuration. */
+  get died(): boolean {
+    return this.#died
+  }
+
+  /**
+   * Memory of a member that has left is used again. Neither thread allocates much otherwise, so their collectors seldom
+   * run, and a program that joins and leaves all the time would grow by a channel each time until they do.
+   */
+  allocate(bytes: number): SharedMemory {
+    const at = this.#used.findIndex(memory => memory.byteLength === bytes && isReleased(memory))
+    if (at < 0) return new SharedArrayBuffer(bytes)
+    const memory = this.#used[at]!
+    this.#used.splice(at, 1)
+    new Uint8Array(memory).fill(0)
+    return memory
+  }
+
+  release(memory: SharedMemory): void {
+    if (this.#used.length < USED_MAX) this.#used.push(memory as SharedArrayBuffer)
+  }
+
+  addMember(memory: SharedMemory): void {
+    this.#executive.addMember(memory as SharedArrayBuffer)
+  }
+
+  ring(): void {
+    this.#executive.ring()
+  }
+
+  open(): MemberChannel {
+    return new MemoryMemberChannel(this)
+  }
+
+  stop(): Promise<void> {
+    this.#stopping = true
+    this.#executive.leave()
+    return this.#ended
+  }
+
+  #errorOf(end: ExecutiveEnd): Error | undefined {
+    switch (end.kind) {
+      case 'left':
+        return this.#stopping || end.reason === undefined
+          ? undefined
+          : new EngineError(`the node has left: ${end.reason}`)
+      case 'killed':
+        return new EngineError(end.reason)
+      case 'fatal':
+        return new EngineError(end.message)
+      case 'died':
+        return new EngineError(`the thread of the node stopped: ${end.error?.message ?? `exit code ${end.exitCode}`}`, {
+          cause: end.error,
+        })
+    }
+  }
+}
+
+function isReleased(memory: SharedArrayBuffer): boolean {
+  return Atomics.load(new Int32Array(memory, 0, CHANNEL_WORDS), ChannelWord.RELEASED) !== 0
+}

@@ -1,0 +1,90 @@
+// Commands of any length as entries of a log. A long one travels in parts, each an entry of its own, so that other
+// commands slip in between, and a replica that comes in the middle gets the first parts with the state. In: the entries
+// of each replica, in their order. Out: whole commands. What is unfinished is part of the state.
+
+import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { passingBytes } from '../../codecs/pooled-bytes.js'
+import { type ReplicaId, replicaNumber } from './replica-id.js'
+
+/** Longest part: programs without privileges cannot send much more in one piece to a daemon. */
+export const PART_BYTES = 128 * 1024
+
+/** First byte of an entry. */
+const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3 } as const
+
+/** Replica, count of parts. */
+const UNFINISHED_LEAST_BYTES = 12
+
+/** The entries of a command. */
+export function splitCommand(command: Uint8Array, partBytes = PART_BYTES): readonly Uint8Array[] {
+  if (command.length <= partBytes) return [entryOf(Part.WHOLE, command)]
+  const entries: Uint8Array[] = []
+  for (let at = 0; at < command.length; at += partBytes) {
+    const part = at === 0 ? Part.FIRST : at + partBytes >= command.length ? Part.LAST : Part.NEXT
+    entries.push(entryOf(part, command.subarray(at, at + partBytes)))
+  }
+  return entries
+}
+
+function entryOf(part: number, bytes: Uint8Array): Uint8Array {
+  const entry = passingBytes(1 + bytes.length)
+  entry[0] = part
+  entry.set(bytes, 1)
+  return entry
+}
+
+export class CommandParts {
+  readonly #unfinished = new Map<number, Uint8Array[]>()
+
+  /**
+   * The next entry of a replica: the command that it completes, or `more`. `void`: earlier parts are missing, so that
+   * the command counts nowhere.
+   */
+  take(from: ReplicaId, entry: Uint8Array): Uint8Array | 'more' | 'void' {
+    const bytes = entry.subarray(1)
+    const kind = entry[0]
+    if (kind === Part.WHOLE) return bytes
+    const replica = replicaNumber(from)
+    if (kind === Part.FIRST) this.#unfinished.set(replica, [])
+    const parts = this.#unfinished.get(replica)
+    if (kind !== Part.LAST) {
+      parts?.push(bytes)
+      return 'more'
+    }
+    if (parts === undefined) return 'void'
+    this.#unfinished.delete(replica)
+    return joined([...parts, bytes])
+  }
+
+  /** The replica has gone. */
+  drop(replica: ReplicaId): void {
+    this.#unfinished.delete(replicaNumber(replica))
+  }
+
+  write(fields: FieldWriter): void {
+    fields.list([...this.#unfinished], ([replica, parts]) => {
+      fields.u53(replica)
+      fields.list(parts, part => fields.bytes(part))
+    })
+  }
+
+  static read(fields: FieldReader): CommandParts {
+    const read = new CommandParts()
+    const unfinished = fields.list(
+      UNFINISHED_LEAST_BYTES,
+      () => [fields.u53(), fields.list(4, () => fields.bytes().slice())] as const,
+    )
+    for (const [replica, parts] of unfinished) read.#unfinished.set(replica, parts)
+    return read
+  }
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
+  let at = 0
+  for (const part of parts) {
+    whole.set(part, at)
+    at += part.length
+  }
+  return whole
+}

@@ -1,0 +1,410 @@
+// A replica that answers when a command is committed, as a pure machine. In: what its process group delivers safely (a
+// message comes when every node of the ring has it), the moment from which that is uncertain, changes of the ring,
+// commands of the program. Out: messages, taken one by one; committed entries; the program's state, asked for or given.
+// Must not know: the program's machine, clocks, how messages travel.
+//
+//   ring changes   The log is frozen. Every replica says what it has (STATUS).
+//   a term opens   The replica with the best log sends OPEN, if a log may be chosen. Those that have that log follow it
+//                  from there on: the holders. The lowest gives its state to the others (MARKER, CHUNKs). These then
+//                  say READY, and are holders, too.
+//   commands       What is delivered safely while the holders are on a majority of the voters is committed.
+//
+// A replica that comes later gets the state, and nobody else stops. When all holders have gone and the ring stays,
+// those that are left choose again, in a new round.
+
+import { FieldReader } from '../../codecs/fields.js'
+import { nextTerm, type Obstacle } from './choice.js'
+import type { CommitCoreOptions, ReplicaContext } from './context.js'
+import { Election } from './election.js'
+import { ReplicaGroup } from './group.js'
+import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
+import { EntryKind, ReplicaLog } from './log.js'
+import { ReplicaMemory } from './memory.js'
+import {
+  type AnyGroupMessage,
+  decodeGroupMessage,
+  encodeGroupMessage,
+  GroupMessage,
+  type OpenMessage,
+  type StatusReport,
+  type TransferMarker,
+} from './messages.js'
+import { OpenTerm } from './open-term.js'
+import { PendingCommands } from './pending-commands.js'
+import { keepsState, NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { compareTerms, type Fingerprint, type LogPoint, type Term } from './term.js'
+import { isOneStep } from './voters.js'
+
+/**
+ * `proposed`: another change may still come first. `not now`: there is no state, or another change is under way, so the
+ * same call may succeed later. `not one step`: the list has to differ from the voters by one node. `no replica`: a new
+ * voter has to hold the state first, otherwise nodes that do not exist could become a majority. `no majority`: too few
+ * of the new voters hold the state, so that nothing could be committed afterwards.
+ */
+export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
+
+export class CommitCore implements ReplicaContext {
+  readonly options: CommitCoreOptions
+  readonly journal: Journal
+  readonly memory: ReplicaMemory
+  readonly group: ReplicaGroup
+  readonly pending = new PendingCommands()
+  nodes: readonly number[] = []
+  isCertain = false
+  /** Messages may be missing from here on, up to the next ring. */
+  #isTorn = false
+  /** Its id, and the round of the choice. */
+  #ring: Term | undefined
+  #election: Election | undefined
+  #term: OpenTerm | undefined
+  readonly #control: Uint8Array[] = []
+  #chunkNext = false
+  #areDisksOverdue = false
+  /** The group's state has another durability. */
+  #isUnfit = false
+
+  constructor(options: CommitCoreOptions) {
+    this.options = options
+    this.group = new ReplicaGroup(options.quorum)
+    this.journal = new Journal(options.output, options.storage)
+    this.memory = new ReplicaMemory(this.journal)
+  }
+
+  /**
+   * To be called first, with what the storage has. The program's state is restored, and what was committed since comes
+   * again. Throws RangeError when the bytes contradict themselves.
+   */
+  resume(saved: SavedReplica): void {
+    const { options, memory, journal } = this
+    const { promised, image } = saved
+    const log = image === undefined ? new ReplicaLog() : readHistory(image)
+    if (image !== undefined) options.output.restore(image.state, log.committed)
+    const committed = memory.resume(log, saved, options.home !== undefined)
+    journal.resume(log, promised)
+    for (const each of committed) options.output.committed(each)
+  }
+
+  /**
+   * The program has a state from the time before there were logs. `origin`: that of the later ring prevails, then that
+   * with more commands. A state that is to be durable counts as one that is left on disk: it continues when all nodes
+   * are there.
+   */
+  inherit(stateId: Fingerprint, origin: Omit<LogPoint, 'length'>): void {
+    const { home, voters } = this.options
+    const isDurable = home !== undefined
+    this.memory.inherit({ stateId, voters, homes: [] }, { ...origin, length: isDurable ? 1 : 0 }, !isDurable)
+    if (!isDurable) this.journal.replace(this.memory.log)
+  }
+
+  /** This replica has the log of the open term, and appends to it. */
+  get follows(): boolean {
+    return this.#term?.follows ?? false
+  }
+
+  /** It is getting the state of another replica. */
+  get isReceiving(): boolean {
+    return this.#term?.isReceiving ?? false
+  }
+
+  /** Why nothing is committed, as far as this replica can tell: no term is open, or too few voters hold its log. */
+  get obstacle(): Obstacle | undefined {
+    if (this.#election !== undefined) return this.#election.obstacle
+    const { voters, homes } = this.memory.log
+    if (!this.follows) return undefined
+    if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
+    if (!this.awaitsDisks || !this.#areDisksOverdue) return undefined
+    return { kind: 'disk', nodes: this.group.withoutStored(voters, homes) }
+  }
+
+  /** A term is open, and too few have written that. */
+  get awaitsDisks(): boolean {
+    const { voters, homes, isDurable, openedAt } = this.memory.log
+    return this.follows && isDurable && this.group.storedLength(voters, homes) < openedAt
+  }
+
+  // What the program wants.
+
+  /** Returns the command's number. It is sent as soon as this replica follows a log, and again if that log is lost. */
+  submit(data: Uint8Array): number {
+    return this.pending.add(data)
+  }
+
+  /** Returns the number of an entry. When that is committed, the state has everything that was answered before. */
+  sync(): number {
+    return this.pending.addSync()
+  }
+
+  /** The program no longer waits for that command. True when it was never sent, and never will be. */
+  giveUp(number: number): boolean {
+    return this.pending.giveUp(number)
+  }
+
+  /**
+   * An administrator's order: the best log that is there continues, or a new state begins, and the nodes that are there
+   * are the voters. What others have committed is lost when they come back. The order holds on this ring only: on the
+   * next one, other nodes may be there. False when there is no need.
+   */
+  begin(): boolean {
+    if (this.obstacle === undefined || !this.isCertain) return false
+    this.reportStatus({ orders: true })
+    return true
+  }
+
+  /** Adds or removes one voter. */
+  changeVoters(voters: readonly number[]): VoterChangeAnswer {
+    const { log } = this.memory
+    if (this.#term === undefined || !this.follows || !this.isCertain) return 'not now'
+    if (log.votersMayChange || !log.isOpenCommitted) return 'not now'
+    if (!isOneStep(log.voters, voters)) return 'not one step'
+    if (this.group.withoutHolder(voters).some(node => !log.voters.includes(node))) return 'no replica'
+    // A durable state counts directories: that of a new voter has to count before the voter does.
+    const added = voters.filter(node => !log.voters.includes(node))
+    if (log.isDurable && this.group.withoutStored(added, log.homes).length > 0) return 'not now'
+    if (!this.group.isQuorate(voters) || !this.group.hasStateOn(voters)) return 'no majority'
+    this.#term.propose({ kind: EntryKind.ANNOUNCE, number: log.votersAt, voters })
+    return 'proposed'
+  }
+
+  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  take(): Uint8Array | undefined {
+    const control = this.#control.shift()
+    if (control !== undefined) return control
+    const term = this.#term
+    if (term === undefined || !term.follows || !this.isCertain) return undefined
+    const stored = term.takeStored()
+    if (stored !== undefined) return encodeGroupMessage(stored)
+    this.#chunkNext = !this.#chunkNext
+    const message = this.#chunkNext
+      ? (term.takeChunk() ?? this.#takeCommand(term.id))
+      : (this.#takeCommand(term.id) ?? term.takeChunk())
+    return message === undefined ? undefined : encodeGroupMessage(message)
+  }
+
+  #takeCommand(term: Term): AnyGroupMessage | undefined {
+    const command = this.pending.next(this.memory.log.departuresOf(this.options.self))
+    if (command === undefined) return undefined
+    const { incarnation } = this.options.self
+    const { number, data } = command
+    if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
+    return { type: GroupMessage.COMMAND, incarnation, term, number, data }
+  }
+
+  /** Some time has passed, and this replica does not follow a log, or waits for disks: these may never answer. */
+  answersOverdue(): void {
+    this.#areDisksOverdue = this.awaitsDisks
+    if (!this.isCertain || this.follows || this.isReceiving) return
+    this.reportStatus()
+    this.#election?.answersOverdue()
+  }
+
+  // What the storage says.
+
+  /** The log with that number (see `ReplicaStorage.startImage`; 0 after `resume`) is stored up to there. */
+  stored(log: number, length: number): void {
+    this.journal.stored(log, length)
+  }
+
+  promiseStored(term: Term): void {
+    this.journal.promiseStored(term)
+    // The others wait for it.
+    if (this.#election !== undefined && this.isCertain) this.reportStatus()
+  }
+
+  /** What was written has grown, and is to be replaced by an image. */
+  renewImage(): void {
+    this.journal.renew(this.memory.log)
+  }
+
+  /** Others must not count on this replica's disk, until all is written again. */
+  storageFailed(): void {
+    this.journal.fail()
+  }
+
+  /** The storage works again, and needs everything. */
+  rewrite(): void {
+    this.journal.replace(this.memory.log)
+  }
+
+  // What the group delivers.
+
+  /** All replicas in the group, after each change. */
+  membershipChanged(members: readonly ReplicaAddress[]): void {
+    const before = this.group.members.length
+    const left = this.group.update(members)
+    // Between two rings; the next one begins with all of them.
+    if (!this.isCertain) return
+    this.#election?.membersChanged(left, members.length > before - left.length)
+    this.#term?.membersLeft(left)
+    this.#lookForHolders()
+  }
+
+  /** After the members of the group on that ring. */
+  ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
+    this.memory.leaveRing()
+    this.nodes = nodes
+    this.isCertain = true
+    this.#isTorn = false
+    this.#control.length = 0
+    this.group.ringChanged()
+    this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
+  }
+
+  /** The ring changes. What follows may not have reached all nodes. Only `nodes` come along. */
+  uncertain(nodes: readonly number[]): void {
+    this.isCertain = false
+    this.memory.ringEnds(nodes)
+  }
+
+  /** Messages may be missing from here on, up to the next ring. */
+  torn(): void {
+    this.#isTorn = true
+  }
+
+  /** The bytes belong to this replica from now on. */
+  deliver({ nodeId, pid }: ReplicaAddress, bytes: Uint8Array): void {
+    const ring = this.#ring
+    if (ring === undefined || this.#isTorn || this.#isUnfit) return
+    const message = decodeGroupMessage(bytes)
+    if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
+    const sender = { nodeId, pid, incarnation: message.incarnation }
+    if (!this.group.heard(sender)) return
+    if (message.type === GroupMessage.READY) this.#hearHolder(sender)
+    if (message.type === GroupMessage.STATUS) this.#status(sender, message)
+    else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
+    else if (message.type === GroupMessage.MARKER) this.#marked(sender, message)
+    else if (this.#term === undefined) return
+    else if (compareTerms(message.term, this.#term.id) !== 0) this.#hearOther(message.term)
+    else if (message.type === GroupMessage.READY) this.#term.ready(sender)
+    else if (message.type === GroupMessage.CHUNK) this.#term.receive(message)
+    else if (message.type === GroupMessage.STORED) this.#term.stored(sender, message)
+    else if (message.type === GroupMessage.COMMAND && !keepsState(this.options.self)) {
+      this.#term.append(sender, { ...message, data: new Uint8Array() })
+    } else this.#term.append(sender, message)
+  }
+
+  /** Another replica of this node speaks for the node, also if this one takes the term for abandoned. */
+  #hearHolder(sender: ReplicaId): void {
+    const { self } = this.options
+    if (sender.nodeId === self.nodeId && !sameReplica(sender, self) && !this.follows) this.memory.stayBehind(true)
+  }
+
+  /**
+   * Replicas that have come since a term opened may be a majority, and open another one before they hear of it. Then
+   * all choose again.
+   */
+  #hearOther(term: Term): void {
+    const { round } = this.#ring!
+    if (!this.isCertain || !this.follows || term.round !== round || compareTerms(term, this.#term!.id) < 0) return
+    this.#beginRound({ ...this.#ring!, round: round + 1 })
+  }
+
+  #beginRound(ring: Term): void {
+    this.#ring = ring
+    this.#term = undefined
+    this.group.termEnded()
+    this.#election = new Election(this, ring)
+    this.memory.expect(nextTerm(ring, [this.memory]))
+    this.reportStatus()
+  }
+
+  #status(sender: ReplicaId, report: StatusReport): void {
+    const { round } = report.term
+    // An order in an open term: all have to say again what they have.
+    const next = report.orders && report.inTerm ? round + 1 : round
+    if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
+    if (report.orders) this.#election?.order()
+    if (this.#term !== undefined) {
+      if (this.#term.lacksLog(sender, report)) this.group.needs(sender)
+      this.#term.review()
+      this.#lookForHolders()
+    } else if (round === this.#ring!.round && !report.inTerm) this.#election?.hear(sender, report)
+  }
+
+  /** If nobody has the state, all have to choose again. */
+  #lookForHolders(): void {
+    if (!this.#term?.isAbandoned) return
+    // A replica that is about to follow may append to the log until it hears of the new round.
+    this.memory.stayBehind(false)
+    this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
+  }
+
+  /** The first of a round counts. */
+  #open(sender: ReplicaId, message: OpenMessage): void {
+    const { round } = message.term
+    const current = this.#ring!.round
+    if (round < current || (round === current && this.#term !== undefined)) return
+    const statuses = this.#election?.statuses ?? []
+    this.#enter(message.term).open(sender, message, statuses)
+  }
+
+  #marked(sender: ReplicaId, message: TransferMarker): void {
+    const { round } = message.term
+    const current = this.#ring!.round
+    if (round < current) return
+    const known = this.#term
+    // A replica that has come since OPEN learns of the term here. It may have heard another OPEN, which did not count.
+    const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
+    const isFree = round > current || !(this.follows || this.isReceiving)
+    if (isOther && isFree) this.#enter(message.term).marked(sender, message)
+    else if (!isOther) known.marked(sender, message)
+  }
+
+  #enter(id: Term): OpenTerm {
+    this.#ring = { ...this.#ring!, round: id.round }
+    this.#election = undefined
+    this.memory.see(id)
+    this.group.termEnded()
+    this.#areDisksOverdue = false
+    this.#term = new OpenTerm(this, id)
+    return this.#term
+  }
+
+  // What its parts send.
+
+  readonly send = (message: AnyGroupMessage): void => {
+    if (!this.#isUnfit) this.#control.push(encodeGroupMessage(message))
+  }
+
+  readonly refuse = (isStateDurable: boolean): void => {
+    this.#isUnfit = true
+    this.#control.length = 0
+    this.options.output.unfit(isStateDurable)
+  }
+
+  reportStatus({
+    answered = 0,
+    asks = false,
+    orders = false,
+  }: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
+    const { log, remembers, sawBeginning, isSure, seen } = this.memory
+    const { self, home = NO_REPLICA } = this.options
+    this.send({
+      type: GroupMessage.STATUS,
+      incarnation: self.incarnation,
+      term: this.#ring!,
+      remembers,
+      sawBeginning,
+      sure: isSure,
+      asks,
+      orders,
+      inTerm: this.#term !== undefined,
+      answered,
+      stateId: log.stateId,
+      point: log.point,
+      seen,
+      voters: log.voters,
+      votersMayChange: log.votersMayChange,
+      isDurable: log.isDurable,
+      homes: log.homes,
+      home,
+      promised: this.journal.promised,
+    })
+  }
+}
+
+function readHistory({ history }: ReplicaImage): ReplicaLog {
+  const fields = new FieldReader(history)
+  const log = ReplicaLog.read(fields)
+  if (!fields.isWhole) throw new RangeError('the history of the state contradicts itself')
+  return log
+}

@@ -1,0 +1,376 @@
+// The log of a replicated state, as one replica has it: entries that are committed are counted and given away, those
+// that are not yet are kept (the tail, usually empty). What follows from the entries is kept beside them: the voters,
+// and the last command of each submitter, so that nothing counts twice. Equal logs come to equal answers. Must not
+// know: rings, members, how entries get here.
+
+import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { Attendance, type AttendanceChange } from './attendance.js'
+import {
+  REPLICA_ID_BYTES,
+  type ReplicaId,
+  readReplicaId,
+  replicaNumber,
+  sameReplica,
+  writeReplicaId,
+} from './replica-id.js'
+import {
+  addToFingerprint,
+  type Fingerprint,
+  type LogPoint,
+  NO_FINGERPRINT,
+  NO_TERM,
+  readPoint,
+  readTerm,
+  type Term,
+  writePoint,
+  writeTerm,
+} from './term.js'
+import { isOneStep } from './voters.js'
+
+/** Submitters remembered, the most recent ones. */
+export const SESSIONS_MAX = 4096
+
+export const EntryKind = { OPEN: 0, COMMAND: 1, ANNOUNCE: 2, VOTERS: 3, MEMBERS: 4, SYNC: 5, HOME: 6 } as const
+export type EntryKindCode = (typeof EntryKind)[keyof typeof EntryKind]
+
+export interface LogEntry {
+  readonly kind: EntryKindCode
+  readonly term: Term
+  readonly from: ReplicaId
+  /**
+   * COMMAND, SYNC: rises with each of one submitter. Others: the place of the list that the sender knows and wants to
+   * replace.
+   */
+  readonly number: number
+  /** Of a COMMAND. */
+  readonly data: Uint8Array
+  /** Of ANNOUNCE: the new list. */
+  readonly voters: readonly number[]
+  /** Of OPEN and MEMBERS: the replicas in the group. Of HOME: the home of one voter. */
+  readonly members: readonly ReplicaId[]
+}
+
+/** What a log begins with, or continues with as that of another state. */
+export interface LogBeginning {
+  /** Tells apart states that began independently. */
+  readonly stateId: Fingerprint
+  readonly voters: readonly number[]
+  /**
+   * Of a durable state: the directory from which each node votes, named after the replica that made it. Empty when the
+   * state is not durable.
+   */
+  readonly homes: readonly ReplicaId[]
+}
+
+/** An entry that is committed, with its place in the log. */
+export interface CommittedEntry {
+  readonly entry: LogEntry
+  readonly index: number
+  /** Of OPEN and MEMBERS: what is different since the last of them. */
+  readonly attendance: AttendanceChange | undefined
+}
+
+/** Kind, term, submitter, number, and three lengths. */
+const ENTRY_LEAST_BYTES = 4 + 20 + 12 + 8 + 12
+const SESSION_LEAST_BYTES = 16
+
+export class ReplicaLog {
+  #stateId: Fingerprint = NO_FINGERPRINT
+  #isDurable = false
+  #point: LogPoint = { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT }
+  #committed = 0
+  /** Place of the last OPEN. */
+  #openedAt = 0
+  #tail: LogEntry[] = []
+  #voters: readonly number[] = []
+  /** Place of the entry that made this list; 0 for the first list. */
+  #votersAt = 0
+  #announced: readonly number[] | undefined
+  #announcedAt = 0
+  #homes: readonly ReplicaId[] = []
+  /** Place of the entry that made this list. */
+  #homesAt = 0
+  /** Last number in the log, by submitter; in the order of their last command. */
+  #sessions = new Map<number, number>()
+  #attendance = new Attendance()
+  /** Place of the last list of members. */
+  #membersAt = 0
+
+  get stateId(): Fingerprint {
+    return this.#stateId
+  }
+
+  get point(): LogPoint {
+    return this.#point
+  }
+
+  get committed(): number {
+    return this.#committed
+  }
+
+  get tail(): readonly LogEntry[] {
+    return this.#tail
+  }
+
+  /** Place of the entry with which the current term began. */
+  get openedAt(): number {
+    return this.#openedAt
+  }
+
+  /** The current term is known to have begun everywhere, with all that was in the log before it. */
+  get isOpenCommitted(): boolean {
+    return this.#committed >= this.#openedAt
+  }
+
+  /** They count from their place in the log on, committed or not. */
+  get voters(): readonly number[] {
+    return this.#voters
+  }
+
+  get votersAt(): number {
+    return this.#votersAt
+  }
+
+  /** A list that is to replace the voters. */
+  get announced(): readonly number[] | undefined {
+    return this.#announced
+  }
+
+  /** Everyone who can open a term knows of that list. */
+  get isAnnouncementCommitted(): boolean {
+    return this.#announced !== undefined && this.#committed >= this.#announcedAt
+  }
+
+  /** Commands are committed when a majority of the voters has them on disk. */
+  get isDurable(): boolean {
+    return this.#isDurable
+  }
+
+  /** Of each node, the directory that counts. A voter without one does not count. */
+  get homes(): readonly ReplicaId[] {
+    return this.#homes
+  }
+
+  get homesAt(): number {
+    return this.#homesAt
+  }
+
+  /** The voters may be about to change, as far as this replica knows. */
+  get votersMayChange(): boolean {
+    return this.#announced !== undefined || this.#votersAt > this.#committed
+  }
+
+  get members(): readonly ReplicaId[] {
+    return this.#attendance.members
+  }
+
+  get membersAt(): number {
+    return this.#membersAt
+  }
+
+  departuresOf(replica: ReplicaId): number {
+    return this.#attendance.departuresOf(replica)
+  }
+
+  /** The last command of a submitter that counts; 0 when there is none. */
+  lastNumber(submitter: ReplicaId): number {
+    return this.#sessions.get(replicaNumber(submitter)) ?? 0
+  }
+
+  /** An empty log of a new state. */
+  begin({ stateId, voters, homes }: LogBeginning): void {
+    this.#stateId = stateId
+    this.#isDurable = homes.length > 0
+    this.#homes = homes
+    this.#homesAt = 0
+    this.#point = { term: NO_TERM, length: 0, fingerprint: stateId }
+    this.#committed = 0
+    this.#openedAt = 0
+    this.#tail = []
+    this.#voters = voters
+    this.#votersAt = 0
+    this.#announced = undefined
+    this.#announcedAt = 0
+    this.#sessions = new Map()
+    this.#attendance = new Attendance()
+    this.#membersAt = 0
+  }
+
+  /** A log of a state that has a past: `origin` tells it from other pasts, and says how late it is. */
+  inherit(beginning: LogBeginning, origin: LogPoint): void {
+    this.begin(beginning)
+    this.#point = origin
+    this.#committed = origin.length
+  }
+
+  /** The log continues as that of another state. */
+  rename({ stateId, voters, homes }: LogBeginning): void {
+    this.#stateId = stateId
+    this.#isDurable = homes.length > 0
+    this.#homes = homes
+    this.#homesAt = this.#point.length + 1
+    this.#point = { ...this.#point, fingerprint: addToFingerprint(this.#point.fingerprint, stateId) }
+    this.#voters = voters
+    this.#votersAt = this.#point.length + 1
+    this.#announced = undefined
+  }
+
+  /** False when the entry is void: the log has the command or the list already, or other voters since. */
+  append(entry: LogEntry): boolean {
+    const { kind, term, from, number } = entry
+    if (!this.#take(entry)) return false
+    const length = this.#point.length + 1
+    const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
+    this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
+    this.#tail.push(entry)
+    return true
+  }
+
+  #take({ kind, from, number, voters, members }: LogEntry): boolean {
+    switch (kind) {
+      case EntryKind.OPEN:
+        this.#openedAt = this.#point.length + 1
+        this.#membersAt = this.#openedAt
+        this.#attendance.append(members)
+        return true
+      case EntryKind.MEMBERS:
+        if (number !== this.#membersAt || !this.#attendance.append(members)) return false
+        this.#membersAt = this.#point.length + 1
+        return true
+      case EntryKind.COMMAND:
+      case EntryKind.SYNC:
+        if (number <= this.lastNumber(from)) return false
+        this.#remember(replicaNumber(from), number)
+        return true
+      case EntryKind.ANNOUNCE:
+        if (number !== this.#votersAt || this.#announced !== undefined) return false
+        if (!isOneStep(this.#voters, voters)) return false
+        this.#announced = voters
+        this.#announcedAt = this.#point.length + 1
+        return true
+      case EntryKind.VOTERS:
+        if (number !== this.#votersAt || this.#announced === undefined) return false
+        this.#voters = this.#announced
+        this.#announced = undefined
+        this.#votersAt = this.#point.length + 1
+        return true
+      case EntryKind.HOME:
+        if (number !== this.#homesAt || !this.#moveTo(members[0])) return false
+        this.#homesAt = this.#point.length + 1
+        return true
+    }
+  }
+
+  /** A node that votes from another directory loses its vote first, and gets it back with a second entry. */
+  #moveTo(home: ReplicaId | undefined): boolean {
+    if (home === undefined || this.#homes.some(other => sameReplica(other, home))) return false
+    const others = this.#homes.filter(({ nodeId }) => nodeId !== home.nodeId)
+    this.#homes = others.length < this.#homes.length ? others : [...others, home]
+    return true
+  }
+
+  #remember(session: number, number: number): void {
+    this.#sessions.delete(session)
+    this.#sessions.set(session, number)
+    if (this.#sessions.size <= SESSIONS_MAX) return
+    for (const oldest of this.#sessions.keys()) {
+      this.#sessions.delete(oldest)
+      break
+    }
+  }
+
+  /** The log is committed up to there, or all of it. Returns what was not yet. */
+  commit(length = this.#point.length): readonly CommittedEntry[] {
+    return length > this.#committed ? this.#takeCommitted(length) : []
+  }
+
+  /** This log is known to be committed up to there already, from another copy of it. */
+  skipCommitted(length: number): void {
+    this.#takeCommitted(length)
+  }
+
+  #takeCommitted(length: number): readonly CommittedEntry[] {
+    const before = this.#committed
+    const entries = this.#tail.slice(0, length - before)
+    this.#tail = this.#tail.slice(length - before)
+    this.#committed = length
+    return entries.map((entry, i) => {
+      const hasMembers = entry.kind === EntryKind.OPEN || entry.kind === EntryKind.MEMBERS
+      const attendance = hasMembers ? this.#attendance.commit(entry.members) : undefined
+      return { entry, index: before + i + 1, attendance }
+    })
+  }
+
+  /** For a witness, which has no bytes of commands. */
+  forgetData(): void {
+    this.#tail = this.#tail.map(entry => ({ ...entry, data: new Uint8Array() }))
+  }
+
+  /** Also in files (docs/replica-files.md): another layout needs another version there. */
+  write(fields: FieldWriter): void {
+    fields.fingerprint(this.#stateId)
+    writePoint(fields, this.#point)
+    fields.u53(this.#committed)
+    fields.u53(this.#openedAt)
+    fields.list(this.#tail, entry => writeEntry(fields, entry))
+    fields.list(this.#voters, node => fields.u32(node))
+    fields.u53(this.#votersAt)
+    fields.u32(this.#announced === undefined ? 0 : 1)
+    fields.list(this.#announced ?? [], node => fields.u32(node))
+    fields.u53(this.#announcedAt)
+    fields.u32(this.#isDurable ? 1 : 0)
+    fields.list(this.#homes, home => writeReplicaId(fields, home))
+    fields.u53(this.#homesAt)
+    fields.list([...this.#sessions], ([session, number]) => {
+      fields.u53(session)
+      fields.u53(number)
+    })
+    fields.u53(this.#membersAt)
+    this.#attendance.write(fields)
+  }
+
+  static read(fields: FieldReader): ReplicaLog {
+    const log = new ReplicaLog()
+    const node = (): number => fields.u32()
+    log.#stateId = fields.fingerprint()
+    log.#point = readPoint(fields)
+    log.#committed = fields.u53()
+    log.#openedAt = fields.u53()
+    log.#tail = fields.list(ENTRY_LEAST_BYTES, () => readEntry(fields))
+    log.#voters = fields.list(4, node)
+    log.#votersAt = fields.u53()
+    const isAnnounced = fields.u32() !== 0
+    const announced = fields.list(4, node)
+    log.#announced = isAnnounced ? announced : undefined
+    log.#announcedAt = fields.u53()
+    log.#isDurable = fields.u32() !== 0
+    log.#homes = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+    log.#homesAt = fields.u53()
+    log.#sessions = new Map(fields.list(SESSION_LEAST_BYTES, () => [fields.u53(), fields.u53()]))
+    log.#membersAt = fields.u53()
+    log.#attendance = Attendance.read(fields)
+    return log
+  }
+}
+
+export function writeEntry(fields: FieldWriter, entry: LogEntry): void {
+  fields.u32(entry.kind)
+  writeTerm(fields, entry.term)
+  writeReplicaId(fields, entry.from)
+  fields.u53(entry.number)
+  fields.bytes(entry.data)
+  fields.list(entry.voters, node => fields.u32(node))
+  fields.list(entry.members, member => writeReplicaId(fields, member))
+}
+
+export function readEntry(fields: FieldReader): LogEntry {
+  return {
+    kind: fields.u32() as EntryKindCode,
+    term: readTerm(fields),
+    from: readReplicaId(fields),
+    number: fields.u53(),
+    data: fields.bytes().slice(),
+    voters: fields.list(4, () => fields.u32()),
+    members: fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields)),
+  }
+}

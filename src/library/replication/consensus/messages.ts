@@ -1,0 +1,330 @@
+// Messages between replicas that answer when committed. Version 2; replicas that answer at once have version 1
+// (library/replication/optimistic/messages.ts), and each ignores the other's. Little-endian.
+//
+//   +0 'R' 'M' | +2 version | +3 type | +4 incarnation u32 | +8 term (era u32, node u32, ring f64, round u32) | +28
+//
+//   STATUS   33  flags u32 (1 remembers, 2 sure, 4 asks, 8 in term, 16 saw beginning, 32 order, 64 durable, 128 voters
+//                may change), answered u32, state id 8, point 36, seen 20, voters, homes, home 12, promised 20
+//   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members
+//   COMMAND  35  number f64, bytes
+//   ENTRY    36  kind u32, place of the list to replace f64, voters, members
+//   MARKER   37  counter u32, for witnesses u32
+//   CHUNK    38  counter u32, offset f64, total f64, bytes
+//   READY    39
+//   SYNC     40  number f64
+//   STORED   41  home 12, length f64
+//
+// A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
+
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { EntryKind, type EntryKindCode } from './log.js'
+import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
+import { type Fingerprint, type LogPoint, readPoint, readTerm, type Term, writePoint, writeTerm } from './term.js'
+
+/** Of all messages between these replicas: magic and version. The type follows, in the highest byte. */
+export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
+const HEADER_BYTES = 28
+const COMMAND_BYTES = HEADER_BYTES + 8
+const CHUNK_BYTES = HEADER_BYTES + 20
+
+export const GroupMessage = {
+  STATUS: 33,
+  OPEN: 34,
+  COMMAND: 35,
+  ENTRY: 36,
+  MARKER: 37,
+  CHUNK: 38,
+  READY: 39,
+  SYNC: 40,
+  STORED: 41,
+} as const
+
+const StatusFlag = {
+  REMEMBERS: 1,
+  SURE: 2,
+  ASKS: 4,
+  IN_TERM: 8,
+  BEGINNING: 16,
+  ORDERS: 32,
+  DURABLE: 64,
+  CHANGING: 128,
+} as const
+
+interface Header {
+  readonly incarnation: number
+  /** For STATUS: of the ring in which it was sent. */
+  readonly term: Term
+}
+
+/** What a replica has. Its log does not change from here until the term opens. */
+export interface StatusReport extends Header {
+  readonly type: typeof GroupMessage.STATUS
+  /** It has held a state without interruption. */
+  readonly remembers: boolean
+  /** It saw this state begin, and knows that its node has not held it. */
+  readonly sawBeginning: boolean
+  /** Nothing can have been committed without it since it last followed a log. */
+  readonly sure: boolean
+  /** Everyone is to answer with a status: the sender wants to begin a new state. */
+  readonly asks: boolean
+  /** An administrator wants the group to continue with what is there. */
+  readonly orders: boolean
+  /** A term is open already; the sender needs the state. */
+  readonly inTerm: boolean
+  /** Incarnation of the replica whose question this answers, or 0. */
+  readonly answered: number
+  readonly stateId: Fingerprint
+  readonly point: LogPoint
+  /** The highest term of which the sender knows. */
+  readonly seen: Term
+  readonly voters: readonly number[]
+  /** Others may have a later list. */
+  readonly votersMayChange: boolean
+  /** Its state is durable. */
+  readonly isDurable: boolean
+  /** As in its log. */
+  readonly homes: readonly ReplicaId[]
+  /** The directory in which the sender makes its log durable; NO_REPLICA when it does not. */
+  readonly home: ReplicaId
+  /** It has on disk that it takes part in no earlier term. */
+  readonly promised: Term
+}
+
+/**
+ * The log with this point continues; or a new state begins. Those that have the log follow it from here on. Where
+ * something may be lost, it continues as another state, with its own id, voters and homes.
+ */
+export interface OpenMessage extends Header {
+  readonly type: typeof GroupMessage.OPEN
+  readonly isNew: boolean
+  readonly stateId: Fingerprint
+  readonly point: LogPoint
+  /** Of a state that begins, or continues as another one. */
+  readonly voters: readonly number[]
+  /** The same. Empty when that state is not durable. */
+  readonly homes: readonly ReplicaId[]
+  readonly holders: readonly ReplicaId[]
+  /** All replicas in the group. */
+  readonly members: readonly ReplicaId[]
+}
+
+export interface SubmittedCommand extends Header {
+  readonly type: typeof GroupMessage.COMMAND
+  readonly number: number
+  readonly data: Uint8Array
+}
+
+/** Counts as a command without effect. Once it is committed here, so is everything that was answered before. */
+export interface SubmittedSync extends Header {
+  readonly type: typeof GroupMessage.SYNC
+  readonly number: number
+}
+
+/** An entry that is no command. The fields are those of LogEntry. */
+export interface EntryMessage extends Header {
+  readonly type: typeof GroupMessage.ENTRY
+  readonly kind: Exclude<EntryKindCode, typeof EntryKind.OPEN | typeof EntryKind.COMMAND | typeof EntryKind.SYNC>
+  readonly number: number
+  readonly voters: readonly number[]
+  readonly members: readonly ReplicaId[]
+}
+
+/** The sender's state as of this place in the order follows in chunks; for witnesses, only what the log says. */
+export interface TransferMarker extends Header {
+  readonly type: typeof GroupMessage.MARKER
+  /** Of the sender's transfers. */
+  readonly counter: number
+  readonly isForWitnesses: boolean
+}
+
+export interface TransferChunk extends Header {
+  readonly type: typeof GroupMessage.CHUNK
+  readonly counter: number
+  readonly offset: number
+  readonly total: number
+  readonly data: Uint8Array
+}
+
+/** The sender has received the state and follows the log. */
+export interface HolderMessage extends Header {
+  readonly type: typeof GroupMessage.READY
+}
+
+/** The sender has the log of the term on disk, up to there. */
+export interface StoredMessage extends Header {
+  readonly type: typeof GroupMessage.STORED
+  readonly home: ReplicaId
+  readonly length: number
+}
+
+export type AnyGroupMessage =
+  | StatusReport
+  | OpenMessage
+  | SubmittedCommand
+  | SubmittedSync
+  | EntryMessage
+  | TransferMarker
+  | TransferChunk
+  | HolderMessage
+  | StoredMessage
+
+function capacityOf(message: AnyGroupMessage): number | undefined {
+  if (message.type === GroupMessage.COMMAND) return COMMAND_BYTES + message.data.length
+  if (message.type === GroupMessage.CHUNK) return CHUNK_BYTES + message.data.length
+  return undefined
+}
+
+export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
+  const fields = new FieldWriter(capacityOf(message))
+  fields.u32(MESSAGE_PREFIX | (message.type << 24))
+  fields.u32(message.incarnation)
+  writeTerm(fields, message.term)
+  switch (message.type) {
+    case GroupMessage.STATUS:
+      writeStatus(fields, message)
+      break
+    case GroupMessage.OPEN:
+      fields.u32(message.isNew ? 1 : 0)
+      fields.fingerprint(message.stateId)
+      writePoint(fields, message.point)
+      fields.list(message.voters, node => fields.u32(node))
+      for (const list of [message.homes, message.holders, message.members]) {
+        fields.list(list, replica => writeReplicaId(fields, replica))
+      }
+      break
+    case GroupMessage.COMMAND:
+      fields.u53(message.number)
+      fields.raw(message.data)
+      break
+    case GroupMessage.SYNC:
+      fields.u53(message.number)
+      break
+    case GroupMessage.ENTRY:
+      fields.u32(message.kind)
+      fields.u53(message.number)
+      fields.list(message.voters, node => fields.u32(node))
+      fields.list(message.members, replica => writeReplicaId(fields, replica))
+      break
+    case GroupMessage.MARKER:
+      fields.u32(message.counter)
+      fields.u32(message.isForWitnesses ? 1 : 0)
+      break
+    case GroupMessage.CHUNK:
+      fields.u32(message.counter)
+      fields.u53(message.offset)
+      fields.u53(message.total)
+      fields.raw(message.data)
+      break
+    case GroupMessage.STORED:
+      writeReplicaId(fields, message.home)
+      fields.u53(message.length)
+  }
+  return fields.finish()
+}
+
+function writeStatus(fields: FieldWriter, status: StatusReport): void {
+  const { remembers, sawBeginning, sure, asks, orders, inTerm, isDurable, votersMayChange } = status
+  fields.u32(
+    (remembers ? StatusFlag.REMEMBERS : 0) |
+      (sure ? StatusFlag.SURE : 0) |
+      (asks ? StatusFlag.ASKS : 0) |
+      (orders ? StatusFlag.ORDERS : 0) |
+      (inTerm ? StatusFlag.IN_TERM : 0) |
+      (sawBeginning ? StatusFlag.BEGINNING : 0) |
+      (isDurable ? StatusFlag.DURABLE : 0) |
+      (votersMayChange ? StatusFlag.CHANGING : 0),
+  )
+  fields.u32(status.answered)
+  fields.fingerprint(status.stateId)
+  writePoint(fields, status.point)
+  writeTerm(fields, status.seen)
+  fields.list(status.voters, node => fields.u32(node))
+  fields.list(status.homes, home => writeReplicaId(fields, home))
+  writeReplicaId(fields, status.home)
+  writeTerm(fields, status.promised)
+}
+
+/** The message, with views of `bytes` where it has data. Undefined for anything that is none. */
+export function decodeGroupMessage(bytes: Uint8Array): AnyGroupMessage | undefined {
+  const fields = new FieldReader(bytes)
+  const first = fields.u32()
+  if ((first & 0xff_ffff) !== MESSAGE_PREFIX) return undefined
+  const header = { incarnation: fields.u32(), term: readTerm(fields) }
+  const message = readBody(fields, first >>> 24, header)
+  return fields.isWhole ? message : undefined
+}
+
+function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMessage | undefined {
+  const readReplicas = () => fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+  switch (type) {
+    case GroupMessage.STATUS:
+      return readStatus(fields, header)
+    case GroupMessage.OPEN: {
+      const isNew = fields.u32() !== 0
+      const stateId = fields.fingerprint()
+      const point = readPoint(fields)
+      const voters = fields.list(4, () => fields.u32())
+      const homes = readReplicas()
+      const holders = readReplicas()
+      return { type, ...header, isNew, stateId, point, voters, homes, holders, members: readReplicas() }
+    }
+    // Most messages: no spread here, which would cost as much as the rest.
+    case GroupMessage.COMMAND: {
+      const { incarnation, term } = header
+      return { type, incarnation, term, number: fields.u53(), data: fields.rest() }
+    }
+    case GroupMessage.SYNC:
+      return { type, ...header, number: fields.u53() }
+    case GroupMessage.ENTRY: {
+      const kind = fields.u32()
+      if (!isEntry(kind)) return undefined
+      const number = fields.u53()
+      const voters = fields.list(4, () => fields.u32())
+      return { type, ...header, kind, number, voters, members: readReplicas() }
+    }
+    case GroupMessage.MARKER:
+      return { type, ...header, counter: fields.u32(), isForWitnesses: fields.u32() !== 0 }
+    case GroupMessage.CHUNK: {
+      const counter = fields.u32()
+      const offset = fields.u53()
+      const total = fields.u53()
+      return { type, ...header, counter, offset, total, data: fields.rest() }
+    }
+    case GroupMessage.READY:
+      return { type, ...header }
+    case GroupMessage.STORED:
+      return { type, ...header, home: readReplicaId(fields), length: fields.u53() }
+    default:
+      return undefined
+  }
+}
+
+/** Of an ENTRY message. */
+function isEntry(kind: number): kind is EntryMessage['kind'] {
+  const { ANNOUNCE, VOTERS, MEMBERS, HOME } = EntryKind
+  return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === HOME
+}
+
+function readStatus(fields: FieldReader, header: Header): StatusReport {
+  const flags = fields.u32()
+  return {
+    type: GroupMessage.STATUS,
+    ...header,
+    remembers: (flags & StatusFlag.REMEMBERS) !== 0,
+    sure: (flags & StatusFlag.SURE) !== 0,
+    asks: (flags & StatusFlag.ASKS) !== 0,
+    orders: (flags & StatusFlag.ORDERS) !== 0,
+    inTerm: (flags & StatusFlag.IN_TERM) !== 0,
+    sawBeginning: (flags & StatusFlag.BEGINNING) !== 0,
+    answered: fields.u32(),
+    stateId: fields.fingerprint(),
+    point: readPoint(fields),
+    seen: readTerm(fields),
+    voters: fields.list(4, () => fields.u32()),
+    isDurable: (flags & StatusFlag.DURABLE) !== 0,
+    votersMayChange: (flags & StatusFlag.CHANGING) !== 0,
+    homes: fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields)),
+    home: readReplicaId(fields),
+    promised: readTerm(fields),
+  }
+}

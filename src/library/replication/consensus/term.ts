@@ -1,0 +1,83 @@
+// Terms and points of a replicated log. A term is the ring in which a log was opened; later rings have higher terms. A
+// point says how far a log has got. Both are compared in one place, here.
+
+import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+
+export interface Term {
+  /** 0, unless ring numbers were lost and count from the beginning again. */
+  readonly era: number
+  readonly seq: number
+  readonly nodeId: number
+  /** Rises when all replicas that followed the log have gone and the same ring needs another choice. */
+  readonly round: number
+}
+
+export const NO_TERM: Term = { era: 0, seq: 0, nodeId: 0, round: 0 }
+
+/** Below 0 when `a` is the earlier term. */
+export function compareTerms(a: Term, b: Term): number {
+  return a.era - b.era || a.seq - b.seq || a.nodeId - b.nodeId || a.round - b.round
+}
+
+export function writeTerm(fields: FieldWriter, term: Term): void {
+  fields.u32(term.era)
+  fields.u32(term.nodeId)
+  fields.u53(term.seq)
+  fields.u32(term.round)
+}
+
+export function readTerm(fields: FieldReader): Term {
+  const era = fields.u32()
+  const nodeId = fields.u32()
+  const seq = fields.u53()
+  return { era, nodeId, seq, round: fields.u32() }
+}
+
+/** Equal fingerprints mean equal logs. */
+export type Fingerprint = readonly [number, number]
+
+export const NO_FINGERPRINT: Fingerprint = [0, 0]
+
+export function sameFingerprint(a: Fingerprint, b: Fingerprint): boolean {
+  return a[0] === b[0] && a[1] === b[1]
+}
+
+function mix(hash: number, word: number, factor: number): number {
+  const h = Math.imul(hash ^ word, factor)
+  return (h ^ (h >>> 15)) >>> 0
+}
+
+export function addToFingerprint([a, b]: Fingerprint, words: readonly number[]): Fingerprint {
+  let [first, second] = [a, b]
+  for (const word of words) {
+    first = mix(first, word, 0x9e3779b1)
+    second = mix(second, word ^ (first >>> 7), 0x85ebca77)
+  }
+  return [first, second]
+}
+
+export interface LogPoint {
+  /** Of the last entry. */
+  readonly term: Term
+  readonly length: number
+  readonly fingerprint: Fingerprint
+}
+
+/** Above 0 when `a` is the better log: that of the later term, then the longer one. Never that with more holders. */
+export function compareLogs(a: LogPoint, b: LogPoint): number {
+  return compareTerms(a.term, b.term) || a.length - b.length
+}
+
+export function sameLog(a: LogPoint, b: LogPoint): boolean {
+  return a.length === b.length && sameFingerprint(a.fingerprint, b.fingerprint)
+}
+
+export function writePoint(fields: FieldWriter, point: LogPoint): void {
+  writeTerm(fields, point.term)
+  fields.u53(point.length)
+  fields.fingerprint(point.fingerprint)
+}
+
+export function readPoint(fields: FieldReader): LogPoint {
+  return { term: readTerm(fields), length: fields.u53(), fingerprint: fields.fingerprint() }
+}

@@ -1,0 +1,30 @@
+// What the program's log says about its replicas, beside why they wait (replica-patience.ts). In: what a replica's core
+// has noticed. Out: remarks for the person who has to do something about it.
+
+import type { Cluster } from '../cluster.js'
+import { remark } from '../core/log.js'
+import type { ReplicaOutput } from './machine/types.js'
+
+type ReplicaRemarks = Required<Pick<ReplicaOutput, 'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled'>>
+
+export function replicaRemarks(cluster: Cluster, name: string, directory: string | undefined): ReplicaRemarks {
+  const warn = (words: string): void => remark(cluster, 'warning', words)
+  const note = (words: string): void => remark(cluster, 'notice', words)
+  return {
+    ignored: ({ nodeId, pid }) =>
+      warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is no replica. The replicas ignore it.`),
+    outdated: ({ nodeId, pid }, isWaiting) =>
+      warn(
+        isWaiting
+          ? `Process ${pid} on node ${nodeId} runs an older version of the replicas '${name}', and waits. Upgrade it.`
+          : `The replicas '${name}' answer before commands are committed, until process ${pid} on node ${nodeId} is upgraded.`,
+      ),
+    upgraded: () => note(`All replicas '${name}' answer when commands are committed.`),
+    tooLarge: bytes =>
+      warn(`The state of the replicas '${name}' has ${bytes} bytes. Replicas that lack it get it up to 1 GiB only.`),
+    diskTroubled: error => {
+      if (error === undefined) note(`The replica '${name}' writes to ${directory} again.`)
+      else warn(`The replica '${name}' cannot write to ${directory}, and will try again: ${error.message}`)
+    },
+  }
+}

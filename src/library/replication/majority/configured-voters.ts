@@ -1,0 +1,71 @@
+// Makes the voters of a state those that the configuration names, one change after the other. In: the configured list,
+// and the replica's core, to be looked at after each event. Out: calls of its `changeVoters`. The lowest replica that
+// holds the state does this, by the configuration of its node, so that two configurations never contend. Must not know:
+// where the list comes from, how changes are committed.
+
+import type { CommitCore } from '../consensus/core.js'
+import type { ReplicaId } from '../consensus/replica-id.js'
+import { compareTerms, type Term } from '../consensus/term.js'
+
+export class ConfiguredVoters {
+  readonly #core: CommitCore
+  readonly #wanted: () => readonly number[] | undefined
+  /** Nothing can be done about these lists until one of them is another. */
+  #done: {
+    readonly wanted: readonly number[]
+    readonly voters: readonly number[]
+    readonly holders: readonly ReplicaId[]
+  } = { wanted: [], voters: [], holders: [] }
+  /** The last proposal: its term, and the place of the list that it was to replace. */
+  #proposed: { readonly term: Term; readonly votersAt: number } | undefined
+
+  /** `wanted`: the same list until it changes; undefined or empty while it is not known. */
+  constructor(core: CommitCore, wanted: () => readonly number[] | undefined) {
+    this.#core = core
+    this.#wanted = wanted
+  }
+
+  /** To be called after each event of the core, and now and then without one: the configuration may have changed. */
+  review(): void {
+    const core = this.#core
+    const { log } = core.memory
+    const { voters, votersAt, point } = log
+    const { holders } = core.group
+    const wanted = this.#wanted() ?? []
+    const done = this.#done
+    if (wanted.length === 0 || (done.wanted === wanted && done.voters === voters && done.holders === holders)) return
+    if (!core.follows || core.obstacle !== undefined || log.votersMayChange || !log.isOpenCommitted) return
+    const last = this.#proposed
+    if (last?.votersAt === votersAt && compareTerms(last.term, point.term) === 0) return
+
+    if (core.group.speaks(core.options.self)) {
+      const missing = core.group.withoutHolder([...voters, ...wanted])
+      for (const next of stepsTowards(wanted, voters, missing)) {
+        const answer = core.changeVoters(next)
+        if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
+        if (answer === 'proposed' || answer === 'not now') return
+      }
+    }
+    this.#done = { wanted, voters, holders }
+  }
+}
+
+/**
+ * Lists of voters that are one step nearer to the wanted one, the best first. Only nodes that hold the state are added.
+ * A voter that is there stays until another one takes its place, so that no loss counts more than before.
+ */
+export function stepsTowards(
+  wanted: readonly number[],
+  voters: readonly number[],
+  missing: readonly number[],
+): readonly (readonly number[])[] {
+  const isThere = (node: number) => !missing.includes(node)
+  const added = wanted.filter(node => !voters.includes(node) && isThere(node))
+  const surplus = voters.filter(node => !wanted.includes(node))
+  const gone = surplus.filter(node => !isThere(node))
+  const present = voters.length > wanted.length ? surplus.filter(isThere) : []
+  return [
+    ...added.map(node => [...voters, node].sort((a, b) => a - b)),
+    ...[...gone, ...present].map(node => voters.filter(voter => voter !== node)),
+  ]
+}

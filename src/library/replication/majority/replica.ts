@@ -1,0 +1,469 @@
+// A replicated state machine whose commands are answered when nothing can take them back, as a pure machine: the core
+// of committed replicas (library/replication/consensus/core.ts), and the program's own machine behind it
+// (machine-queue.ts). In: what a group with safe delivery tells, commands of the program. Out: messages to send (taken
+// one by one), results of commands. Must not know: groups, clocks.
+
+import { CsError } from '../../../base/cs-errors.js'
+import type { NodeLists } from '../../core/configured-nodes.js'
+import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError } from '../../core/errors.js'
+import type { Member, MemberChange } from '../../core/events.js'
+import { includesMember, sameMember } from '../../core/members.js'
+import { splitCommand } from '../consensus/command-parts.js'
+import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
+import type { CommitOutput } from '../consensus/context.js'
+import { CommitCore } from '../consensus/core.js'
+import type { ReplicaStorage } from '../consensus/journal.js'
+import type { CommittedEntry } from '../consensus/log.js'
+import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
+import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from '../consensus/term.js'
+import { majorityOf } from '../consensus/voters.js'
+import { type ReplicaObstacle, toObstacle } from '../machine/blocking-reason.js'
+import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
+import type { GivenSnapshot, ReplicaOutput, ReplicaState, ReplicatedCore, StateMachine } from '../machine/types.js'
+import type { ReplicaDirectory } from '../storage/directory.js'
+import type { FoundFiles } from '../storage/read-files.js'
+import { ConfiguredVoters } from './configured-voters.js'
+import { VoterChanges } from './voter-changes.js'
+
+/** Where a replica keeps its state. The simulator has another one. */
+export type StateDirectory = ReplicaStorage &
+  Pick<ReplicaDirectory, 'attach' | 'home' | 'isSynced'> & {
+    takeFound(): Pick<FoundFiles, 'saved'> | undefined
+  }
+
+export interface CommittedCoreOptions<Result> {
+  readonly self: Member
+  /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
+  readonly incarnation: number
+  readonly machine: StateMachine<Result, GivenSnapshot>
+  /** Nodes of the cluster: the voters of a new state. */
+  readonly configured: readonly number[]
+  /** The configuration as of now, if the voters are to follow it. Undefined while it is not known. */
+  readonly configuration?: (() => NodeLists | undefined) | undefined
+  /** Nodes that must hold the state for commands to be committed, if that is more than a majority of the voters. */
+  readonly quorum?: number
+  readonly output: ReplicaOutput
+  /** Where the state is kept. */
+  readonly directory?: StateDirectory | undefined
+  readonly chunkBytes?: number
+  readonly partBytes?: number
+  /** What an administrator does who will not wait for missing nodes, in words; without it, `begin()`. */
+  readonly order?: string | undefined
+  /** The machine has a state already. */
+  readonly inherited?: InheritedState
+}
+
+/** A state from the time before there was a log. */
+export interface InheritedState {
+  readonly stateId: Fingerprint
+  readonly origin: Omit<LogPoint, 'length'>
+  readonly index: number
+  /** The replicas, until the group says who they are. */
+  readonly members: readonly Member[]
+}
+
+interface Submission<Result> extends CommandCallbacks<Result> {
+  /** Numbers of its parts; the last one is its own. */
+  readonly first: number
+  readonly last: number
+  readonly placed: (() => void) | undefined
+}
+
+export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutput {
+  readonly #options: CommittedCoreOptions<Result>
+  readonly #self: ReplicaId
+  readonly #alone: readonly Member[]
+  readonly #core: CommitCore
+  #group: ConfirmedDelivery
+  readonly #voters: VoterChanges
+  readonly #configuredVoters: ConfiguredVoters
+  readonly #machine: MachineQueue<Result>
+
+  readonly #submissions = new Map<number, Submission<Result>>()
+  readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
+  /** The command in the message that was taken last. */
+  #taken = 0
+  /** For so long that commands wait no longer. */
+  #isWithoutQuorum = false
+  #hasRing = false
+  #closedBy: Error | undefined
+  #everyone: readonly Member[] = []
+  /** Members of the group that are no replicas. */
+  #strangers: readonly Member[] = []
+  #state: ReplicaState = 'joining'
+  #toldMembers: readonly Member[] = []
+  #toldWaits = false
+
+  constructor(options: CommittedCoreOptions<Result>) {
+    const { self, incarnation, quorum, chunkBytes, directory, inherited } = options
+    const lists = (): NodeLists => this.#lists
+    this.#options = options
+    this.#self = { ...self, incarnation }
+    this.#alone = [self]
+    this.#core = new CommitCore({
+      self: this.#self,
+      get configured() {
+        return lists().nodes
+      },
+      get voters() {
+        return lists().voters
+      },
+      output: this,
+      ...(quorum === undefined ? {} : { quorum }),
+      ...(chunkBytes === undefined ? {} : { chunkBytes }),
+      ...(directory === undefined ? {} : { storage: directory }),
+      ...(directory?.isSynced ? { home: directory.home } : {}),
+    })
+    this.#group = new ConfirmedDelivery(this.#core, true)
+    this.#voters = new VoterChanges(this.#core)
+    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.()?.voters)
+    this.#machine = new MachineQueue(options.machine, this.#self, this.#machineOwner, inherited?.index ?? 0)
+    const { output } = options
+    directory?.attach(this.#core, {
+      wake: () => output.wake(),
+      diskTroubled: error => output.diskTroubled?.(error),
+    })
+    const found = directory?.takeFound()
+    if (found !== undefined) this.#core.resume(found.saved)
+    if (inherited === undefined) return
+    this.#core.inherit(inherited.stateId, inherited.origin)
+    this.#core.membershipChanged(inherited.members)
+    this.#state = 'active'
+  }
+
+  /** For a new state. */
+  get #lists(): NodeLists {
+    const { configured, configuration } = this.#options
+    const lists = configuration?.()
+    return lists === undefined || lists.voters.length === 0 ? { nodes: configured, voters: configured } : lists
+  }
+
+  /** It has no state, and has not seen one begin. */
+  get isBlank(): boolean {
+    return sameFingerprint(this.#core.memory.log.stateId, NO_FINGERPRINT)
+  }
+
+  get state(): ReplicaState {
+    return this.#state
+  }
+
+  /** All replicas in the group; at first, none but this one is known. */
+  get members(): readonly Member[] {
+    const { members } = this.#core.group
+    return members.length === 0 ? this.#alone : members
+  }
+
+  /** Those that hold the state. */
+  get established(): readonly Member[] {
+    return membersOf(this.#core.group.holders)
+  }
+
+  /** Commands in the history of the state. */
+  get index(): number {
+    return this.#machine.index
+  }
+
+  get awaitsAnswers(): boolean {
+    return !this.#isClosed && (!this.#core.follows || this.#core.awaitsDisks)
+  }
+
+  get pending(): number {
+    return this.#core.pending.count
+  }
+
+  get obstacle(): ReplicaObstacle | undefined {
+    const { obstacle } = this.#core
+    if (obstacle === undefined) return undefined
+    const { configuration, order } = this.#options
+    return toObstacle(obstacle, { order, isConfigurable: this.isBlank && configuration?.() !== undefined })
+  }
+
+  get voters(): readonly number[] {
+    return this.#core.memory.log.voters
+  }
+
+  // What the program wants.
+
+  /** Calls back once: when the command is committed and applied here, or when that is not to be expected. */
+  submit(
+    data: Uint8Array,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+    placed?: () => void,
+  ): void {
+    if (this.#refuses(reject)) return
+    const numbers = splitCommand(data, this.#options.partBytes).map(part => this.#core.submit(part))
+    const last = numbers.at(-1)!
+    this.#submissions.set(last, { first: numbers[0]!, last, resolve, reject, placed })
+    this.#options.output.wake()
+  }
+
+  /** Calls back when this replica has applied everything that was answered before. */
+  sync(resolve: () => void, reject: (error: unknown) => void): void {
+    if (this.#refuses(reject)) return
+    const number = this.#core.sync()
+    const waiting = this.#syncs.get(number)
+    if (waiting === undefined) this.#syncs.set(number, [{ resolve, reject }])
+    else waiting.push({ resolve, reject })
+    this.#options.output.wake()
+  }
+
+  /** Calls back when the node is a voter, or is none, as wanted. */
+  setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
+    if (this.#refuses(reject)) return
+    this.#voters.add({ nodeId, isVoter, resolve, reject })
+    this.#options.output.wake()
+  }
+
+  #refuses(reject: (error: unknown) => void): boolean {
+    const error = this.#closedBy ?? (this.#isWithoutQuorum ? this.#noQuorum() : undefined)
+    if (error !== undefined) reject(error)
+    return error !== undefined
+  }
+
+  begin(): boolean {
+    const isOrdered = !this.#isClosed && this.#core.begin()
+    this.#options.output.wake()
+    return isOrdered
+  }
+
+  /** The quorum has been missing for as long as commands wait for it. */
+  quorumOverdue(): void {
+    if (this.#isClosed || this.#state === 'active' || this.#isGettingState) return
+    this.#isWithoutQuorum = true
+    for (const { first, last, reject } of [...this.#submissions.values()]) {
+      let isUnsent = false
+      for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
+      this.#submissions.delete(last)
+      reject(isUnsent ? this.#noQuorum() : new ResultUnknownError('unknown', `no quorum: ${this.#missing}`))
+    }
+    this.#rejectSyncs(this.#noQuorum())
+    this.#voters.giveUp(this.#noQuorum())
+  }
+
+  /** Commands wait for a state that is on its way, however large it is. */
+  get #isGettingState(): boolean {
+    return this.#core.isReceiving || this.#machine.isRestoring
+  }
+
+  #noQuorum(): NoQuorumError {
+    const { voters } = this.#core.memory.log
+    const needed = majorityOf(voters.length > 0 ? voters : this.#lists.voters)
+    return new NoQuorumError(this.#core.nodes.length, needed, this.#missing)
+  }
+
+  get #missing(): string {
+    const { obstacle } = this
+    if (obstacle !== undefined) return obstacle.text
+    return this.#state === 'waiting' ? 'this replica is getting the state' : 'the replicas have not agreed on a state'
+  }
+
+  #rejectSyncs(error: Error): void {
+    const waiting = [...this.#syncs.values()].flat()
+    this.#syncs.clear()
+    for (const { reject } of waiting) reject(error)
+  }
+
+  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  take(): Uint8Array | undefined {
+    if (this.#isClosed) return undefined
+    const { lastSent } = this.#core.pending
+    const message = this.#group.take()
+    this.#taken = this.#core.pending.lastSent > lastSent ? this.#core.pending.lastSent : 0
+    return message
+  }
+
+  get placed(): (() => void) | undefined {
+    const placed = this.#submissions.get(this.#taken)?.placed
+    if (placed === undefined) return undefined
+    // While the replicas find out how to go on, a place may mean nothing.
+    return () => {
+      if (this.#state === 'active') placed()
+    }
+  }
+
+  /** The membership is over: nothing that waits will be answered. */
+  close(error: Error): void {
+    if (this.#isClosed) return
+    this.#closedBy = error
+    this.#machine.close()
+    for (const { reject } of this.#submissions.values()) reject(error)
+    this.#submissions.clear()
+    this.#rejectSyncs(error)
+    this.#voters.giveUp(error)
+    this.#review()
+  }
+
+  get #isClosed(): boolean {
+    return this.#closedBy !== undefined
+  }
+
+  // What the group tells.
+
+  /** Before anything else: the group has agreed delivery only. Replicas then confirm by messages of their own. */
+  confirmByMessage(): void {
+    this.#group = new ConfirmedDelivery(this.#core, false)
+  }
+
+  membershipChanged(
+    everyone: readonly Member[],
+    left: readonly MemberChange[] = [],
+    joined: readonly MemberChange[] = [],
+  ): void {
+    if (this.#isClosed) return
+    this.#everyone = everyone
+    this.#strangers = this.#strangers.filter(stranger => includesMember(everyone, stranger))
+    const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
+    this.#group.membershipChanged(everyone, isOfRing)
+    this.#review()
+  }
+
+  ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
+    if (this.#isClosed) return
+    this.#hasRing = true
+    // What was missing may be here.
+    this.#isWithoutQuorum = false
+    this.#group.ringChanged(ring, nodes)
+    this.#review()
+  }
+
+  /** What follows may be missing at other nodes; only these come along to the next ring. */
+  uncertain(nodes: readonly number[], isTorn: boolean): void {
+    if (this.#isClosed) return
+    if (isTorn) this.#group.torn()
+    else this.#group.uncertain(nodes)
+    this.#review()
+  }
+
+  messageDelivered(from: Member, bytes: Uint8Array): void {
+    if (this.#isClosed) return
+    this.#group.deliver(from, bytes)
+    this.#review()
+  }
+
+  /**
+   * Some time has passed, and this replica does not follow the others. `replicas`: the members of the group that are
+   * replicas, if that is known. Returns those whose answer is missing.
+   */
+  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+    if (this.#isClosed) return []
+    const strangers = this.#everyone.filter(
+      member => !includesMember(replicas, member) && !sameMember(member, this.#self),
+    )
+    for (const member of strangers) if (!includesMember(this.#strangers, member)) this.#options.output.ignored?.(member)
+    this.#strangers = strangers
+    this.#group.ignore(strangers)
+    this.#core.answersOverdue()
+    this.#review()
+    const { obstacle } = this.#core
+    return obstacle?.kind === 'answers' ? this.members.filter(({ nodeId }) => obstacle.nodes.includes(nodeId)) : []
+  }
+
+  confirmationsOverdue(): void {
+    if (this.#isClosed) return
+    this.#group.confirmationsOverdue()
+    this.#review()
+  }
+
+  // What the core decides: for the program's machine, in order.
+
+  founded(): void {
+    this.#machine.begin()
+  }
+
+  committed(committed: CommittedEntry): void {
+    this.#machine.add(committed)
+  }
+
+  refused(number: number): void {
+    this.#takeWaiting(number)?.reject(new CommandOutdatedError())
+  }
+
+  resultLost(number: number): void {
+    this.#takeWaiting(number)?.reject(new ResultUnknownError('yes'))
+    // The state that came has it.
+    this.#machine.inOrder(() => this.#synced(number))
+  }
+
+  snapshot(done: (state: Uint8Array) => void): void {
+    this.#machine.snapshot(done)
+  }
+
+  tooLarge(bytes: number): void {
+    this.#options.output.tooLarge?.(bytes)
+  }
+
+  unfit(isStateDurable: boolean): void {
+    const text = !keepsState(this.#self)
+      ? 'the state of this group waits for disks: a witness has none, and cannot vote'
+      : isStateDurable
+        ? 'the state of this group waits for disks: this replica needs a directory and fsync'
+        : 'the state of this group does not wait for disks: this replica must do without fsync'
+    this.#options.output.failed(new ClusterError(CsError.BAD_OPERATION, text))
+  }
+
+  restore(state: Uint8Array): void {
+    this.#machine.restore(state)
+  }
+
+  // What the program's machine has done.
+
+  get #machineOwner(): MachineOwner<Result> {
+    return {
+      takeWaiting: (number, from) => (sameReplica(from, this.#self) ? this.#takeWaiting(number) : undefined),
+      synced: number => this.#synced(number),
+      failed: error => this.#options.output.failed(error),
+      settled: () => this.#review(),
+    }
+  }
+
+  #takeWaiting(number: number): Submission<Result> | undefined {
+    const submission = this.#submissions.get(number)
+    this.#submissions.delete(number)
+    return submission
+  }
+
+  #synced(number: number): void {
+    const waiting = this.#syncs.get(number) ?? []
+    this.#syncs.delete(number)
+    for (const { resolve } of waiting) resolve()
+  }
+
+  // What the owner is told.
+
+  /** After every event. */
+  #review(): void {
+    this.#machine.run()
+    this.#voters.review()
+    this.#configuredVoters.review()
+    const { output } = this.#options
+    const state = this.#currentState()
+    if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
+    if (state === 'joining') return
+    if (state !== this.#state || this.members !== this.#toldMembers || this.awaitsAnswers !== this.#toldWaits) {
+      this.#state = state
+      this.#toldMembers = this.members
+      this.#toldWaits = this.awaitsAnswers
+      output.changed()
+    }
+    output.wake()
+  }
+
+  #currentState(): ReplicaState {
+    if (this.#isClosed) return 'closed'
+    if (!this.#hasRing) return 'joining'
+    const { follows, obstacle, memory } = this.#core
+    if (this.#isGettingState) return 'waiting'
+    if (follows) {
+      if (obstacle === undefined) return 'active'
+      // The others of a new state are about to get it.
+      const isBeginning = this.#state === 'electing' || this.#state === 'waiting'
+      const isExpected = obstacle.nodes.some(nodeId => this.members.some(member => member.nodeId === nodeId))
+      return isBeginning && isExpected ? 'waiting' : 'readonly'
+    }
+    const isHolder = this.#state === 'active' || this.#state === 'readonly'
+    // While the replicas find out how to go on, which takes milliseconds, nothing has changed for the program.
+    if (obstacle === undefined || obstacle.kind === 'answers') return isHolder ? this.#state : 'electing'
+    return memory.remembers ? 'readonly' : 'waiting'
+  }
+}

@@ -1,0 +1,85 @@
+// Changes of the voters that a program wants: one after the other, each proposed again until it is in force or turns
+// out to be impossible. In: wishes, and the replica's core, to be looked at after each event. Out: calls of its
+// `changeVoters`, answers. Must not know: how the list is committed.
+
+import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
+import { ClusterError, ResultUnknownError } from '../../core/errors.js'
+import { nodesInWords } from '../../core/members.js'
+import type { CommitCore } from '../consensus/core.js'
+import { compareTerms, type Term } from '../consensus/term.js'
+
+interface VoterWish {
+  readonly nodeId: number
+  readonly isVoter: boolean
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+export class VoterChanges {
+  readonly #core: CommitCore
+  /** The first one is under way. */
+  #wishes: VoterWish[] = []
+  /** When the first one was last proposed: the term, and the place of the list that it was to replace. */
+  #proposed: { readonly term: Term; readonly votersAt: number } | undefined
+
+  constructor(core: CommitCore) {
+    this.#core = core
+  }
+
+  add(wish: VoterWish): void {
+    this.#wishes.push(wish)
+    this.review()
+  }
+
+  /** To be called after each event of the core. */
+  review(): void {
+    for (let wish = this.#wishes[0]; wish !== undefined; wish = this.#wishes[0]) {
+      const outcome = this.#getOn(wish)
+      if (outcome === 'wait') return
+      this.#wishes.shift()
+      this.#proposed = undefined
+      if (outcome === 'done') wish.resolve()
+      else wish.reject(outcome)
+    }
+  }
+
+  /** `error`: for those that were never proposed. */
+  giveUp(error: Error): void {
+    const wishes = this.#wishes
+    const wasProposed = this.#proposed !== undefined
+    this.#wishes = []
+    this.#proposed = undefined
+    for (const [i, { reject }] of wishes.entries()) reject(i === 0 && wasProposed ? new ResultUnknownError() : error)
+  }
+
+  #getOn({ nodeId, isVoter }: VoterWish): 'wait' | 'done' | Error {
+    const core = this.#core
+    const { log } = core.memory
+    // Elsewhere, or in a moment, another list may be in force.
+    if (!core.follows || core.obstacle !== undefined || log.votersMayChange) return 'wait'
+    const { voters, votersAt, point } = log
+    if (voters.includes(nodeId) === isVoter) return 'done'
+    const wanted = isVoter ? [...voters, nodeId].sort((a, b) => a - b) : voters.filter(voter => voter !== nodeId)
+    if (wanted.length === 0) return refusal(CsError.INVALID_PARAM, `node ${nodeId} is the last voter`)
+    const last = this.#proposed
+    if (last?.votersAt === votersAt && compareTerms(last.term, point.term) === 0) return 'wait'
+
+    const answer = core.changeVoters(wanted)
+    if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
+    if (answer !== 'no replica' && answer !== 'no majority') return 'wait'
+    const missing = core.group.withoutHolder(isVoter ? [nodeId] : wanted)
+    // Replicas that are there are about to get the state.
+    if (missing.some(node => core.group.members.some(member => member.nodeId === node))) return 'wait'
+    if (isVoter) return refusal(CsError.NOT_EXIST, `node ${nodeId} cannot vote: it has no replica or witness`)
+    return refusal(
+      CsError.TRY_AGAIN,
+      `without node ${nodeId}, the others would need ${nodesInWords(missing)}, where no replica is`,
+    )
+  }
+}
+
+function refusal(number: CsErrorCode, words: string): ClusterError {
+  const error = new ClusterError(number, `${words}; the voters stay as they are`)
+  error.applied = 'no'
+  return error
+}

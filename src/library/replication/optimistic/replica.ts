@@ -1,0 +1,702 @@
+// A replicated state machine, as a pure machine: from the ordered stream of a group's messages and membership changes
+// it decides which state holds, who gives it to whom, and which commands are applied. In: that stream, commands of the
+// program. Out: messages to send (taken one by one), calls of the program's machine, results of commands. Every
+// decision follows from the stream alone, so all members make it alike. The rule for partitions that merge:
+// docs/library.md.
+//
+//   electing  from a membership change that brings members until the state that holds is known. Nothing is applied.
+//             The lowest member of each side asks (COLLECT), all answer (STATUS), the last answer decides for everyone.
+//   settled   those who hold the state (`established`) apply commands. The lowest of them, the donor, gives its state
+//             to the others: as of its MARKER in the order, in CHUNKs; they queue what follows, restore, and say READY.
+//
+// Processes that are no replicas may be in the group. They never answer. The replica that asks leaves out members that
+// stay silent and hold no state (COLLECT_EXCEPT): those that have joined lately, and those that the owner says are no
+// replicas. The others do so, too, because its message has a place in the order.
+//
+// A command that comes while nobody applies is applied by nobody, which its submitter sees: it is sent again.
+
+import { Fifo } from '../../../base/fifo.js'
+import { bytesOf, isPromise } from '../../core/arguments.js'
+import { NoQuorumError, ResultUnknownError } from '../../core/errors.js'
+import type { Member, MemberChange } from '../../core/events.js'
+import { includesMember, keyOf, sameMember, sameMemberList } from '../../core/members.js'
+import { DEFAULT_CHUNK_BYTES, IncomingState, MAX_BACKLOG_BYTES, OutgoingState } from '../consensus/transfer.js'
+import { MachineCalls } from '../machine/calls.js'
+import { History } from '../machine/history.js'
+import type {
+  CommandMeta,
+  GivenSnapshot,
+  ReplicaOutput,
+  ReplicaState,
+  ReplicatedCore,
+  StateMachine,
+} from '../machine/types.js'
+import { prevailingStatus, sameState } from './election.js'
+import {
+  type ChunkMessage,
+  type CollectExceptMessage,
+  type CollectMessage,
+  type CommandMessage,
+  decodeReplicaMessage,
+  encodeReplicaMessage,
+  type MarkerMessage,
+  ReplicaMessage,
+  type RoundId,
+  type StatusMessage,
+  type SynchronisationMessage,
+} from './messages.js'
+import { type Submission, Submissions } from './submissions.js'
+
+export interface ReplicaCoreOptions<Result> {
+  readonly self: Member
+  /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
+  readonly incarnation: number
+  readonly machine: StateMachine<Result, GivenSnapshot>
+  /** Nodes that must hold the state for commands to be applied; 0 for no such rule. */
+  readonly quorum: number
+  readonly output: ReplicaOutput
+  readonly chunkBytes?: number
+}
+
+/** A command that waits until the state is there. */
+interface PostponedCommand {
+  readonly from: Member
+  readonly message: CommandMessage
+}
+
+interface Round {
+  readonly id: RoundId
+  readonly statuses: Map<string, StatusMessage>
+  /** Members that have sent anything since the round began. */
+  readonly heard: Set<string>
+}
+
+function without(members: readonly Member[], others: readonly Member[]): readonly Member[] {
+  return others.length === 0 ? members : members.filter(member => !includesMember(others, member))
+}
+
+function nodeCount(members: Iterable<Member>): number {
+  const nodes = new Set<number>()
+  for (const member of members) nodes.add(member.nodeId)
+  return nodes.size
+}
+
+export class ReplicaCore<Result> implements ReplicatedCore<Result> {
+  readonly #options: ReplicaCoreOptions<Result>
+  readonly #self: Member
+  #phase: 'joining' | 'electing' | 'settled' | 'closed' = 'joining'
+
+  // What the stream says of the group; equal at all members of it.
+  #everyone: readonly Member[] = []
+  /** Members that are no replicas, as far as is known. */
+  #strangers: readonly Member[] = []
+  /** Members that have sent a message of a replica since the last change of the group. */
+  readonly #spoken = new Set<string>()
+  /** All others: the replicas. */
+  #members: readonly Member[] = []
+  /** Electing: the members that were together before. Its lowest asks for the states. */
+  #side: readonly Member[] = []
+  #round: Round | undefined
+  /** Settled: who holds the state that counts. */
+  readonly #established = new Map<string, Member>()
+  #donor: Member | undefined
+  /** Enough nodes hold the state. */
+  #quorate = false
+  /** Rises with every change of `established` while the quorum is there: later quorums have higher terms. */
+  #term = 0
+
+  // This replica's own.
+  /** Members that joined the group after this one, hold no state therefore, and have never spoken. */
+  readonly #silent = new Set<string>()
+  #held = false
+  #ownTerm = 0
+  readonly #history = new History()
+  /** The state follows the order: commands are applied as they come. */
+  #current = false
+  #incoming: IncomingState<PostponedCommand> | undefined
+  #outgoing: OutgoingState | undefined
+  #counter = 0
+  /** While it is busy, what comes from the stream waits in `#inputs`. */
+  readonly #calls = new MachineCalls(() => this.#resume())
+  /** The own command that the machine is at work on. */
+  #applying: Submission<Result> | undefined
+  /** Continues what the promise has interrupted. Comes before `#inputs`. */
+  #next: (() => void) | undefined
+  readonly #inputs = new Fifo<() => void>()
+  #inputBytes = 0
+
+  #closedBy: Error | undefined
+  #toldState: ReplicaState = 'joining'
+  #toldMembers: readonly Member[] = []
+
+  // To be sent.
+  readonly #control: Uint8Array[] = []
+  #chunkNext = false
+  readonly #submissions = new Submissions<Result>()
+
+  constructor(options: ReplicaCoreOptions<Result>) {
+    this.#options = options
+    this.#self = options.self
+  }
+
+  /** Also after calls that may have closed it. */
+  get #isClosed(): boolean {
+    return this.#phase === 'closed'
+  }
+
+  get state(): ReplicaState {
+    if (this.#phase !== 'settled') return this.#phase
+    if (!this.#current) return 'waiting'
+    return this.#quorate ? 'active' : 'readonly'
+  }
+
+  get awaitsAnswers(): boolean {
+    return this.#phase === 'electing'
+  }
+
+  /** All replicas in the group. */
+  get members(): readonly Member[] {
+    return this.#members
+  }
+
+  /** Those that hold the state, as far as it is settled. */
+  get established(): readonly Member[] {
+    return [...this.#established.values()]
+  }
+
+  /** Commands in the history of the state, and its fingerprint. */
+  get point(): { readonly count: number; readonly hash: readonly [number, number] } {
+    return this.#history.point
+  }
+
+  /** Commands in the history of the state. */
+  get index(): number {
+    return this.#history.point.count
+  }
+
+  /** Calls back once, when the command was applied here, or never will be. */
+  submit(data: Uint8Array, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
+    this.#add(data, resolve, reject)
+  }
+
+  /** Calls back when this replica has applied everything that was answered before. */
+  sync(resolve: () => void, reject: (error: unknown) => void): void {
+    this.#add(undefined, resolve, reject)
+  }
+
+  #add(data: Uint8Array | undefined, resolve: (result: Result) => void, reject: (error: unknown) => void): void {
+    if (this.#closedBy !== undefined) {
+      reject(this.#closedBy)
+      return
+    }
+    this.#submissions.add(data, resolve, reject)
+    this.#review()
+  }
+
+  get pending(): number {
+    return this.#submissions.pending
+  }
+
+  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  take(): Uint8Array | undefined {
+    const control = this.#control.shift()
+    if (control !== undefined) return control
+    const commands = this.#mayCommand() ? this.#submissions.unsent : 0
+    if (this.#outgoing !== undefined && (this.#chunkNext || commands === 0)) {
+      this.#chunkNext = false
+      return this.#takeChunk(this.#outgoing)
+    }
+    const command = commands === 0 ? undefined : this.#submissions.send()
+    if (command === undefined) return undefined
+    this.#chunkNext = true
+    const { incarnation } = this.#options
+    const { seq, data } = command
+    if (data === undefined) return encodeReplicaMessage({ type: ReplicaMessage.SYNC, incarnation, seq })
+    return encodeReplicaMessage({ type: ReplicaMessage.COMMAND, incarnation, seq, data })
+  }
+
+  /** The membership is over: nothing that waits will be applied by this replica's doing. */
+  close(error: Error): void {
+    if (this.#phase === 'closed') return
+    this.#phase = 'closed'
+    this.#closedBy = error
+    this.#calls.close()
+    this.#control.length = 0
+    this.#inputs.clear()
+    this.#next = undefined
+    this.#applying?.reject(error)
+    this.#outgoing = undefined
+    this.#incoming = undefined
+    for (const submission of this.#submissions.takeAll()) submission.reject(error)
+    this.#review()
+  }
+
+  /** It has held a state since it began. */
+  get holdsState(): boolean {
+    return this.#held
+  }
+
+  /** Calls back at this place of the stream: when the machine has done everything before it. */
+  inOrder(action: () => void): void {
+    if (this.#calls.isBusy) this.#inputs.push(action)
+    else action()
+  }
+
+  /**
+   * Another core takes over the machine, at the same place of the stream on all replicas. Returns what the program
+   * waits for and nobody has applied.
+   */
+  retire(): readonly Submission<Result>[] {
+    this.#phase = 'closed'
+    this.#inputs.clear()
+    const waiting = this.#submissions.takeAll().sort((a, b) => a.seq - b.seq)
+    for (const { doubtful, reject } of waiting) if (doubtful) reject(new ResultUnknownError())
+    return waiting.filter(({ doubtful }) => !doubtful)
+  }
+
+  membershipChanged(everyone: readonly Member[], left: readonly MemberChange[], joined: readonly MemberChange[]): void {
+    if (this.#phase === 'closed') return
+    if (this.#calls.isBusy) {
+      this.#inputs.push(() => this.membershipChanged(everyone, left, joined))
+      return
+    }
+    this.#everyone = everyone
+    this.#spoken.clear()
+    // One that was only cut off is the same when it comes back.
+    for (const member of left) if (member.reason !== 'nodedown') this.#silent.delete(keyOf(member))
+    if (this.#phase !== 'joining') {
+      for (const member of joined) if (member.reason === 'join') this.#silent.add(keyOf(member))
+    }
+    this.#strangers = this.#strangers.filter(member => includesMember(everyone, member))
+    this.#replicasChanged(left, joined)
+    this.#review()
+  }
+
+  #replicasChanged(left: readonly MemberChange[], joined: readonly Member[]): void {
+    const members = without(this.#everyone, this.#strangers)
+    this.#members = members
+    // One's own leave is the end of the stream; the owner closes.
+    if (left.some(member => sameMember(member, this.#self))) return
+    let established = false
+    for (const member of left) if (this.#established.delete(keyOf(member))) established = true
+    if (left.some(member => member.reason === 'nodedown')) this.#history.markSplit()
+
+    if (this.#phase === 'joining') this.#elect(members)
+    else if (this.#phase === 'electing') {
+      const side = this.#side.filter(member => members.some(other => sameMember(member, other)))
+      this.#elect(side.length > 0 ? side : members)
+    } else if (joined.length > 0) {
+      this.#elect(members.filter(member => !joined.some(other => sameMember(member, other))))
+    } else if (established) this.#holderLost()
+  }
+
+  /**
+   * The answers are late. Asks again without the members that are no replicas. `replicas`: the members that are, if
+   * that is known; any other may hold the state otherwise. Returns all members whose answer is missing.
+   */
+  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+    if (this.#phase !== 'electing' || this.#calls.isBusy) return []
+    const missing = this.#members.filter(member => !sameMember(member, this.#self) && !this.#spoken.has(keyOf(member)))
+    const silent = missing.filter(member => this.#silent.has(keyOf(member)) || !includesMember(replicas, member))
+    const lowest = without(this.#side, silent)[0]
+    if ((silent.length > 0 || this.#wasMisheard()) && lowest !== undefined && sameMember(lowest, this.#self)) {
+      this.#askForStates([...this.#strangers, ...silent])
+      this.#options.output.wake()
+    }
+    return missing
+  }
+
+  /**
+   * All members have spoken since they were asked, and some did not answer: they saw another group then, as one does
+   * that was left out.
+   */
+  #wasMisheard(): boolean {
+    const round = this.#round
+    return round !== undefined && this.#members.every(member => round.heard.has(keyOf(member)))
+  }
+
+  messageDelivered(from: Member, bytes: Uint8Array): void {
+    if (this.#phase === 'closed') return
+    if (this.#calls.isBusy) {
+      this.#postponeMessage(from, bytes)
+      return
+    }
+    if (this.#phase === 'joining') return
+    if (!includesMember(this.#everyone, from)) return
+    const message = decodeReplicaMessage(bytes)
+    if (message === undefined) return
+    this.#hear(from)
+    switch (message.type) {
+      case ReplicaMessage.COMMAND:
+        this.#command(from, message)
+        break
+      case ReplicaMessage.SYNC:
+        this.#synced(from, message)
+        break
+      case ReplicaMessage.COLLECT:
+        this.#collect(from, message)
+        break
+      case ReplicaMessage.COLLECT_EXCEPT:
+        this.#collectExcept(from, message)
+        break
+      case ReplicaMessage.STATUS:
+        this.#status(from, message)
+        break
+      case ReplicaMessage.MARKER:
+        this.#marker(from, message)
+        break
+      case ReplicaMessage.CHUNK:
+        this.#chunk(from, message)
+        break
+      case ReplicaMessage.READY:
+        this.#ready(from)
+    }
+    this.#review()
+  }
+
+  // Finding the state that holds.
+
+  #elect(side: readonly Member[]): void {
+    this.#phase = 'electing'
+    this.#side = side
+    this.#round = undefined
+    this.#established.clear()
+    this.#quorate = false
+    this.#donor = undefined
+    this.#current = false
+    this.#incoming = undefined
+    this.#outgoing = undefined
+    const lowest = side[0]
+    if (lowest !== undefined && sameMember(lowest, this.#self)) this.#askForStates()
+  }
+
+  #askForStates(strangers = this.#strangers): void {
+    const { incarnation } = this.#options
+    const counter = ++this.#counter
+    const members = this.#everyone
+    if (strangers.length === 0) this.#send({ type: ReplicaMessage.COLLECT, incarnation, counter, members })
+    else this.#send({ type: ReplicaMessage.COLLECT_EXCEPT, incarnation, counter, members, strangers })
+  }
+
+  /** A member that was taken for a stranger is a replica when it speaks like one. */
+  #hear(from: Member): void {
+    const key = keyOf(from)
+    this.#spoken.add(key)
+    this.#round?.heard.add(key)
+    this.#silent.delete(key)
+    if (!includesMember(this.#strangers, from)) return
+    this.#strangers = without(this.#strangers, [from])
+    this.#replicasChanged([], [from])
+  }
+
+  #collectExcept(from: Member, message: CollectExceptMessage): void {
+    const { incarnation, counter, members, strangers } = message
+    // Out of date when the group has changed since, or when one of them has spoken.
+    if (!sameMemberList(members, this.#everyone) || strangers.some(member => this.#spoken.has(keyOf(member)))) return
+    for (const member of without(strangers, this.#strangers)) this.#options.output.ignored?.(member)
+    this.#strangers = strangers
+    this.#members = without(this.#everyone, strangers)
+    this.#side = without(this.#side, strangers)
+    this.#collect(from, { type: ReplicaMessage.COLLECT, incarnation, counter, members: this.#members })
+  }
+
+  #collect(from: Member, message: CollectMessage): void {
+    // One that was sent before the last membership change is out of date: another follows.
+    if (!sameMemberList(message.members, this.#members)) return
+    if (this.#phase === 'settled') {
+      this.#elect([])
+      this.#side = this.#members
+    }
+    const { incarnation, counter } = message
+    const id: RoundId = { nodeId: from.nodeId, pid: from.pid, incarnation, counter }
+    this.#round = { id, statuses: new Map(), heard: new Set() }
+    this.#send({
+      type: ReplicaMessage.STATUS,
+      incarnation: this.#options.incarnation,
+      round: id,
+      held: this.#held,
+      term: this.#ownTerm,
+      ...this.#history.point,
+    })
+  }
+
+  #status(from: Member, message: StatusMessage): void {
+    const round = this.#round
+    if (this.#phase !== 'electing' || round === undefined) return
+    const { id } = round
+    const { round: meant } = message
+    if (!sameMember(meant, id) || meant.incarnation !== id.incarnation || meant.counter !== id.counter) return
+    round.statuses.set(keyOf(from), message)
+    if (this.#members.every(member => round.statuses.has(keyOf(member)))) this.#decide(round)
+  }
+
+  #decide(round: Round): void {
+    this.#phase = 'settled'
+    this.#round = undefined
+    let term = 0
+    for (const status of round.statuses.values()) term = Math.max(term, status.term)
+    this.#term = term
+    const statuses = this.#members.map(member => round.statuses.get(keyOf(member))!)
+    const winner = prevailingStatus(statuses, this.#options.quorum)
+    if (winner !== undefined) {
+      for (const [i, member] of this.#members.entries()) {
+        if (sameState(statuses[i]!, winner)) this.#established.set(keyOf(member), member)
+      }
+    } else if (nodeCount(this.#members) >= this.#options.quorum) this.#found(round.id)
+    this.#donor = this.#lowestEstablished()
+    this.#current = this.#established.has(keyOf(this.#self))
+    this.#holdersChanged()
+    this.#offerState()
+  }
+
+  /** Nobody has a state: the lowest member's initial one it is. */
+  #found(round: RoundId): void {
+    const founder = this.#members[0]!
+    this.#established.set(keyOf(founder), founder)
+    if (!sameMember(founder, this.#self)) return
+    this.#held = true
+    this.#history.begin([founder.nodeId, founder.pid, this.#options.incarnation, round.counter])
+  }
+
+  #holderLost(): void {
+    if (this.#established.size === 0) {
+      // Whoever had the state is gone: what the others had before counts again.
+      this.#elect(this.#members)
+      return
+    }
+    this.#holdersChanged()
+    const donor = this.#lowestEstablished()
+    if (this.#donor !== undefined && this.#established.has(keyOf(this.#donor))) return
+    this.#donor = donor
+    this.#incoming = undefined
+    this.#offerState()
+  }
+
+  #lowestEstablished(): Member | undefined {
+    return this.#members.find(member => this.#established.has(keyOf(member)))
+  }
+
+  /** To be called whenever `established` has changed. */
+  #holdersChanged(): void {
+    const { size } = this.#established
+    this.#quorate = size > 0 && nodeCount(this.#established.values()) >= this.#options.quorum
+    if (this.#quorate) this.#term++
+    if (this.#current) this.#ownTerm = this.#term
+  }
+
+  // Giving the state to those who lack it.
+
+  #offerState(): void {
+    if (this.#donor === undefined || !sameMember(this.#donor, this.#self)) return
+    if (this.#established.size === this.#members.length) return
+    const { incarnation } = this.#options
+    this.#send({ type: ReplicaMessage.MARKER, incarnation, counter: ++this.#counter })
+  }
+
+  #marker(from: Member, message: MarkerMessage): void {
+    if (this.#phase !== 'settled' || this.#donor === undefined || !sameMember(from, this.#donor)) return
+    if (sameMember(from, this.#self)) {
+      this.#beginTransfer(message.counter)
+    } else if (!this.#current) {
+      this.#incoming = new IncomingState(message)
+    }
+  }
+
+  #beginTransfer(counter: number): void {
+    const { machine, output } = this.#options
+    this.#calls.call(
+      () => machine.snapshot(),
+      given => {
+        const state = bytesOf('the result of snapshot', given)
+        this.#outgoing = new OutgoingState(counter, this.#history.encode(), state)
+      },
+      error => output.failed(error),
+    )
+  }
+
+  #takeChunk(outgoing: OutgoingState): Uint8Array {
+    const { incarnation, chunkBytes = DEFAULT_CHUNK_BYTES } = this.#options
+    const chunk = outgoing.take(chunkBytes)
+    if (outgoing.isSent) this.#outgoing = undefined
+    return encodeReplicaMessage({ type: ReplicaMessage.CHUNK, incarnation, counter: outgoing.counter, ...chunk })
+  }
+
+  #chunk(from: Member, message: ChunkMessage): void {
+    const incoming = this.#incoming
+    if (incoming === undefined || this.#donor === undefined || !sameMember(from, this.#donor)) return
+    if (incoming.add(message)) this.#restore(incoming)
+  }
+
+  #restore(incoming: IncomingState<PostponedCommand>): void {
+    this.#incoming = undefined
+    const { machine, output } = this.#options
+    this.#calls.call(
+      () => {
+        const opened = incoming.open()
+        const history = History.decode(opened.history)
+        const lost = this.#held ? this.#history.missingFrom(history.points) : undefined
+        if (lost !== undefined && lost.count > 0) output.discarded(lost)
+        const restored: unknown = machine.restore(opened.state)
+        return isPromise(restored) ? restored.then(() => history) : history
+      },
+      history => {
+        this.#history.adopt(history)
+        this.#held = true
+        this.#current = true
+        this.#ownTerm = this.#term
+        this.#catchUp(incoming.backlog, 0)
+      },
+      error => output.failed(error),
+    )
+  }
+
+  /** Applies what came while the state was on its way. */
+  #catchUp(backlog: readonly PostponedCommand[], begin: number): void {
+    for (let i = begin; i < backlog.length; i++) {
+      const { from, message } = backlog[i]!
+      this.#apply(from, message)
+      if (this.#calls.isBusy) {
+        this.#next = () => this.#catchUp(backlog, i + 1)
+        return
+      }
+    }
+    this.#send({ type: ReplicaMessage.READY, incarnation: this.#options.incarnation })
+  }
+
+  #ready(from: Member): void {
+    // While electing it says nothing new: the sender's status has it.
+    if (this.#phase !== 'settled' || this.#established.has(keyOf(from))) return
+    this.#established.set(keyOf(from), from)
+    this.#holdersChanged()
+  }
+
+  // Commands.
+
+  #command(from: Member, message: CommandMessage): void {
+    if (this.#phase !== 'settled' || this.#established.size === 0) {
+      // Certainly nobody applies it: to get further, everyone would need the sender's answer, which comes after it.
+      this.#sendAgain(from, message, false)
+    } else if (!this.#quorate) {
+      // With enough nodes there, it may be that others know of one that has just got ready and this side, cut off, does
+      // not.
+      this.#sendAgain(from, message, nodeCount(this.#members) >= this.#options.quorum)
+    } else if (this.#current) this.#apply(from, message)
+    else if (this.#incoming !== undefined) this.#postpone(this.#incoming, { from, message })
+    else this.#sendAgain(from, message, true)
+  }
+
+  #sendAgain(from: Member, message: CommandMessage, doubtful: boolean): void {
+    const submission = this.#takeOwn(from, message)
+    if (submission === undefined) return
+    submission.doubtful ||= doubtful
+    this.#submissions.sendAgain(submission)
+  }
+
+  #postpone(incoming: IncomingState<PostponedCommand>, command: PostponedCommand): void {
+    if (incoming.postpone(command, command.message.data.length)) return
+    this.#incoming = undefined
+    this.#askForStates()
+  }
+
+  #apply(from: Member, message: CommandMessage): void {
+    const submission = this.#takeOwn(from, message)
+    if (!this.#history.append(from, message.incarnation, message.seq, message.data)) {
+      submission?.reject(new ResultUnknownError())
+      return
+    }
+    const meta: CommandMeta = {
+      nodeId: from.nodeId,
+      pid: from.pid,
+      index: this.#history.point.count,
+      own: submission !== undefined,
+    }
+    let result: Result
+    try {
+      result = this.#options.machine.apply(message.data, meta)
+    } catch (error) {
+      // A machine that throws throws everywhere: it is the command's result.
+      submission?.reject(error)
+      return
+    }
+    if (!isPromise(result)) submission?.resolve(result)
+    else {
+      this.#applying = submission
+      this.#calls.await(
+        result,
+        value => this.#takeApplying()?.resolve(value as Result),
+        error => this.#takeApplying()?.reject(error),
+      )
+    }
+  }
+
+  // The program's machine, where it takes its time.
+
+  #takeApplying(): Submission<Result> | undefined {
+    const submission = this.#applying
+    this.#applying = undefined
+    return submission
+  }
+
+  #resume(): void {
+    while (!this.#calls.isBusy && !this.#isClosed) {
+      const next = this.#next ?? this.#inputs.shift()
+      this.#next = undefined
+      if (next === undefined) break
+      next()
+    }
+    this.#review()
+  }
+
+  /** Takes a message later. A machine that never gets on must not fill the memory. */
+  #postponeMessage(from: Member, bytes: Uint8Array): void {
+    this.#inputBytes += bytes.length
+    if (this.#inputBytes > MAX_BACKLOG_BYTES) {
+      this.#options.output.failed(new Error('it takes too long: more than 64 MiB of messages wait for it'))
+      return
+    }
+    this.#inputs.push(() => {
+      this.#inputBytes -= bytes.length
+      this.messageDelivered(from, bytes)
+    })
+  }
+
+  #synced(from: Member, message: SynchronisationMessage): void {
+    const submission = this.#takeOwn(from, message)
+    if (submission === undefined) return
+    if (this.#phase === 'settled' && this.#current) submission.resolve(undefined as Result)
+    else this.#submissions.sendAgain(submission)
+  }
+
+  #takeOwn(from: Member, message: CommandMessage | SynchronisationMessage): Submission<Result> | undefined {
+    if (!sameMember(from, this.#self) || message.incarnation !== this.#options.incarnation) return undefined
+    return this.#submissions.delivered(message.seq)
+  }
+
+  #mayCommand(): boolean {
+    return this.#phase === 'settled' && this.#current && this.#quorate
+  }
+
+  /** After every event: refuses what cannot be applied for want of nodes, and tells the owner. */
+  #review(): void {
+    const { quorum, output } = this.#options
+    if (this.#phase === 'settled' && !this.#quorate && this.#submissions.unsent > 0) {
+      const present = nodeCount(this.#members)
+      if (present < quorum) {
+        for (const { doubtful, reject } of this.#submissions.takeUnsent()) {
+          reject(doubtful ? new ResultUnknownError() : new NoQuorumError(present, quorum))
+        }
+      }
+    }
+    const { state } = this
+    if (state !== this.#toldState || this.#members !== this.#toldMembers) {
+      this.#toldState = state
+      this.#toldMembers = this.#members
+      output.changed()
+    }
+    output.wake()
+  }
+
+  #send(message: Parameters<typeof encodeReplicaMessage>[0]): void {
+    this.#control.push(encodeReplicaMessage(message))
+  }
+}

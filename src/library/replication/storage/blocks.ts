@@ -1,0 +1,76 @@
+// The files of a replica are made of blocks, each with a checksum. Little-endian. The layout of each kind is in
+// docs/replica-files.md; later releases read all of them.
+//
+//   +0 'CSRB' | +4 kind u16 | +6 version u16 | +8 length of the content u32 | +12 CRC-32 of all else u32 | +16 content
+
+import { crc32 } from 'node:zlib'
+import { FieldWriter } from '../../codecs/fields.js'
+
+export const BlockKind = { IDENTITY: 1, PROMISE: 2, LOG: 3, ENTRIES: 4, STATE: 5, DATA: 6, COMMITTED: 7 } as const
+export type BlockKindCode = (typeof BlockKind)[keyof typeof BlockKind]
+
+/** Of all blocks that this release writes. */
+const BLOCK_VERSION = 1
+const BLOCK_HEADER_BYTES = 16
+const MAGIC = 0x42525343
+const CHECKSUM_AT = 12
+/** A length above this is none. Contents are much smaller. */
+const MAX_CONTENT_BYTES = 2 ** 30
+
+export interface Block {
+  readonly kind: BlockKindCode
+  readonly content: Uint8Array
+  /** Where the next block begins. */
+  readonly end: number
+}
+
+/** The file was written by a later release. */
+export class NewerBlockError extends Error {}
+
+/** `bytes`: about the length of the content, so that it is copied once. */
+export function encodeBlock(kind: BlockKindCode, write: (fields: FieldWriter) => void, bytes = 256): Uint8Array {
+  const fields = new FieldWriter(BLOCK_HEADER_BYTES + bytes)
+  for (let at = 0; at < BLOCK_HEADER_BYTES; at += 4) fields.u32(0)
+  write(fields)
+  const block = fields.finish()
+  const length = block.length - BLOCK_HEADER_BYTES
+  const view = new DataView(block.buffer, block.byteOffset, block.length)
+  view.setUint32(0, MAGIC, true)
+  view.setUint16(4, kind, true)
+  view.setUint16(6, BLOCK_VERSION, true)
+  view.setUint32(8, length, true)
+  view.setUint32(CHECKSUM_AT, checksumOf(block, length), true)
+  return block
+}
+
+/** The block at that place, with a view of its content. Undefined when there is none that is whole. */
+export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
+  if (at + BLOCK_HEADER_BYTES > bytes.length) return undefined
+  const view = new DataView(bytes.buffer, bytes.byteOffset + at, bytes.length - at)
+  const length = view.getUint32(8, true)
+  if (view.getUint32(0, true) !== MAGIC || length > MAX_CONTENT_BYTES) return undefined
+  const end = at + BLOCK_HEADER_BYTES + length
+  if (end > bytes.length) return undefined
+  if (view.getUint32(CHECKSUM_AT, true) !== checksumOf(bytes.subarray(at, end), length)) return undefined
+  const version = view.getUint16(6, true)
+  if (version > BLOCK_VERSION) throw new NewerBlockError(`version ${version}`)
+  const content = bytes.subarray(at + BLOCK_HEADER_BYTES, end)
+  return { kind: view.getUint16(4, true) as BlockKindCode, content, end }
+}
+
+/** The next block behind a place that has none. */
+export function findBlock(bytes: Uint8Array, from: number): Block | undefined {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const magic = Buffer.alloc(4)
+  magic.writeUInt32LE(MAGIC)
+  for (let at = buffer.indexOf(magic, from); at >= 0; at = buffer.indexOf(magic, at + 1)) {
+    const block = decodeBlock(bytes, at)
+    if (block !== undefined) return block
+  }
+  return undefined
+}
+
+function checksumOf(block: Uint8Array, length: number): number {
+  const header = crc32(block.subarray(0, CHECKSUM_AT))
+  return crc32(block.subarray(BLOCK_HEADER_BYTES, BLOCK_HEADER_BYTES + length), header)
+}

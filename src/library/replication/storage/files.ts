@@ -1,0 +1,138 @@
+// The little that replicas need of a file system, so that tests can have one that fails. Names are those of files in
+// one directory.
+
+import { constants } from 'node:fs'
+import { type FileHandle, mkdir, open, readdir, realpath, rename, rm } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { lockFile } from '../../../base/sys/thread.js'
+
+export interface StorageFile {
+  /** All of it, at that place. */
+  write(bytes: Uint8Array, at: number): Promise<void>
+  /** What was written is on disk. */
+  sync(): Promise<void>
+  truncate(length: number): Promise<void>
+  close(): Promise<void>
+}
+
+export interface StorageFiles {
+  /** For people. */
+  readonly path: string
+  list(): Promise<readonly string[]>
+  read(name: string): Promise<Uint8Array>
+  /** Creates the file if it is not there. */
+  open(name: string): Promise<StorageFile>
+  rename(from: string, to: string): Promise<void>
+  remove(name: string): Promise<void>
+  /** Files that were created, renamed or removed are so on disk. */
+  syncNames(): Promise<void>
+  /** False when another process has the directory. */
+  lock(): Promise<boolean>
+  unlock(): Promise<void>
+}
+
+const LOCK = 'lock'
+/** The system reads no more at a time. */
+const READ_BYTES = 1 << 30
+/** Directories that replicas of this process have; the system's lock does not tell these apart. */
+const taken = new Set<string>()
+
+export class DirectoryFiles implements StorageFiles {
+  path: string
+  #lock: FileHandle | undefined
+
+  constructor(path: string) {
+    this.path = resolve(path)
+  }
+
+  #at(name: string): string {
+    return join(this.path, name)
+  }
+
+  async lock(): Promise<boolean> {
+    const created = await mkdir(this.path, { recursive: true, mode: 0o700 })
+    // The names of new directories have to be on disk, too.
+    if (created !== undefined) {
+      for (let at = this.path; at.length >= created.length; at = dirname(at)) await syncDirectory(dirname(at))
+    }
+    this.path = await realpath(this.path)
+    if (taken.has(this.path)) return false
+    taken.add(this.path)
+    try {
+      this.#lock = await open(this.#at(LOCK), 'a', 0o600)
+      if (isLocked(this.#lock.fd)) return true
+      await this.unlock()
+      return false
+    } catch (error) {
+      await this.unlock()
+      throw error
+    }
+  }
+
+  async unlock(): Promise<void> {
+    const lock = this.#lock
+    this.#lock = undefined
+    taken.delete(this.path)
+    await lock?.close()
+  }
+
+  async list(): Promise<readonly string[]> {
+    return (await readdir(this.path)).filter(name => name !== LOCK)
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    const handle = await open(this.#at(name), 'r')
+    try {
+      const bytes = new Uint8Array((await handle.stat()).size)
+      for (let done = 0; done < bytes.length; ) {
+        const { bytesRead } = await handle.read(bytes, done, Math.min(READ_BYTES, bytes.length - done), done)
+        if (bytesRead === 0) throw new Error(`${this.#at(name)} has become shorter`)
+        done += bytesRead
+      }
+      return bytes
+    } finally {
+      await handle.close()
+    }
+  }
+
+  async open(name: string): Promise<StorageFile> {
+    const handle = await open(this.#at(name), constants.O_RDWR | constants.O_CREAT, 0o600)
+    return {
+      write: async (bytes, at) => {
+        for (let done = 0; done < bytes.length; ) {
+          const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at + done)
+          done += bytesWritten
+        }
+      },
+      sync: () => handle.datasync(),
+      truncate: length => handle.truncate(length),
+      close: () => handle.close(),
+    }
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return rename(this.#at(from), this.#at(to))
+  }
+
+  remove(name: string): Promise<void> {
+    return rm(this.#at(name), { force: true })
+  }
+
+  syncNames(): Promise<void> {
+    return syncDirectory(this.path)
+  }
+}
+
+async function syncDirectory(path: string): Promise<void> {
+  const handle = await open(path, 'r')
+  try {
+    await handle.sync()
+  } finally {
+    await handle.close()
+  }
+}
+
+/** Systems for which there are no native calls have no lock. */
+function isLocked(fd: number): boolean {
+  return process.platform !== 'linux' || lockFile(fd)
+}

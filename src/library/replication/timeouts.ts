@@ -1,0 +1,122 @@
+// How long a replica waits for others: for their answers when the state that prevails is being found, and for a quorum.
+// In: a core, to be looked at after each change. Out: its calls when time has passed, and words for the log.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Member } from '../core/events.js'
+import type { ReplicaState, ReplicatedCore } from './machine/types.js'
+
+/** One that takes longer to answer is left out until it does, unless it may hold the state. */
+const ANSWER_MS = 1000
+/** With a quorum, the rules say whom to wait for. */
+const FIRST_ANSWER_MS = 100
+/** A program that does not run for one to two of these is left out until it does. */
+const CONFIRMATION_MS = 1000
+/** After this many times, the log says whose answer is missing. */
+const REPORT_AT = 5
+/** After this time, the log says why nothing is committed. */
+const REPORT_MS = 5000
+/** The longest timer of Node.js, 24 days; a longer one would run out at once. Commands then wait for ever. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+export interface ReplicaPatienceOptions {
+  /** How long commands wait for a quorum. */
+  readonly quorumTimeoutMs: number
+  /** The members that are replicas, as far as that is known. */
+  readonly replicas: () => readonly Member[] | undefined
+  readonly report: (level: 'warning' | 'notice', words: string) => void
+}
+
+type PatientCore = Omit<ReplicatedCore<unknown>, 'submit'>
+
+export class ReplicaPatience {
+  readonly #core: PatientCore
+  readonly #options: ReplicaPatienceOptions
+  #answers: NodeJS.Timeout | undefined
+  #late = 0
+  #quorum: NodeJS.Timeout | undefined
+  #confirmations: NodeJS.Timeout | undefined
+  #trouble: NodeJS.Timeout | undefined
+  /** The log says that they wait. */
+  #isReported = false
+
+  constructor(core: PatientCore, options: ReplicaPatienceOptions) {
+    this.#core = core
+    this.#options = options
+  }
+
+  /** To be called when the core has changed. */
+  review(): void {
+    const { state, awaitsAnswers } = this.#core
+    this.#watchConfirmations(state)
+    if (!awaitsAnswers) {
+      clearTimeout(this.#answers)
+      this.#answers = undefined
+      this.#late = 0
+    } else this.#answers ??= setTimeout(() => this.#answersOverdue(), this.#answerMs).unref()
+    if (state === 'active' || state === 'closed') {
+      clearTimeout(this.#quorum)
+      this.#quorum = undefined
+    } else if (this.#core.quorumOverdue !== undefined) this.#watchQuorum(this.#options.quorumTimeoutMs)
+    this.#watchTrouble()
+  }
+
+  #watchTrouble(): void {
+    const { state, awaitsAnswers } = this.#core
+    if (state !== 'active' && state !== 'closed') {
+      this.#trouble ??= setTimeout(() => this.#reportTrouble(), REPORT_MS).unref()
+      return
+    }
+    clearTimeout(this.#trouble)
+    this.#trouble = undefined
+    if (awaitsAnswers || !this.#isReported) return
+    this.#isReported = false
+    if (state === 'active') this.#options.report('notice', 'continue')
+  }
+
+  #reportTrouble(): void {
+    this.#trouble = undefined
+    const { obstacle } = this.#core
+    if (obstacle === undefined || this.#isReported) return
+    this.#isReported = true
+    this.#options.report('warning', `wait: ${obstacle.text}`)
+  }
+
+  get #answerMs(): number {
+    return this.#core.quorumOverdue !== undefined && this.#late === 0 ? FIRST_ANSWER_MS : ANSWER_MS
+  }
+
+  async #answersOverdue(): Promise<void> {
+    // A program that was busy has events to read: answers, and who is a replica.
+    await nextTurn()
+    this.#answers = undefined
+    const missing = this.#core.answersOverdue(this.#options.replicas())
+    if (++this.#late === REPORT_AT && missing.length > 0) {
+      const processes = missing.map(({ nodeId, pid }) => `process ${pid} on node ${nodeId}`)
+      this.#isReported = true
+      this.#options.report('warning', `wait for an answer of ${processes.join(', ')}`)
+    }
+    this.review()
+  }
+
+  #watchConfirmations(state: ReplicaState): void {
+    if (state === 'closed') clearInterval(this.#confirmations)
+    else if (this.#core.confirmationsOverdue !== undefined) {
+      this.#confirmations ??= setInterval(() => this.#confirmationsOverdue(), CONFIRMATION_MS).unref()
+    }
+  }
+
+  async #confirmationsOverdue(): Promise<void> {
+    // As above: what has come is to be read first.
+    await nextTurn()
+    this.#core.confirmationsOverdue?.()
+  }
+
+  #watchQuorum(ms: number): void {
+    if (ms > MAX_TIMER_MS) return
+    this.#quorum ??= setTimeout(() => {
+      this.#quorum = undefined
+      this.#core.quorumOverdue?.()
+      if (this.#core.state !== 'active' && this.#core.state !== 'closed') this.#watchQuorum(ANSWER_MS)
+    }, ms).unref()
+  }
+}

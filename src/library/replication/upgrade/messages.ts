@@ -1,0 +1,73 @@
+// What replicas tell each other while replicas of an older version are in their group, or have just gone. The older
+// ones ignore these messages, as all of version 2 (library/replication/consensus/messages.ts,
+// library/replication/consensus/confirmed/messages.ts). Little-endian.
+//
+//   +0 'R' 'M' | +2 version | +3 type | +4 incarnation u32
+//
+//   PRESENT   96  flags u32 (1 log)
+//   HAND_OVER 97  flags u32 (1 order), members (count u32, then node and process, u32 each)
+
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { Member } from '../../core/events.js'
+import { decodeGroupMessage, GroupMessage, MESSAGE_PREFIX } from '../consensus/messages.js'
+
+const MEMBER_BYTES = 8
+
+export const UpgradeMessage = { PRESENT: 96, HAND_OVER: 97 } as const
+
+/** The sender acts as an older replica does, and can change. Or it has changed, and has a log. */
+export interface PresentMessage {
+  readonly type: typeof UpgradeMessage.PRESENT
+  readonly incarnation: number
+  readonly hasLog: boolean
+}
+
+/** At this place of the order all replicas change, if the members are still these. */
+export interface HandOverMessage {
+  readonly type: typeof UpgradeMessage.HAND_OVER
+  readonly incarnation: number
+  /** An administrator wants it, whatever is missing. */
+  readonly isOrdered: boolean
+  readonly members: readonly Member[]
+}
+
+export function encodeUpgradeMessage(message: PresentMessage | HandOverMessage): Uint8Array {
+  const fields = new FieldWriter()
+  fields.u32(MESSAGE_PREFIX | (message.type << 24))
+  fields.u32(message.incarnation)
+  if (message.type === UpgradeMessage.PRESENT) fields.u32(message.hasLog ? 1 : 0)
+  else {
+    fields.u32(message.isOrdered ? 1 : 0)
+    fields.list(message.members, ({ nodeId, pid }) => {
+      fields.u32(nodeId)
+      fields.u32(pid)
+    })
+  }
+  return fields.finish()
+}
+
+/** Undefined for anything else. */
+export function decodeHandOver(bytes: Uint8Array): HandOverMessage | undefined {
+  const fields = new FieldReader(bytes)
+  if (fields.u32() !== (MESSAGE_PREFIX | (UpgradeMessage.HAND_OVER << 24))) return undefined
+  const message = {
+    type: UpgradeMessage.HAND_OVER,
+    incarnation: fields.u32(),
+    isOrdered: fields.u32() !== 0,
+    members: fields.list(MEMBER_BYTES, () => ({ nodeId: fields.u32(), pid: fields.u32() })),
+  }
+  return fields.isWhole ? message : undefined
+}
+
+/** Version of a replica's message; 0 for anything else. */
+export function versionOf(bytes: Uint8Array): number {
+  return bytes.length >= 8 && bytes[0] === 0x52 && bytes[1] === 0x4d ? bytes[2]! : 0
+}
+
+/** The sender of this message has a state with a log, or has seen one begin. */
+export function showsLog(bytes: Uint8Array): boolean {
+  if (bytes[3] === UpgradeMessage.PRESENT) return bytes[8] === 1
+  const message = decodeGroupMessage(bytes)
+  if (message?.type !== GroupMessage.STATUS) return message !== undefined
+  return message.remembers || message.sawBeginning || message.point.length > 0
+}

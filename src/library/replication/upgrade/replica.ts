@@ -1,0 +1,548 @@
+// A replica with a majority as quorum, in a group that may have replicas of an older version. Those answer when a
+// command is applied (replica-core.ts), and know neither logs nor terms. In and out: what any core of a replica has.
+//
+//   While an older replica is there, all do as it does.
+//   When all have been replaced, on all configured nodes, the lowest replica says so in the order (HAND_OVER). At that
+//   place they have the same state, and each takes it over as the beginning of a log (committed-core.ts).
+//   Nobody goes back. An older replica that comes later gets no answer, so it waits and begins nothing.
+//
+// If the ring breaks at that place, some have changed and others have not. Those that have not follow when they hear of
+// a log. The best log is that of the last ring in which a majority held the state, whichever way they had it: the older
+// way counts as a term of that ring, too. A replica without a state joins neither side before it knows that the other
+// one cannot be a majority (replica-versions.ts).
+
+import { CsError } from '../../../base/cs-errors.js'
+import { callError } from '../../core/errors.js'
+import type { Member, MemberChange } from '../../core/events.js'
+import { includesMember, keyOf, sameMember } from '../../core/members.js'
+import { VIEWS_PER_RING } from '../consensus/confirmed/delivery.js'
+import { ViewMessage } from '../consensus/confirmed/messages.js'
+import { GroupMessage } from '../consensus/messages.js'
+import { addToFingerprint, type Fingerprint } from '../consensus/term.js'
+import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
+import type { ReplicaObstacle } from '../machine/blocking-reason.js'
+import type { ReplicaState, ReplicatedCore } from '../machine/types.js'
+import { CommittedCore, type CommittedCoreOptions, type InheritedState } from '../majority/replica.js'
+import { encodeReplicaMessage, ReplicaMessage } from '../optimistic/messages.js'
+import { ReplicaCore } from '../optimistic/replica.js'
+import {
+  decodeHandOver,
+  encodeUpgradeMessage,
+  type HandOverMessage,
+  showsLog,
+  UpgradeMessage,
+  versionOf,
+} from './messages.js'
+import { ReplicaVersions } from './versions.js'
+
+/**
+ * A member that is not in the group of replicas is asked this often, once a second, whether it is an older one. That
+ * may be busy, and have the only copy of the state.
+ */
+const QUESTIONS_MAX = 20
+/** Questions have numbers that those of `ReplicaCore` do not reach. */
+const FIRST_QUESTION = 0x8000_0000
+/** Some configured nodes may never have a replica. After so many seconds without one, the others change. */
+const PATIENCE = 60
+/** Tells states that older replicas began from all others. */
+const OLD_STATE: Fingerprint = [1, 1]
+
+export interface UpgradingCoreOptions<Result> extends CommittedCoreOptions<Result> {
+  /** Nodes that must hold the state for commands to be applied as older replicas do. */
+  readonly oldQuorum: number
+}
+
+interface RingId {
+  readonly nodeId: number
+  readonly seq: number
+}
+
+export class UpgradingCore<Result> implements ReplicatedCore<Result> {
+  readonly #options: UpgradingCoreOptions<Result>
+  #core: CommittedCore<Result> | ReplicaCore<Result>
+  readonly #versions = new ReplicaVersions()
+  /** The group has agreed delivery only. */
+  #confirmsByMessage = false
+  /** It has no state, and either way is open. */
+  #isUndecided = true
+  /** What the program wants meanwhile. Undefined: it is told at once that there is no quorum. */
+  #early: (() => void)[] | undefined = []
+
+  #everyone: readonly Member[] = []
+  #ring: RingId | undefined
+  #nodes: readonly number[] = []
+  /** The ring has ended. */
+  #uncertain: { readonly nodes: readonly number[]; readonly isTorn: boolean } | undefined
+  /** As long as this replica does as older ones do: the ring as far as its machine has got. */
+  #placeRing: RingId | undefined
+  /** The last ring in which it was active that way. */
+  #activeIn: RingId = { nodeId: 0, seq: 0 }
+
+  /** What comes while the machine still works on what was before a change of the core. */
+  #later: (() => void)[] | undefined
+  #laterBytes = 0
+  readonly #control: Uint8Array[] = []
+  #questions = 0
+  /** There is such a member. */
+  #isAsking = false
+  #seconds = 0
+  #hasProposed = false
+  /** An administrator wants to continue with what is there, as soon as that is known. */
+  #isOrdered = false
+  readonly #reported = new Set<string>()
+
+  constructor(options: UpgradingCoreOptions<Result>) {
+    this.#options = options
+    const core = this.#createCommitted()
+    this.#core = core
+    // From its directory.
+    if (!core.isBlank) this.#isUndecided = false
+  }
+
+  #createCommitted(inherited?: InheritedState): CommittedCore<Result> {
+    const output = {
+      ...this.#options.output,
+      // Which members are replicas is found out here.
+      ignored: () => {},
+      changed: () => {
+        if (!this.#core.awaitsAnswers) this.#isOrdered = false
+        this.#options.output.changed()
+      },
+    }
+    const core = new CommittedCore({ ...this.#options, output, ...(inherited === undefined ? {} : { inherited }) })
+    if (this.#confirmsByMessage) core.confirmByMessage()
+    return core
+  }
+
+  /** Before anything else: the group has agreed delivery only. */
+  confirmByMessage(): void {
+    this.#confirmsByMessage = true
+    if (this.#core instanceof CommittedCore) this.#core.confirmByMessage()
+  }
+
+  /** Undefined when commands are committed. */
+  get #old(): ReplicaCore<Result> | undefined {
+    return this.#core instanceof ReplicaCore ? this.#core : undefined
+  }
+
+  get state(): ReplicaState {
+    return this.#core.state
+  }
+
+  get members(): readonly Member[] {
+    return this.#core.members
+  }
+
+  get established(): readonly Member[] {
+    return this.#core.established
+  }
+
+  get index(): number {
+    return this.#core.index
+  }
+
+  get pending(): number {
+    return this.#core.pending + (this.#early?.length ?? 0)
+  }
+
+  get obstacle(): ReplicaObstacle | undefined {
+    return this.#core instanceof CommittedCore ? this.#core.obstacle : undefined
+  }
+
+  get voters(): readonly number[] {
+    return this.#core instanceof CommittedCore ? this.#core.voters : []
+  }
+
+  get awaitsAnswers(): boolean {
+    if (this.#core.awaitsAnswers) return true
+    if (this.#old !== undefined) return !this.#hasProposed && this.#canHandOver
+    return this.#core.state !== 'closed' && this.#questions <= QUESTIONS_MAX && this.#silent.length > 0
+  }
+
+  // What the program wants.
+
+  submit(
+    data: Uint8Array,
+    resolve: (result: Result) => void,
+    reject: (error: unknown) => void,
+    placed?: () => void,
+  ): void {
+    const early = this.#waiting
+    const core: ReplicatedCore<Result> = this.#core
+    if (early === undefined) core.submit(data, resolve, reject, placed)
+    else early.push(() => this.submit(data, resolve, reject, placed))
+  }
+
+  sync(resolve: () => void, reject: (error: unknown) => void): void {
+    const early = this.#waiting
+    if (early === undefined) this.#core.sync(resolve, reject)
+    else early.push(() => this.sync(resolve, reject))
+  }
+
+  setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
+    const early = this.#waiting
+    if (early !== undefined) early.push(() => this.setVoter(nodeId, isVoter, resolve, reject))
+    else if (this.#core instanceof CommittedCore) this.#core.setVoter(nodeId, isVoter, resolve, reject)
+    else reject(callError(CsError.TRY_AGAIN, 'a change of the voters', 'older replicas have none'))
+  }
+
+  /** Until it is known which core has to do it. */
+  get #waiting(): (() => void)[] | undefined {
+    return this.#isUndecided ? this.#early : undefined
+  }
+
+  #callEarly(): void {
+    const early = this.#early ?? []
+    this.#early = undefined
+    for (const call of early) call()
+  }
+
+  /** Older replicas do not wait for a quorum. */
+  get quorumOverdue(): (() => void) | undefined {
+    const core = this.#core
+    if (!(core instanceof CommittedCore)) return undefined
+    return () => {
+      this.#callEarly()
+      core.quorumOverdue()
+    }
+  }
+
+  confirmationsOverdue(): void {
+    // The others would begin without the members that are silent.
+    if (this.#isUndecided && this.#isAsking) return
+    if (this.#core instanceof CommittedCore) this.#core.confirmationsOverdue()
+  }
+
+  /** When all replicas can change, it means that they do not wait for missing nodes any longer. */
+  begin(): boolean {
+    const core = this.#core
+    if (core instanceof CommittedCore) return core.begin()
+    const canAll = core.members.every(member => this.#versions.isNew(member))
+    if (core.state === 'closed' || this.#uncertain !== undefined || !canAll) return false
+    this.#propose(true)
+    return true
+  }
+
+  take(): Uint8Array | undefined {
+    return this.#control.shift() ?? this.#core.take()
+  }
+
+  get placed(): (() => void) | undefined {
+    return this.#core instanceof CommittedCore ? this.#core.placed : undefined
+  }
+
+  close(error: Error): void {
+    this.#control.length = 0
+    this.#later = undefined
+    this.#core.close(error)
+    this.#callEarly()
+  }
+
+  // What the group tells.
+
+  membershipChanged(everyone: readonly Member[], left: readonly MemberChange[], joined: readonly MemberChange[]): void {
+    if (this.#later !== undefined) {
+      this.#later.push(() => this.membershipChanged(everyone, left, joined))
+      return
+    }
+    this.#everyone = everyone
+    this.#versions.membersChanged(left)
+    for (const member of left) this.#reported.delete(keyOf(member))
+    this.#questions = 0
+    this.#seconds = 0
+    this.#hasProposed = false
+    // Before the answers of older kind: those that come have to know who can change.
+    if (this.#old !== undefined && joined.length > 0) this.#introduce()
+    if (this.#core instanceof CommittedCore) this.#tellMembers(this.#core, left, joined)
+    else this.#core.membershipChanged(everyone, left, joined)
+    this.#review()
+  }
+
+  ringChanged(ring: RingId, nodes: readonly number[]): void {
+    if (this.#later !== undefined) {
+      this.#later.push(() => this.ringChanged(ring, nodes))
+      return
+    }
+    this.#ring = ring
+    this.#nodes = nodes
+    this.#uncertain = undefined
+    this.#hasProposed = false
+    this.#isOrdered = false
+    if (this.#core instanceof CommittedCore) this.#core.ringChanged(ring, nodes)
+    else {
+      this.#core.inOrder(() => {
+        this.#placeRing = ring
+        this.#noteActive()
+      })
+    }
+    this.#decide()
+    this.#review()
+  }
+
+  uncertain(nodes: readonly number[], isTorn: boolean): void {
+    if (this.#later !== undefined) {
+      this.#later.push(() => this.uncertain(nodes, isTorn))
+      return
+    }
+    this.#uncertain = isTorn ? { nodes: this.#uncertain?.nodes ?? nodes, isTorn } : { nodes, isTorn }
+    if (this.#core instanceof CommittedCore) this.#core.uncertain(nodes, isTorn)
+  }
+
+  messageDelivered(from: Member, bytes: Uint8Array): void {
+    if (this.#later !== undefined) {
+      this.#laterBytes += bytes.length
+      this.#later.push(() => this.messageDelivered(from, bytes))
+      if (this.#laterBytes > MAX_BACKLOG_BYTES) {
+        this.#options.output.failed(new Error('it takes too long: more than 64 MiB of messages wait for it'))
+      }
+      return
+    }
+    const version = versionOf(bytes)
+    if (version === 1) this.#hearOld(from, bytes)
+    else if (version === 2) this.#hearNew(from, bytes)
+  }
+
+  #hearOld(from: Member, bytes: Uint8Array): void {
+    const old = this.#old
+    if (old !== undefined) {
+      old.messageDelivered(from, bytes)
+      if (bytes[3] !== ReplicaMessage.COMMAND) this.#review()
+      return
+    }
+    const isNews = this.#versions.hearOld(from, bytes)
+    if (this.#isUndecided) this.#decide()
+    else if (isNews && this.#core instanceof CommittedCore) {
+      this.#tellMembers(this.#core)
+      this.#reportOnce(from, 'outdated', true)
+    }
+  }
+
+  #hearNew(from: Member, bytes: Uint8Array): void {
+    const type = bytes[3]!
+    const isOfUpgrade = type >= UpgradeMessage.PRESENT
+    const isGreeting = isOfUpgrade || type === GroupMessage.STATUS || type === ViewMessage.HELLO
+    if (this.#isUndecided || this.#old !== undefined || isGreeting) {
+      this.#versions.hearNew(from, showsLog(bytes))
+    }
+    const core = this.#core
+    if (core instanceof CommittedCore) {
+      if (!isOfUpgrade) {
+        core.messageDelivered(from, bytes)
+        if (this.#isUndecided) this.#settle(core)
+        // One that has missed the end of the older way.
+      } else if (!this.#isUndecided && type === UpgradeMessage.PRESENT && !showsLog(bytes)) this.#introduce()
+    } else if (this.#versions.someHaveLog) {
+      this.#inOrder(core, () => {
+        this.#change(core)
+        this.#hearNew(from, bytes)
+      })
+    } else {
+      const message = decodeHandOver(bytes)
+      if (message === undefined) this.#review()
+      else this.#inOrder(core, () => this.#handOver(core, from, message))
+    }
+  }
+
+  /** `replicas`: the members that are in the group of replicas, which older ones do not join. */
+  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+    const core = this.#core
+    this.#seconds++
+    if (core instanceof ReplicaCore) {
+      this.#review()
+      return core.answersOverdue([...replicas, ...this.#everyone.filter(member => this.#versions.isOld(member))])
+    }
+    if (this.#isOrdered && core.begin()) this.#isOrdered = false
+    const silent = this.#silent.filter(member => !includesMember(replicas, member))
+    const isPatient = this.#questions++ < QUESTIONS_MAX
+    this.#isAsking = isPatient && silent.length > 0
+    if (this.#isAsking) this.#ask()
+    else for (const member of silent) if (!this.#versions.isOld(member)) this.#reportOnce(member, 'ignored')
+    // No state begins before it is known what they are.
+    const mayHaveState = silent.filter(member => this.#isUndecided && (isPatient || this.#versions.isOld(member)))
+    return core.answersOverdue([...replicas, ...mayHaveState])
+  }
+
+  // Who speaks which version.
+
+  /** Members that have not shown what they are. */
+  get #silent(): readonly Member[] {
+    const { members } = this.#core
+    const isKnown = (member: Member) =>
+      sameMember(member, this.#options.self) || this.#versions.isNew(member) || includesMember(members, member)
+    return this.#everyone.filter(member => !isKnown(member) && (this.#isUndecided || !this.#versions.isOld(member)))
+  }
+
+  /** Older replicas answer this question in any case. */
+  #ask(): void {
+    const { incarnation } = this.#options
+    const counter = FIRST_QUESTION + this.#questions
+    this.#send(encodeReplicaMessage({ type: ReplicaMessage.COLLECT, incarnation, counter, members: this.#everyone }))
+  }
+
+  #introduce(): void {
+    const { incarnation } = this.#options
+    const hasLog = this.#old === undefined
+    this.#send(encodeUpgradeMessage({ type: UpgradeMessage.PRESENT, incarnation, hasLog }))
+  }
+
+  /** Once there is a log, older replicas are none. */
+  #tellMembers(
+    core: CommittedCore<Result>,
+    left: readonly MemberChange[] = [],
+    joined: readonly MemberChange[] = [],
+  ): void {
+    const isNone = (member: Member) => !this.#isUndecided && this.#versions.isOld(member)
+    const members = this.#everyone.filter(member => !isNone(member))
+    core.membershipChanged(members, left, joined)
+  }
+
+  #reportOnce(member: Member, what: 'ignored' | 'outdated', isWaiting = false): void {
+    if (this.#reported.has(keyOf(member))) return
+    this.#reported.add(keyOf(member))
+    const { output } = this.#options
+    if (what === 'ignored') output.ignored?.(member)
+    else output.outdated?.(member, isWaiting)
+  }
+
+  // From one way to the other.
+
+  /** Without a state, this replica does as the others do. */
+  #decide(): void {
+    const { configured, output } = this.#options
+    if (!this.#isUndecided || !this.#versions.shouldJoinOld(configured, this.#nodes)) return
+    const core: ReplicaCore<Result> = new ReplicaCore({
+      ...this.#options,
+      quorum: this.#options.oldQuorum,
+      output: {
+        wake: () => output.wake(),
+        changed: () => {
+          this.#noteActive()
+          output.changed()
+        },
+        discarded: lost => output.discarded(lost),
+        failed: error => output.failed(error),
+        // One that can change may wait for a reason.
+        ignored: member => {
+          if (!this.#versions.isNew(member)) output.ignored?.(member)
+        },
+      },
+    })
+    this.#isUndecided = false
+    this.#core = core
+    this.#placeRing = this.#ring
+    this.#introduce()
+    core.membershipChanged(this.#everyone, [], [])
+    for (const { from, bytes } of this.#versions.heard) core.messageDelivered(from, bytes)
+    this.#callEarly()
+  }
+
+  /** There is a log now, of this replica or of another one. */
+  #settle(core: CommittedCore<Result>): void {
+    if (core.isBlank) return
+    this.#isUndecided = false
+    if (this.#everyone.some(member => this.#versions.isOld(member))) this.#tellMembers(core)
+    this.#callEarly()
+  }
+
+  /** To be called when the older core may have become active. */
+  #noteActive(): void {
+    if (this.#old?.state === 'active' && this.#placeRing !== undefined) this.#activeIn = this.#placeRing
+  }
+
+  /** Nothing needs the older way any more, as far as the members are concerned. */
+  get #canHandOver(): boolean {
+    const old = this.#old
+    if (old?.state !== 'active' || this.#uncertain !== undefined) return false
+    const { members, established } = old
+    const isComplete = this.#options.configured.every(node => this.#nodes.includes(node))
+    return isComplete && established.length === members.length && members.every(member => this.#versions.isNew(member))
+  }
+
+  get #isEverywhere(): boolean {
+    const { members } = this.#core
+    const hasReplica = (node: number) => members.some(({ nodeId }) => nodeId === node)
+    return members.length === this.#everyone.length && this.#options.configured.every(hasReplica)
+  }
+
+  /** The lowest replica looks whether it is time. */
+  #review(): void {
+    const old = this.#old
+    if (old?.state !== 'active') return
+    for (const member of old.members) if (!this.#versions.isNew(member)) this.#reportOnce(member, 'outdated')
+    if (this.#hasProposed || !this.#canHandOver || !sameMember(old.members[0]!, this.#options.self)) return
+    if (this.#isEverywhere || this.#seconds > PATIENCE) this.#propose(false)
+  }
+
+  #propose(isOrdered: boolean): void {
+    this.#hasProposed = true
+    const { incarnation } = this.#options
+    const { members } = this.#core
+    this.#send(encodeUpgradeMessage({ type: UpgradeMessage.HAND_OVER, incarnation, isOrdered, members }))
+  }
+
+  #handOver(old: ReplicaCore<Result>, from: Member, message: HandOverMessage): void {
+    if (this.#isDue(old, message)) {
+      this.#isOrdered = message.isOrdered && old.state !== 'active' && sameMember(from, this.#options.self)
+      this.#change(old)
+      this.#options.output.upgraded?.()
+    } else {
+      this.#hasProposed = false
+      this.#review()
+    }
+  }
+
+  /** All replicas come to the same answer, for it follows from the order. */
+  #isDue(old: ReplicaCore<Result>, { members, isOrdered }: HandOverMessage): boolean {
+    if (this.#uncertain?.isTorn) return false
+    if (members.length !== old.members.length || !members.every(member => includesMember(old.members, member)))
+      return false
+    return isOrdered || (old.state === 'active' && old.established.length === members.length)
+  }
+
+  /** Takes the state over as the beginning of a log. */
+  #change(old: ReplicaCore<Result>): void {
+    const waiting = old.retire()
+    const { count, hash } = old.point
+    const inherited: InheritedState = {
+      stateId: OLD_STATE,
+      origin: {
+        // Any term of the same ring is later, and a longer history is, too.
+        term: { era: 0, seq: this.#activeIn.seq * VIEWS_PER_RING, nodeId: 0, round: Math.min(count, 2 ** 32 - 1) },
+        fingerprint: addToFingerprint(OLD_STATE, [count >>> 0, ...hash]),
+      },
+      index: count,
+      members: old.members,
+    }
+    const core = this.#createCommitted(old.holdsState ? inherited : undefined)
+    this.#core = core
+    this.#isUndecided = !old.holdsState
+    this.#early = []
+    this.#tellMembers(core)
+    if (this.#ring !== undefined) core.ringChanged(this.#ring, this.#nodes)
+    if (this.#uncertain !== undefined) {
+      core.uncertain(this.#uncertain.nodes, false)
+      if (this.#uncertain.isTorn) core.uncertain([], true)
+    }
+    for (const { data, resolve, reject } of waiting) {
+      if (data === undefined) this.sync(() => resolve(undefined as Result), reject)
+      else this.submit(data, resolve, reject)
+    }
+  }
+
+  #send(message: Uint8Array): void {
+    this.#control.push(message)
+    this.#options.output.wake()
+  }
+
+  /** Acts when the machine has done everything that came before this place. */
+  #inOrder(old: ReplicaCore<Result>, action: () => void): void {
+    const later: (() => void)[] = []
+    this.#later = later
+    old.inOrder(() => {
+      this.#later = undefined
+      this.#laterBytes = 0
+      action()
+      for (const event of later) event()
+    })
+  }
+}

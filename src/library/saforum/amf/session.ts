@@ -1,0 +1,169 @@
+// One program's use of the availability management framework. In: calls of the agent. Out: callbacks that the program
+// dispatches, and its answers (spec: ais 9.5).
+
+import { ComponentLink } from '../../availability/agent/component-connection.js'
+import type { ComponentCall, ProtectionMember } from '../../availability/agent/component-frames.js'
+import { workNameOf } from '../../availability/agent/component-work.js'
+import {
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_OK,
+  type SaAisErrorT,
+  type SaInvocationT,
+  type SaNameT,
+} from '../common/ais.js'
+import { SaError, SaSession } from '../common/session.js'
+import { HA_STATES, ProtectionTracking } from './tracking.js'
+import {
+  SA_AMF_CSI_ADD_ONE,
+  SA_AMF_CSI_NEW_ASSIGN,
+  SA_AMF_CSI_NOT_QUIESCED,
+  SA_AMF_CSI_QUIESCED,
+  SA_AMF_CSI_STILL_ACTIVE,
+  SA_AMF_CSI_TARGET_ONE,
+  type SaAmfCallbacksT,
+  type SaAmfCSIDescriptorT,
+  type SaAmfCSIStateDescriptorT,
+} from './types.js'
+
+type SetCall = Extract<ComponentCall, { readonly call: 'set' }>
+
+const TRANSITIONS = {
+  new: SA_AMF_CSI_NEW_ASSIGN,
+  quiesced: SA_AMF_CSI_QUIESCED,
+  not_quiesced: SA_AMF_CSI_NOT_QUIESCED,
+  still_active: SA_AMF_CSI_STILL_ACTIVE,
+} as const
+
+export class ManagedSession extends SaSession {
+  readonly callbacks: SaAmfCallbacksT
+  /** Calls that the program has not answered, and how. */
+  readonly #unanswered = new Map<SaInvocationT, 'answer' | 'quiescing' | 'quiesced'>()
+  readonly #tracked = new Map<SaNameT, ProtectionTracking>()
+  #link: ComponentLink | undefined
+
+  static async open(callbacks: SaAmfCallbacksT): Promise<ManagedSession> {
+    const session = new ManagedSession(callbacks)
+    const link = await ComponentLink.open({
+      called: (invocation, component, call) => session.#called(invocation, component, call),
+      membersChanged: (work, members) => session.#membersChanged(work, members),
+      lost: () => session.lose(),
+    })
+    session.#link = link
+    session.onFinalize(() => link.close())
+    return session
+  }
+
+  private constructor(callbacks: SaAmfCallbacksT) {
+    super()
+    this.callbacks = callbacks
+  }
+
+  /** Throws LIBRARY when the agent has gone. */
+  get link(): ComponentLink {
+    this.checkConnected()
+    return this.#link!
+  }
+
+  /** Throws INVALID_PARAM for a call that is not there, or is answered. */
+  respond(invocation: SaInvocationT, error: SaAisErrorT): void {
+    const how = this.#unanswered.get(invocation)
+    if (how === undefined || how === 'quiesced') throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+    if (how === 'quiescing' && error === SA_AIS_OK) this.#unanswered.set(invocation, 'quiesced')
+    else this.#unanswered.delete(invocation)
+    this.link.answer(Number(invocation), reasonOf(error))
+  }
+
+  /** The same for work that the component was to finish. */
+  completeQuiescing(invocation: SaInvocationT, error: SaAisErrorT): void {
+    if (this.#unanswered.get(invocation) !== 'quiesced') throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+    this.#unanswered.delete(invocation)
+    this.link.answer(Number(invocation), reasonOf(error), 'quiesced')
+  }
+
+  follow(work: SaNameT, members: readonly ProtectionMember[], isOnlyChanges: boolean): void {
+    this.#tracked.set(work, new ProtectionTracking(members, isOnlyChanges))
+  }
+
+  /** Throws NOT_EXIST if it is not followed. */
+  unfollow(work: SaNameT): void {
+    if (!this.#tracked.delete(work)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+  }
+
+  #membersChanged(work: SaNameT, members: readonly ProtectionMember[]): void {
+    const buffer = this.#tracked.get(work)?.review(members)
+    if (buffer === undefined) return
+    this.later(() => this.callbacks.saAmfProtectionGroupTrackCallback?.(work, buffer, members.length, SA_AIS_OK))
+  }
+
+  #called(number: number, component: string, call: ComponentCall): void {
+    const invocation = BigInt(number)
+    const tell = this.#callbackFor(invocation, component, call)
+    if (tell === undefined) {
+      this.link.answer(number, 'the program has no callback for this')
+      return
+    }
+    this.#unanswered.set(invocation, call.call === 'set' && call.to === 'quiescing' ? 'quiescing' : 'answer')
+    this.later(tell)
+  }
+
+  /** Undefined if the program has none. */
+  #callbackFor(invocation: SaInvocationT, component: string, call: ComponentCall): (() => void) | undefined {
+    const { callbacks } = this
+    switch (call.call) {
+      case 'set': {
+        const tell = callbacks.saAmfCSISetCallback
+        return tell && (() => tell(invocation, component, HA_STATES[call.to], descriptorOf(call)))
+      }
+      case 'remove': {
+        const tell = callbacks.saAmfCSIRemoveCallback
+        return tell && (() => tell(invocation, component, workNameOf(call.work), SA_AMF_CSI_TARGET_ONE))
+      }
+      case 'healthcheck': {
+        const tell = callbacks.saAmfHealthcheckCallback
+        const { key } = call
+        return tell && (() => tell(invocation, component, { key, keyLen: Buffer.byteLength(key) }))
+      }
+      case 'terminate':
+        return bound(callbacks.saAmfComponentTerminateCallback, invocation, component)
+      case 'instantiate':
+        return bound(callbacks.saAmfExternalComponentInstantiateCallback, invocation, component)
+      case 'cleanup':
+        return bound(callbacks.saAmfExternalComponentCleanupCallback, invocation, component)
+    }
+  }
+}
+
+function bound(
+  tell: ((invocation: SaInvocationT, component: SaNameT) => void) | undefined,
+  invocation: SaInvocationT,
+  component: SaNameT,
+): (() => void) | undefined {
+  return tell && (() => tell(invocation, component))
+}
+
+function reasonOf(error: SaAisErrorT): string | undefined {
+  return error === SA_AIS_OK ? undefined : `answered with error ${error}`
+}
+
+function descriptorOf(call: SetCall): SaAmfCSIDescriptorT {
+  const { work, isKnown } = call
+  const attr = isKnown
+    ? []
+    : Object.entries(work.attributes).flatMap(([attrName, values]) =>
+        values.map(attrValue => ({ attrName, attrValue })),
+      )
+  return {
+    csiFlags: isKnown ? SA_AMF_CSI_TARGET_ONE : SA_AMF_CSI_ADD_ONE,
+    csiName: workNameOf(work),
+    csiStateDescriptor: stateDescriptorOf(call),
+    csiAttr: { attr, number: attr.length },
+  }
+}
+
+function stateDescriptorOf({ to, activeName, transition, standbyRank }: SetCall): SaAmfCSIStateDescriptorT {
+  if (to === 'active') {
+    return { activeDescriptor: { transitionDescriptor: TRANSITIONS[transition], activeCompName: activeName } }
+  }
+  return to === 'standby' ? { standbyDescriptor: { activeCompName: activeName, standbyRank } } : {}
+}

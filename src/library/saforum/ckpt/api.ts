@@ -1,0 +1,416 @@
+// The checkpoint service of the SA Forum, B.01.01, under the names of its C header saCkpt.h (spec: ais 4). Programs on
+// all nodes write and read the same sections. In: calls. Out: results, callbacks that the program dispatches. Must not
+// know: how nodes agree.
+
+import {
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_SECTIONS,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_OK,
+  SA_HANDLE_INVALID,
+  SA_TIME_END,
+  SA_TIME_ONE_MICROSECOND,
+  type SaAisErrorT,
+  type SaDispatchFlagsT,
+  type SaInvocationT,
+  type SaNameT,
+  type SaSizeT,
+  type SaTimeT,
+  type SaVersionT,
+} from '../common/ais.js'
+import { acquireCluster, endingWith } from '../common/cluster.js'
+import {
+  checkSaName,
+  codeOf,
+  dataOf,
+  registered,
+  resultOf,
+  SaError,
+  type SaSelectionObject,
+  waitMsOf,
+} from '../common/session.js'
+import {
+  checkBytes,
+  checkExpiration,
+  checkOpening,
+  checkSectionsChosen,
+  checkSizes,
+  isChosen,
+  pieceOf,
+} from './checks.js'
+import { ckptStateOf } from './replica.js'
+import {
+  CHECKPOINTS,
+  CheckpointSession,
+  CKPT,
+  type OpenCheckpointRequest,
+  SECTION_ITERATIONS,
+  usableCheckpoint,
+  VectorError,
+} from './session.js'
+import {
+  SA_CKPT_CHECKPOINT_READ,
+  SA_CKPT_CHECKPOINT_WRITE,
+  SA_CKPT_SECTION_VALID,
+  type SaCkptCallbacksT,
+  type SaCkptCheckpointCreationAttributesT,
+  type SaCkptCheckpointDescriptorT,
+  type SaCkptCheckpointHandleT,
+  type SaCkptCheckpointOpenFlagsT,
+  type SaCkptHandleT,
+  type SaCkptIOVectorElementT,
+  type SaCkptSectionCreationAttributesT,
+  type SaCkptSectionDescriptorT,
+  type SaCkptSectionIdT,
+  type SaCkptSectionIterationHandleT,
+  type SaCkptSectionsChosenT,
+} from './types.js'
+
+export * from './types.js'
+
+export async function saCkptInitialize(
+  ckptCallbacks: SaCkptCallbacksT | undefined,
+  version: SaVersionT | undefined,
+): Promise<{ rc: SaAisErrorT; ckptHandle?: SaCkptHandleT; version?: SaVersionT }> {
+  const { handle, ...result } = await CKPT.initialize(version, async () => {
+    const { cluster, release } = await acquireCluster(true)
+    const state = ckptStateOf(cluster)
+    // A majority of the nodes has to keep the checkpoints, whoever uses them.
+    state.host()
+    return endingWith(cluster, new CheckpointSession(state, ckptCallbacks ?? {}, release))
+  })
+  return handle === undefined ? result : { ...result, ckptHandle: handle }
+}
+
+export function saCkptSelectionObjectGet(
+  ckptHandle: SaCkptHandleT,
+): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
+  return CKPT.selectionObject(ckptHandle)
+}
+
+export function saCkptDispatch(
+  ckptHandle: SaCkptHandleT,
+  dispatchFlags: SaDispatchFlagsT,
+): Promise<{ rc: SaAisErrorT }> {
+  return CKPT.dispatch(ckptHandle, dispatchFlags)
+}
+
+/** Closes all checkpoints of the handle. */
+export function saCkptFinalize(ckptHandle: SaCkptHandleT): Promise<{ rc: SaAisErrorT }> {
+  return CKPT.finalize(ckptHandle)
+}
+
+/** `checkpointCreationAttributes`: with the flag CREATE, and only then. A `timeout` of 0 has no end, as in openais. */
+export function saCkptCheckpointOpen(
+  ckptHandle: SaCkptHandleT,
+  checkpointName: SaNameT,
+  checkpointCreationAttributes: SaCkptCheckpointCreationAttributesT | undefined,
+  checkpointOpenFlags: SaCkptCheckpointOpenFlagsT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT; checkpointHandle?: SaCkptCheckpointHandleT }> {
+  return resultOf(async () => {
+    const attributes = checkpointCreationAttributes ?? undefined
+    checkOpening(checkpointName, attributes, checkpointOpenFlags)
+    const ms = timeout === 0n ? undefined : waitMsOf(timeout)
+    const session = CKPT.get(ckptHandle)
+    return { checkpointHandle: await session.open(checkpointName, attributes, checkpointOpenFlags, ms) }
+  })
+}
+
+/** The callback says what has become of it, also if a parameter is wrong. */
+export function saCkptCheckpointOpenAsync(
+  ckptHandle: SaCkptHandleT,
+  invocation: SaInvocationT,
+  checkpointName: SaNameT,
+  checkpointCreationAttributes: SaCkptCheckpointCreationAttributesT | undefined,
+  checkpointOpenFlags: SaCkptCheckpointOpenFlagsT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    const session = CKPT.get(ckptHandle)
+    const opened = registered(session.callbacks.saCkptCheckpointOpenCallback)
+    saCkptCheckpointOpen(ckptHandle, checkpointName, checkpointCreationAttributes, checkpointOpenFlags).then(
+      ({ rc, checkpointHandle }) => session.later(() => opened(invocation, checkpointHandle ?? SA_HANDLE_INVALID, rc)),
+    )
+    return {}
+  })
+}
+
+export function saCkptCheckpointClose(checkpointHandle: SaCkptCheckpointHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const { session, opening } = CHECKPOINTS.get(checkpointHandle)
+    await session.close([opening])
+    return {}
+  })
+}
+
+/** The name is free at once. Programs that have the checkpoint open go on with it. */
+export function saCkptCheckpointUnlink(
+  ckptHandle: SaCkptHandleT,
+  checkpointName: SaNameT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    checkSaName(checkpointName)
+    const { refusal } = await CKPT.get(ckptHandle).state.change({ kind: 'unlink', name: checkpointName })
+    if (refusal !== undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    return {}
+  })
+}
+
+export function saCkptCheckpointRetentionDurationSet(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  retentionDuration: SaTimeT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    checkExpiration(retentionDuration)
+    await CHECKPOINTS.get(checkpointHandle).change({ kind: 'retain', duration: retentionDuration })
+    return {}
+  })
+}
+
+/** Sections of a collocated checkpoint can be used from then on, until this program ends or its node is cut off. */
+export function saCkptActiveReplicaSet(checkpointHandle: SaCkptCheckpointHandleT): Promise<{ rc: SaAisErrorT }> {
+  return write(checkpointHandle, () => ({ kind: 'activate' }))
+}
+
+/** On a node that is cut off: what it knows. */
+export function saCkptCheckpointStatusGet(
+  checkpointHandle: SaCkptCheckpointHandleT,
+): Promise<{ rc: SaAisErrorT; checkpointStatus?: SaCkptCheckpointDescriptorT }> {
+  return resultOf(async () => {
+    const { attributes, sections } = usableCheckpoint(await CHECKPOINTS.get(checkpointHandle).read(true))
+    const { count: numberOfSections, memoryUsed } = sections
+    const checkpointCreationAttributes = { ...attributes }
+    return { checkpointStatus: { checkpointCreationAttributes, numberOfSections, memoryUsed } }
+  })
+}
+
+/** `sectionId` of the result: the one that was made up, if that was wanted. */
+export function saCkptSectionCreate(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  sectionCreationAttributes: SaCkptSectionCreationAttributesT,
+  initialData?: Uint8Array,
+  initialDataSize?: SaSizeT,
+): Promise<{ rc: SaAisErrorT; sectionId?: SaCkptSectionIdT }> {
+  return resultOf(async () => {
+    const { sectionId, expirationTime } = sectionCreationAttributes
+    checkBytes(sectionId)
+    checkExpiration(expirationTime)
+    const data = dataOf(initialData, initialDataSize)
+    const request = { kind: 'create', section: sectionId, expirationTime, data } as const
+    const { section } = await writable(checkpointHandle).change(request)
+    return { sectionId: section!.slice() }
+  })
+}
+
+export function saCkptSectionDelete(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  sectionId: SaCkptSectionIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return write(checkpointHandle, () => {
+    checkBytes(sectionId)
+    return { kind: 'delete', section: sectionId }
+  })
+}
+
+/** A section goes at that time, or a little later. */
+export function saCkptSectionExpirationTimeSet(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  sectionId: SaCkptSectionIdT,
+  expirationTime: SaTimeT,
+): Promise<{ rc: SaAisErrorT }> {
+  return write(checkpointHandle, () => {
+    checkBytes(sectionId)
+    checkExpiration(expirationTime)
+    return { kind: 'limit', section: sectionId, expirationTime }
+  })
+}
+
+/** Of the sections that are there now. `expirationTime` matters for LEQ and GEQ. */
+export function saCkptSectionIterationInitialize(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  sectionsChosen: SaCkptSectionsChosenT,
+  expirationTime: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT; sectionIterationHandle?: SaCkptSectionIterationHandleT }> {
+  return resultOf(async () => {
+    checkSectionsChosen(sectionsChosen, expirationTime)
+    const opened = CHECKPOINTS.get(checkpointHandle)
+    const { sections } = usableCheckpoint(await opened.read(false))
+    // Closed in the meantime.
+    CHECKPOINTS.get(checkpointHandle)
+    const chosen = [...sections.all()].filter(section => isChosen(section, sectionsChosen, expirationTime))
+    const ids = chosen.map(({ id }) => id).values()
+    const sectionIterationHandle = SECTION_ITERATIONS.add({ opened, sections: ids })
+    opened.iterations.add(sectionIterationHandle)
+    return { sectionIterationHandle }
+  })
+}
+
+/** Sections that were deleted since are left out. */
+export function saCkptSectionIterationNext(
+  sectionIterationHandle: SaCkptSectionIterationHandleT,
+): Promise<{ rc: SaAisErrorT; sectionDescriptor?: SaCkptSectionDescriptorT }> {
+  return resultOf(async () => {
+    const { opened, sections: ids } = SECTION_ITERATIONS.get(sectionIterationHandle)
+    const { sections } = await opened.recent()
+    for (let next = ids.next(); next.done !== true; next = ids.next()) {
+      const section = sections.find(next.value)
+      if (section === undefined) continue
+      const { id, expirationTime, size, lastUpdate } = section
+      const sectionDescriptor = {
+        sectionId: id.slice(),
+        expirationTime,
+        sectionSize: size,
+        sectionState: SA_CKPT_SECTION_VALID,
+        lastUpdate: BigInt(lastUpdate) * SA_TIME_ONE_MICROSECOND,
+      } as const
+      return { sectionDescriptor }
+    }
+    throw new SaError(SA_AIS_ERR_NO_SECTIONS)
+  })
+}
+
+export function saCkptSectionIterationFinalize(
+  sectionIterationHandle: SaCkptSectionIterationHandleT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    SECTION_ITERATIONS.get(sectionIterationHandle).opened.iterations.delete(sectionIterationHandle)
+    SECTION_ITERATIONS.delete(sectionIterationHandle)
+    return {}
+  })
+}
+
+/** Writes all elements, or none: then `erroneousVectorIndex` is the first wrong one. */
+export function saCkptCheckpointWrite(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  ioVector: readonly SaCkptIOVectorElementT[],
+): Promise<{ rc: SaAisErrorT; erroneousVectorIndex?: number }> {
+  return vectorResultOf(async () => {
+    const pieces = mapVector(ioVector, pieceOf)
+    await writable(checkpointHandle).change({ kind: 'write', pieces })
+    return {}
+  })
+}
+
+/** The data are all that the section has from then on. */
+export function saCkptSectionOverwrite(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  sectionId: SaCkptSectionIdT,
+  dataBuffer: Uint8Array,
+  dataSize?: SaSizeT,
+): Promise<{ rc: SaAisErrorT }> {
+  return write(checkpointHandle, () => {
+    checkBytes(sectionId, dataBuffer)
+    return { kind: 'overwrite', section: sectionId, data: dataOf(dataBuffer, dataSize) }
+  })
+}
+
+/**
+ * The result has the elements with new buffers, which are as long as `readSize`. Buffers of the program are filled,
+ * too, as far as they have room. `allowStale`: a node that is cut off answers with what it knows, and not with
+ * TRY_AGAIN.
+ */
+export function saCkptCheckpointRead(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  ioVector: readonly SaCkptIOVectorElementT[],
+  { allowStale = false }: { readonly allowStale?: boolean } = {},
+): Promise<{ rc: SaAisErrorT; ioVector?: readonly SaCkptIOVectorElementT[]; erroneousVectorIndex?: number }> {
+  return vectorResultOf(async () => {
+    mapVector(ioVector, ({ sectionId, dataBuffer, dataOffset, dataSize }) => {
+      checkBytes(sectionId)
+      dataOf(dataBuffer)
+      checkSizes(dataOffset, dataSize)
+    })
+    const opened = CHECKPOINTS.get(checkpointHandle)
+    opened.checkAccess(SA_CKPT_CHECKPOINT_READ)
+    const { sections } = usableCheckpoint(await opened.read(allowStale))
+    const read = mapVector(ioVector, element => {
+      const { sectionId, dataOffset = 0, dataSize = Number.POSITIVE_INFINITY } = element
+      const section = sections.find(sectionId)
+      if (section === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+      if (dataOffset > section.size) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+      const dataBuffer = section.bytes.slice(dataOffset, Math.min(section.size, dataOffset + dataSize))
+      return { ...element, dataBuffer, readSize: dataBuffer.length }
+    })
+    for (const [index, { dataBuffer }] of read.entries()) {
+      const own = ioVector[index]?.dataBuffer
+      own?.set(dataBuffer.subarray(0, own.length))
+    }
+    return { ioVector: read }
+  })
+}
+
+/** Resolves when everything that was written before can be read on all nodes. */
+export function saCkptCheckpointSynchronize(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const ms = waitMsOf(timeout)
+    const opened = CHECKPOINTS.get(checkpointHandle)
+    await opened.checkSynchronizable()
+    await opened.synchronize(ms)
+    return {}
+  })
+}
+
+export function saCkptCheckpointSynchronizeAsync(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  invocation: SaInvocationT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const opened = CHECKPOINTS.get(checkpointHandle)
+    const { session } = opened
+    const synchronized = registered(session.callbacks.saCkptCheckpointSynchronizeCallback)
+    await opened.checkSynchronizable()
+    opened.synchronize(undefined).then(
+      () => session.later(() => synchronized(invocation, SA_AIS_OK)),
+      error => session.later(() => synchronized(invocation, codeOf(error))),
+    )
+    return {}
+  })
+}
+
+function writable(checkpointHandle: SaCkptCheckpointHandleT) {
+  const opened = CHECKPOINTS.get(checkpointHandle)
+  opened.checkAccess(SA_CKPT_CHECKPOINT_WRITE)
+  return opened
+}
+
+/** `request` checks the parameters, which comes first. */
+function write(
+  checkpointHandle: SaCkptCheckpointHandleT,
+  request: () => OpenCheckpointRequest,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const checked = request()
+    await writable(checkpointHandle).change(checked)
+    return {}
+  })
+}
+
+/** What goes wrong with an element says which one it is. */
+function mapVector<Result>(
+  ioVector: readonly SaCkptIOVectorElementT[],
+  act: (element: SaCkptIOVectorElementT) => Result,
+): Result[] {
+  return ioVector.map((element, index) => {
+    try {
+      return act(element)
+    } catch (error) {
+      throw new VectorError(codeOf(error), index)
+    }
+  })
+}
+
+async function vectorResultOf<Result extends object>(call: () => Promise<Result>) {
+  let erroneousVectorIndex: number | undefined
+  const result = await resultOf(async () => {
+    try {
+      return await call()
+    } catch (error) {
+      if (error instanceof VectorError) erroneousVectorIndex = error.index
+      throw error
+    }
+  })
+  return erroneousVectorIndex === undefined ? result : { ...result, erroneousVectorIndex }
+}

@@ -1,0 +1,200 @@
+// Handles of the checkpoint service: its initializations, the checkpoints that each has open, and the iterations in
+// these. In: calls with handles. Out: what the handles stand for, answers of the shared state as error codes. Closing
+// a handle closes what belongs to it.
+
+import {
+  SA_AIS_ERR_ACCESS,
+  SA_AIS_ERR_BAD_HANDLE,
+  SA_AIS_ERR_BAD_OPERATION,
+  SA_AIS_ERR_EXIST,
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_RESOURCES,
+  SA_AIS_ERR_NO_SPACE,
+  SA_AIS_ERR_NOT_EXIST,
+  type SaAisErrorT,
+} from '../common/ais.js'
+import { Handles, SaError, SaService, SaSession, within } from '../common/session.js'
+import type { CheckpointRequest, CheckpointState } from './replica.js'
+import {
+  type CheckpointAnswer,
+  type CheckpointRefusal,
+  type CheckpointTable,
+  isUsable,
+  type SharedCheckpoint,
+} from './state.js'
+import {
+  SA_CKPT_CHECKPOINT_WRITE,
+  SA_CKPT_WR_ALL_REPLICAS,
+  type SaCkptCallbacksT,
+  type SaCkptCheckpointCreationAttributesT,
+  type SaCkptCheckpointHandleT,
+  type SaCkptSectionIdT,
+  type SaCkptSectionIterationHandleT,
+} from './types.js'
+
+const CODES: Readonly<Record<CheckpointRefusal, SaAisErrorT>> = {
+  gone: SA_AIS_ERR_BAD_HANDLE,
+  missing: SA_AIS_ERR_NOT_EXIST,
+  exists: SA_AIS_ERR_EXIST,
+  invalid: SA_AIS_ERR_INVALID_PARAM,
+  full: SA_AIS_ERR_NO_SPACE,
+  limited: SA_AIS_ERR_NO_RESOURCES,
+  unfit: SA_AIS_ERR_BAD_OPERATION,
+}
+
+type RequestOf<Request> = Request extends { readonly checkpoint: number } ? Omit<Request, 'checkpoint'> : never
+/** What can be asked of an open checkpoint. */
+export type OpenCheckpointRequest = RequestOf<CheckpointRequest>
+
+/** An SaError that says which element of a vector is wrong. */
+export class VectorError extends SaError {
+  readonly index: number
+
+  constructor(rc: SaAisErrorT, index: number) {
+    super(rc)
+    this.index = index
+  }
+}
+
+export interface SectionIteration {
+  readonly opened: OpenCheckpoint
+  /** Those that are still to come. */
+  readonly sections: Iterator<SaCkptSectionIdT>
+}
+
+export class OpenCheckpoint {
+  readonly iterations = new Set<SaCkptSectionIterationHandleT>()
+  readonly session: CheckpointSession
+  /** Its number in the shared state. */
+  readonly opening: number
+  readonly #id: number
+  readonly #flags: number
+  #recent: Promise<SharedCheckpoint> | undefined
+
+  constructor(session: CheckpointSession, opening: number, id: number, flags: number) {
+    this.session = session
+    this.opening = opening
+    this.#id = id
+    this.#flags = flags
+  }
+
+  /** Throws ACCESS if the checkpoint was opened without that flag. */
+  checkAccess(flag: number): void {
+    if ((this.#flags & flag) === 0) throw new SaError(SA_AIS_ERR_ACCESS)
+  }
+
+  async change(request: OpenCheckpointRequest): Promise<CheckpointAnswer> {
+    return checked(await this.session.state.change({ ...request, checkpoint: this.#id } as CheckpointRequest))
+  }
+
+  /** With everything that was answered before. `isLocal`: when the node is cut off, what it knows. */
+  async read(isLocal: boolean): Promise<SharedCheckpoint> {
+    return this.#find(await this.session.state.table(isLocal))
+  }
+
+  /** Rejects with ACCESS, or with BAD_OPERATION for one whose copies are always the same. */
+  async checkSynchronizable(): Promise<void> {
+    this.checkAccess(SA_CKPT_CHECKPOINT_WRITE)
+    const { attributes } = await this.known()
+    if (attributes.creationFlags === SA_CKPT_WR_ALL_REPLICAS) throw new SaError(SA_AIS_ERR_BAD_OPERATION)
+  }
+
+  /** Resolves when all that was written before is committed. Rejects with TIMEOUT after that time. */
+  async synchronize(ms: number | undefined): Promise<void> {
+    usableCheckpoint(await within(ms, this.read(false)))
+  }
+
+  /** As far as this node knows. */
+  async known(): Promise<SharedCheckpoint> {
+    return this.#find(await this.session.state.known())
+  }
+
+  /**
+   * With everything that this program can know of, on a node that is cut off what that knows. Calls that follow each
+   * other at once, as in a loop over many sections, ask the other nodes once: no news can have come in between.
+   */
+  recent(): Promise<SharedCheckpoint> {
+    this.#recent ??= this.#readOnce()
+    return this.#recent
+  }
+
+  async #readOnce(): Promise<SharedCheckpoint> {
+    try {
+      return await this.read(true)
+    } finally {
+      setImmediate(() => {
+        this.#recent = undefined
+      })
+    }
+  }
+
+  #find(table: CheckpointTable): SharedCheckpoint {
+    const checkpoint = table.find(this.#id)
+    if (checkpoint === undefined) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
+    return checkpoint
+  }
+}
+
+/** Throws NOT_EXIST without an active replica. */
+export function usableCheckpoint(checkpoint: SharedCheckpoint): SharedCheckpoint {
+  if (!isUsable(checkpoint)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+  return checkpoint
+}
+
+function checked(answer: CheckpointAnswer): CheckpointAnswer {
+  const { refusal, index } = answer
+  if (refusal === undefined) return answer
+  throw index === undefined ? new SaError(CODES[refusal]) : new VectorError(CODES[refusal], index)
+}
+
+export class CheckpointSession extends SaSession {
+  readonly state: CheckpointState
+  readonly callbacks: SaCkptCallbacksT
+  /** By number. Undefined while the answer is on its way. */
+  readonly #openings = new Map<number, SaCkptCheckpointHandleT | undefined>()
+
+  constructor(state: CheckpointState, callbacks: SaCkptCallbacksT, release: () => Promise<void>) {
+    super()
+    this.state = state
+    this.callbacks = callbacks
+    this.onFinalize(release)
+    this.onFinalize(() => this.close([...this.#openings.keys()]))
+  }
+
+  /** `ms`: how long the program waits. */
+  async open(
+    name: string,
+    attributes: SaCkptCheckpointCreationAttributesT | undefined,
+    flags: number,
+    ms: number | undefined,
+  ): Promise<SaCkptCheckpointHandleT> {
+    const { opening, answer } = this.state.open(name, attributes)
+    this.#openings.set(opening, undefined)
+    try {
+      const { checkpoint } = checked(await within(ms, answer))
+      // The program has finalized the service.
+      if (!this.#openings.has(opening)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
+      const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags))
+      this.#openings.set(opening, handle)
+      return handle
+    } catch (error) {
+      this.close([opening])
+      throw error
+    }
+  }
+
+  close(openings: readonly number[]): Promise<void> {
+    for (const opening of openings) {
+      const handle = this.#openings.get(opening)
+      this.#openings.delete(opening)
+      if (handle === undefined) continue
+      for (const iteration of CHECKPOINTS.get(handle).iterations) SECTION_ITERATIONS.delete(iteration)
+      CHECKPOINTS.delete(handle)
+    }
+    return this.state.close(openings)
+  }
+}
+
+export const CKPT = new SaService<CheckpointSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+export const CHECKPOINTS = new Handles<OpenCheckpoint>()
+export const SECTION_ITERATIONS = new Handles<SectionIteration>()

@@ -1,0 +1,396 @@
+// The checkpoints of the SA Forum as a state machine (spec: ais 4.2 to 4.5): who has them open, what is in them, when
+// they end. In: commands in their order, owners that have left. Out: answers, and deadlines that somebody has to
+// measure. A checkpoint has a number of its own, so that a later one of its name is not taken for it. Must not know:
+// clocks of this host, error codes of the SA Forum.
+
+import { type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
+import {
+  type CheckpointAttributes,
+  type CheckpointCommand,
+  decodeCheckpointCommand,
+  decodeCheckpoints,
+  encodeCheckpoints,
+  type SavedCheckpoint,
+  type SavedDeadline,
+} from './layout.js'
+import { CheckpointSections, type SectionFault, type StoredSection } from './sections.js'
+
+/** The last nanosecond: never. */
+export const NEVER_EXPIRES = 2n ** 63n - 1n
+/** When a section expires, or the retention of a checkpoint that nobody has open. */
+export interface CheckpointDeadline extends Ticket {
+  readonly checkpoint: number
+  /** Undefined: the checkpoint ends. */
+  readonly section: Uint8Array | undefined
+  readonly ttlMs: number
+  readonly renewals: 0
+}
+
+/** `owner` has said that it begins, and is the first to measure it. */
+export interface CheckpointDeadlineOutput {
+  began(deadline: CheckpointDeadline): void
+  ended(deadline: CheckpointDeadline): void
+}
+
+interface Opening extends Ticket {
+  readonly checkpoint: SharedCheckpoint
+}
+
+export interface SharedCheckpoint {
+  readonly id: number
+  readonly name: string
+  readonly attributes: CheckpointAttributes
+  readonly sections: CheckpointSections
+  /** Undefined for one that is collocated, until a program chooses its own copy. */
+  readonly activeReplica: Owner | undefined
+}
+
+interface Checkpoint extends SharedCheckpoint {
+  attributes: CheckpointAttributes
+  activeReplica: Owner | undefined
+  /** Its name is free. */
+  isUnlinked: boolean
+  /** The number of the deadline that ends it; 0 for none. */
+  retention: number
+  readonly openings: Set<Opening>
+}
+
+/**
+ * `gone`: there is no such checkpoint any more. `exists`: another one has the name, or the section is there. `unfit`:
+ * not with a checkpoint of this kind. `limited`: it would be larger than any may be.
+ */
+export type CheckpointRefusal = SectionFault | 'gone' | 'exists' | 'unfit' | 'limited'
+
+export interface CheckpointAnswer {
+  /** Undefined: it is done. Otherwise nothing has changed. */
+  readonly refusal?: CheckpointRefusal
+  /** Of the piece that cannot be written. */
+  readonly index?: number
+  /** The number of the checkpoint that is open now. */
+  readonly checkpoint?: number
+  /** The id of the section that was created. */
+  readonly section?: Uint8Array
+}
+
+const DONE: CheckpointAnswer = {}
+const NO_BYTES = new Uint8Array()
+const NANOSECONDS_PER_MS = 1_000_000n
+const NANOSECONDS_PER_MICROSECOND = 1000n
+
+type CommandOf<Kind> = Extract<CheckpointCommand, { readonly kind: Kind }>
+
+/** Whether sections can be used: a collocated checkpoint needs an active replica (spec: ais 4.4). */
+export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boolean {
+  return (attributes.creationFlags & CheckpointFlag.COLLOCATED) === 0 || activeReplica !== undefined
+}
+
+export class CheckpointTable {
+  readonly #output: CheckpointDeadlineOutput
+  readonly #checkpoints = new Map<number, Checkpoint>()
+  /** Without those that are unlinked. */
+  readonly #named = new Map<string, Checkpoint>()
+  readonly #openings = new TicketBook<Opening>()
+  readonly #deadlines = new Map<number, CheckpointDeadline>()
+  /** The last number of a checkpoint or deadline. */
+  #last = 0
+
+  constructor(output: CheckpointDeadlineOutput) {
+    this.#output = output
+  }
+
+  find(id: number): SharedCheckpoint | undefined {
+    return this.#checkpoints.get(id)
+  }
+
+  /** Those that can be opened by their names. `openings`: how often each is open. */
+  *named(): Generator<{ readonly name: string; readonly sections: number; readonly openings: number }> {
+    for (const { name, sections, openings } of this.#named.values()) {
+      yield { name, sections: sections.count, openings: openings.size }
+    }
+  }
+
+  isOpen(owner: Owner, number: number): boolean {
+    return this.#openings.find(owner, number) !== undefined
+  }
+
+  /** Throws for what is no command. All replicas do, so nothing changes. */
+  apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
+    const command = decodeCheckpointCommand(bytes)
+    switch (command.kind) {
+      case 'open':
+        return this.#open(command, owner)
+      case 'close':
+        return this.#close(
+          command.numbers.flatMap(number => this.#openings.find(owner, number) ?? []),
+          command.clock,
+        )
+      case 'keep':
+        return this.#keep(command, owner)
+      case 'unlink':
+        return this.#unlink(command.name)
+      case 'expire':
+        return this.#expire(command.deadlines)
+      default: {
+        const checkpoint = this.#checkpoints.get(command.checkpoint)
+        return checkpoint === undefined ? { refusal: 'gone' } : this.#change(checkpoint, command, owner)
+      }
+    }
+  }
+
+  /** These owners have gone: what they had open is closed. */
+  left(owners: readonly Owner[]): void {
+    this.#close(this.#openings.of(owners), 0)
+    for (const checkpoint of this.#checkpoints.values()) {
+      const { activeReplica: active, openings } = checkpoint
+      if (owners.every(({ nodeId, pid }) => nodeId !== active?.nodeId || pid !== active.pid)) continue
+      // The copy is that of the node, which has it as long as one of its programs does.
+      const others = Array.from(openings, ({ owner }) => owner).filter(({ nodeId }) => nodeId === active?.nodeId)
+      checkpoint.activeReplica = others.sort((a, b) => a.pid - b.pid)[0]
+    }
+  }
+
+  #change(
+    checkpoint: Checkpoint,
+    command: Extract<CheckpointCommand, { readonly checkpoint: number }>,
+    owner: Owner,
+  ): CheckpointAnswer {
+    if (command.kind === 'retain') return this.#retain(checkpoint, command, owner)
+    if (command.kind === 'activate') return activate(checkpoint, owner)
+    if (!isUsable(checkpoint)) return { refusal: 'missing' }
+    const { sections } = checkpoint
+    if (command.kind === 'write') return sections.write(command.pieces, command.clock) ?? DONE
+    if (command.kind === 'create') return this.#create(checkpoint, command, owner)
+    const section = sections.find(command.section)
+    if (command.kind === 'overwrite') {
+      const refusal = sections.overwrite(section, command.data, command.clock)
+      return refusal === undefined ? DONE : { refusal }
+    }
+    // The default section stays as long as its checkpoint.
+    if (command.section.length === 0) return { refusal: 'invalid' }
+    if (section === undefined) return { refusal: 'missing' }
+    this.#end(section.deadline)
+    if (command.kind === 'delete') sections.delete(section)
+    else this.#limit(checkpoint, section, command, owner)
+    return DONE
+  }
+
+  #open({ number, name, attributes, clock }: CommandOf<'open'>, owner: Owner): CheckpointAnswer {
+    let checkpoint = this.#named.get(name)
+    if (checkpoint === undefined) {
+      if (attributes === undefined) return { refusal: 'missing' }
+      if (isBeyondLimits(attributes)) return { refusal: 'limited' }
+      checkpoint = this.#add(createCheckpoint(this.#next(clock), name, attributes))
+      // It has this section, and no other one (spec: ais 4.3).
+      if (attributes.maxSections === 1) checkpoint.sections.add(NO_BYTES, NO_BYTES, NEVER_EXPIRES, clock)
+    } else if (attributes !== undefined && !isSameCheckpoint(attributes, checkpoint.attributes))
+      return { refusal: 'exists' }
+    this.#hold(checkpoint, owner, number)
+    return { checkpoint: checkpoint.id }
+  }
+
+  /** The owner has these open, and no others: it was taken for gone, or could not close them. */
+  #keep({ openings, clock }: CommandOf<'keep'>, owner: Owner): CheckpointAnswer {
+    for (const { number, checkpoint: id } of openings) {
+      const checkpoint = this.#checkpoints.get(id)
+      if (checkpoint !== undefined && this.#openings.find(owner, number) === undefined)
+        this.#hold(checkpoint, owner, number)
+    }
+    const kept = new Set(openings.map(({ number }) => number))
+    return this.#close(
+      this.#openings.of([owner]).filter(({ number }) => !kept.has(number)),
+      clock,
+    )
+  }
+
+  #hold(checkpoint: Checkpoint, owner: Owner, number: number): void {
+    const opening = { checkpoint, owner, number }
+    this.#openings.add(opening)
+    checkpoint.openings.add(opening)
+    this.#end(checkpoint.retention)
+    checkpoint.retention = 0
+  }
+
+  #close(openings: readonly Opening[], clock: number): CheckpointAnswer {
+    for (const opening of openings) {
+      const checkpoint = this.#checkpoints.get(opening.checkpoint.id)!
+      this.#openings.delete(opening)
+      checkpoint.openings.delete(opening)
+      this.#retainOrFree(checkpoint, opening.owner, clock)
+    }
+    return DONE
+  }
+
+  #unlink(name: string): CheckpointAnswer {
+    const checkpoint = this.#named.get(name)
+    if (checkpoint === undefined) return { refusal: 'missing' }
+    this.#named.delete(name)
+    checkpoint.isUnlinked = true
+    if (checkpoint.openings.size === 0) this.#free(checkpoint)
+    return DONE
+  }
+
+  #retain(checkpoint: Checkpoint, { duration, clock }: CommandOf<'retain'>, owner: Owner): CheckpointAnswer {
+    if (checkpoint.isUnlinked) return { refusal: 'unfit' }
+    checkpoint.attributes = { ...checkpoint.attributes, retentionDuration: duration }
+    this.#retainOrFree(checkpoint, owner, clock)
+    return DONE
+  }
+
+  /** If nobody has it open. */
+  #retainOrFree(checkpoint: Checkpoint, owner: Owner, clock: number): void {
+    if (checkpoint.openings.size > 0) return
+    const { retentionDuration } = checkpoint.attributes
+    this.#end(checkpoint.retention)
+    if (checkpoint.isUnlinked || retentionDuration === 0n) this.#free(checkpoint)
+    else checkpoint.retention = this.#begin(checkpoint, undefined, retentionDuration, owner, clock)
+  }
+
+  #free(checkpoint: Checkpoint): void {
+    this.#end(checkpoint.retention)
+    for (const { deadline } of checkpoint.sections.all()) this.#end(deadline)
+    this.#checkpoints.delete(checkpoint.id)
+    if (!checkpoint.isUnlinked) this.#named.delete(checkpoint.name)
+  }
+
+  #create(checkpoint: Checkpoint, command: CommandOf<'create'>, owner: Owner): CheckpointAnswer {
+    const { attributes, sections } = checkpoint
+    const { section: wanted, data, expirationTime, clock } = command
+    const isLate = expirationTime < BigInt(clock) * NANOSECONDS_PER_MICROSECOND
+    const isTooLarge = data.length > attributes.maxSectionSize || wanted.length > attributes.maxSectionIdSize
+    if (isLate || isTooLarge) return { refusal: 'invalid' }
+    if (attributes.maxSections === 1 || sections.find(wanted) !== undefined) return { refusal: 'exists' }
+    if (sections.count >= attributes.maxSections || !sections.hasRoom(data.length)) return { refusal: 'full' }
+    const id = wanted.length > 0 ? wanted : sections.generateId(owner.nodeId)
+    if (id === undefined) return { refusal: 'full' }
+    const section = sections.add(id, data, expirationTime, clock)
+    this.#limit(checkpoint, section, command, owner)
+    return { section: section.id }
+  }
+
+  #limit(
+    checkpoint: Checkpoint,
+    section: StoredSection,
+    { expirationTime, clock }: { readonly expirationTime: bigint; readonly clock: number },
+    owner: Owner,
+  ): void {
+    const duration =
+      expirationTime === NEVER_EXPIRES ? NEVER_EXPIRES : expirationTime - BigInt(clock) * NANOSECONDS_PER_MICROSECOND
+    section.expirationTime = expirationTime
+    section.deadline = this.#begin(checkpoint, section.id, duration, owner, clock)
+  }
+
+  /** The number of the deadline; 0 if there is none. */
+  #begin(
+    { id: checkpoint }: Checkpoint,
+    section: Uint8Array | undefined,
+    duration: bigint,
+    owner: Owner,
+    clock: number,
+  ): number {
+    if (duration === NEVER_EXPIRES) return 0
+    // Never early, and never at once: the order decides what comes before.
+    const ttlMs = Math.max(1, Number((duration + NANOSECONDS_PER_MS - 1n) / NANOSECONDS_PER_MS))
+    const deadline = { number: this.#next(clock), owner, checkpoint, section, ttlMs, renewals: 0 } as const
+    this.#deadlines.set(deadline.number, deadline)
+    this.#output.began(deadline)
+    return deadline.number
+  }
+
+  #end(number: number): void {
+    const deadline = this.#deadlines.get(number)
+    if (deadline === undefined) return
+    this.#deadlines.delete(number)
+    this.#output.ended(deadline)
+  }
+
+  /** Those that have been moved or cancelled since have other numbers. */
+  #expire(numbers: readonly number[]): CheckpointAnswer {
+    for (const number of numbers) {
+      const deadline = this.#deadlines.get(number)
+      if (deadline === undefined) continue
+      const checkpoint = this.#checkpoints.get(deadline.checkpoint)!
+      if (deadline.section === undefined) this.#free(checkpoint)
+      else {
+        this.#end(number)
+        checkpoint.sections.delete(checkpoint.sections.find(deadline.section)!)
+      }
+    }
+    return DONE
+  }
+
+  /** Numbers follow the time of day, so that they rise even after all nodes have lost their memory. */
+  #next(clock: number): number {
+    this.#last = Math.max(this.#last + 1, clock)
+    return this.#last
+  }
+
+  #add(checkpoint: Checkpoint): Checkpoint {
+    this.#checkpoints.set(checkpoint.id, checkpoint)
+    if (!checkpoint.isUnlinked) this.#named.set(checkpoint.name, checkpoint)
+    return checkpoint
+  }
+
+  snapshot(): Uint8Array {
+    const savedDeadline = (number: number) => this.#deadlines.get(number)
+    const checkpoints = [...this.#checkpoints.values()].map(checkpoint => ({
+      ...checkpoint,
+      generated: checkpoint.sections.generated,
+      retention: savedDeadline(checkpoint.retention),
+      openings: [...checkpoint.openings],
+      sections: Array.from(checkpoint.sections.all(), section => ({
+        ...section,
+        data: section.bytes.subarray(0, section.size),
+        deadline: savedDeadline(section.deadline),
+      })),
+    }))
+    return encodeCheckpoints({ last: this.#last, checkpoints })
+  }
+
+  /** Replaces everything, and tells which deadlines are different. */
+  restore(snapshot: Uint8Array): void {
+    const { last, checkpoints } = decodeCheckpoints(snapshot)
+    const before = new Map(this.#deadlines)
+    for (const kept of [this.#checkpoints, this.#named, this.#openings, this.#deadlines]) kept.clear()
+    this.#last = last
+    for (const saved of checkpoints) this.#restoreCheckpoint(saved, before)
+    for (const [number, deadline] of before) if (!this.#deadlines.has(number)) this.#output.ended(deadline)
+    for (const [number, deadline] of this.#deadlines) if (!before.has(number)) this.#output.began(deadline)
+  }
+
+  #restoreCheckpoint(saved: SavedCheckpoint, before: ReadonlyMap<number, CheckpointDeadline>): void {
+    const { id, name, attributes, isUnlinked, activeReplica, generated } = saved
+    const checkpoint = this.#add({ ...createCheckpoint(id, name, attributes), isUnlinked, activeReplica })
+    checkpoint.sections.generated = generated
+    const restored = (deadline: SavedDeadline | undefined, section: Uint8Array | undefined) => {
+      if (deadline === undefined) return 0
+      // One that is known goes on.
+      const known = before.get(deadline.number)
+      this.#deadlines.set(deadline.number, known ?? { ...deadline, checkpoint: id, section, renewals: 0 })
+      return deadline.number
+    }
+    checkpoint.retention = restored(saved.retention, undefined)
+    for (const { owner, number } of saved.openings) {
+      const opening = { checkpoint, owner, number }
+      this.#openings.add(opening)
+      checkpoint.openings.add(opening)
+    }
+    for (const { id: sectionId, data, expirationTime, lastUpdate, deadline } of saved.sections) {
+      const section = checkpoint.sections.add(sectionId, data, expirationTime, lastUpdate)
+      section.deadline = restored(deadline, section.id)
+    }
+  }
+}
+
+function createCheckpoint(id: number, name: string, attributes: CheckpointAttributes): Checkpoint {
+  const sections = new CheckpointSections(attributes)
+  const state = { isUnlinked: false, activeReplica: undefined, retention: 0 }
+  return { id, name, attributes, sections, ...state, openings: new Set() }
+}
+
+function activate(checkpoint: Checkpoint, owner: Owner): CheckpointAnswer {
+  const { creationFlags } = checkpoint.attributes
+  if ((creationFlags & CheckpointFlag.COLLOCATED) === 0) return { refusal: 'unfit' }
+  checkpoint.activeReplica = owner
+  return DONE
+}

@@ -1,0 +1,297 @@
+// The cluster membership service of the SA Forum, B.01.01, under the names of its C header saClm.h (spec: ais 3). In:
+// calls. Out: results, callbacks that the program dispatches. Works without a quorum, too. Must not know: how nodes
+// agree on a view.
+
+import { isIPv6 } from 'node:net'
+import { U32_MAX } from '../../core/arguments.js'
+import {
+  SA_AIS_ERR_INIT,
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_LIBRARY,
+  SA_AIS_ERR_NO_SPACE,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_ERR_TIMEOUT,
+  SA_AIS_OK,
+  SA_TIME_END,
+  SA_TIME_ONE_SECOND,
+  SA_TRACK_CHANGES,
+  SA_TRACK_CHANGES_ONLY,
+  SA_TRACK_CURRENT,
+  type SaAisErrorT,
+  type SaDispatchFlagsT,
+  type SaInvocationT,
+  type SaNameT,
+  type SaTimeT,
+  type SaVersionT,
+} from '../common/ais.js'
+import { acquireCluster } from '../common/cluster.js'
+import {
+  checkTrackFlags,
+  codeOf,
+  msOf,
+  resultOf,
+  resultWith,
+  roomIn,
+  SaError,
+  type SaNotificationRoom,
+  type SaSelectionObject,
+  SaService,
+  SaSession,
+} from '../common/session.js'
+import { type Memberships, membershipsOf, type ViewChange } from './memberships.js'
+import type { DescribedNode, NodeChange } from './state.js'
+
+export type SaClmHandleT = bigint
+export type SaClmNodeIdT = number
+
+export const SA_CLM_LOCAL_NODE_ID: SaClmNodeIdT = U32_MAX
+export const SA_CLM_MAX_ADDRESS_LENGTH = 64
+
+export const SA_CLM_AF_INET = 1
+export const SA_CLM_AF_INET6 = 2
+export type SaClmNodeAddressFamilyT = typeof SA_CLM_AF_INET | typeof SA_CLM_AF_INET6
+
+export const SA_CLM_NODE_NO_CHANGE = 1
+export const SA_CLM_NODE_JOINED = 2
+export const SA_CLM_NODE_LEFT = 3
+export const SA_CLM_NODE_RECONFIGURED = 4
+export type SaClmClusterChangesT = 1 | 2 | 3 | 4
+
+export interface SaClmNodeAddressT {
+  readonly family: SaClmNodeAddressFamilyT
+  /** As text; empty if this node does not know it. */
+  readonly value: string
+}
+
+export interface SaClmClusterNodeT {
+  readonly nodeId: SaClmNodeIdT
+  readonly nodeAddress: SaClmNodeAddressT
+  readonly nodeName: SaNameT
+  readonly member: boolean
+  /** 0 while no program on the node uses this service. */
+  readonly bootTimestamp: SaTimeT
+  readonly initialViewNumber: bigint
+}
+
+export interface SaClmClusterNotificationT {
+  readonly clusterNode: SaClmClusterNodeT
+  readonly clusterChange: SaClmClusterChangesT
+}
+
+export interface SaClmClusterNotificationBufferT {
+  readonly viewNumber: bigint
+  /** How many there are. With NO_SPACE, `notification` has fewer. */
+  readonly numberOfItems: number
+  readonly notification: readonly SaClmClusterNotificationT[]
+}
+
+export type SaClmNotificationRoom = SaNotificationRoom
+
+export interface SaClmCallbacksT {
+  readonly saClmClusterNodeGetCallback?: (
+    invocation: SaInvocationT,
+    clusterNode: SaClmClusterNodeT | undefined,
+    error: SaAisErrorT,
+  ) => void
+  readonly saClmClusterTrackCallback?: (
+    notificationBuffer: SaClmClusterNotificationBufferT,
+    numberOfMembers: number,
+    error: SaAisErrorT,
+  ) => void
+}
+
+const CHANGES: Readonly<Record<NodeChange['change'], SaClmClusterChangesT>> = {
+  none: SA_CLM_NODE_NO_CHANGE,
+  joined: SA_CLM_NODE_JOINED,
+  left: SA_CLM_NODE_LEFT,
+  reconfigured: SA_CLM_NODE_RECONFIGURED,
+}
+const TRACK_BOTH = SA_TRACK_CHANGES | SA_TRACK_CHANGES_ONLY
+
+class MembershipSession extends SaSession {
+  readonly #callbacks: SaClmCallbacksT
+  readonly #memberships: Memberships
+  readonly #localNodeId: number
+  /** CHANGES or CHANGES_ONLY; 0 when nothing is tracked. */
+  #tracked = 0
+
+  constructor(callbacks: SaClmCallbacksT, memberships: Memberships, localNodeId: number) {
+    super()
+    this.#callbacks = callbacks
+    this.#memberships = memberships
+    this.#localNodeId = localNodeId
+    this.onFinalize(
+      memberships.follow({
+        changed: change => this.#changed(change),
+        ended: () => this.lose(),
+      }),
+    )
+  }
+
+  /** Throws INVALID_PARAM for a node that is no member. */
+  node(nodeId: SaClmNodeIdT): SaClmClusterNodeT {
+    const wanted = nodeId === SA_CLM_LOCAL_NODE_ID ? this.#localNodeId : nodeId
+    const node = this.#view.nodes.find(each => each.nodeId === wanted)
+    if (node === undefined) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+    return clusterNode(node, true)
+  }
+
+  getLater(invocation: SaInvocationT, nodeId: SaClmNodeIdT): void {
+    const { saClmClusterNodeGetCallback: tell } = this.#callbacks
+    if (typeof tell !== 'function') throw new SaError(SA_AIS_ERR_INIT)
+    let found: SaClmClusterNodeT | undefined
+    let error: SaAisErrorT = SA_AIS_OK
+    try {
+      found = this.node(nodeId)
+    } catch (cause) {
+      error = codeOf(cause)
+      if (error !== SA_AIS_ERR_INVALID_PARAM) throw cause
+    }
+    this.later(() => tell(invocation, found, error))
+  }
+
+  /** Gives the members if they are wanted at once. */
+  track(flags: number, hasRoom: boolean): SaClmClusterNotificationBufferT | undefined {
+    const isCurrent = (flags & SA_TRACK_CURRENT) !== 0
+    const changes = flags & TRACK_BOTH
+    const { saClmClusterTrackCallback: tell } = this.#callbacks
+    if (typeof tell !== 'function' && (changes !== 0 || !hasRoom)) throw new SaError(SA_AIS_ERR_INIT)
+    const { viewNumber, nodes } = this.#view
+    if (changes !== 0) this.#tracked = changes
+    if (!isCurrent) return undefined
+    const current = bufferOf(
+      viewNumber,
+      nodes.map(node => ({ node, change: 'none' })),
+    )
+    if (hasRoom) return current
+    this.later(() => tell?.(current, nodes.length, SA_AIS_OK))
+    return undefined
+  }
+
+  stop(): void {
+    if (this.#tracked === 0) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    this.#tracked = 0
+  }
+
+  get #view(): Memberships['view'] {
+    if (this.#memberships.isOver) throw new SaError(SA_AIS_ERR_LIBRARY)
+    return this.#memberships.view
+  }
+
+  #changed({ view, changes }: ViewChange): void {
+    if (this.#tracked === 0) return
+    const told = this.#tracked === SA_TRACK_CHANGES ? changes : changes.filter(({ change }) => change !== 'none')
+    const buffer = bufferOf(view.viewNumber, told)
+    this.later(() => this.#callbacks.saClmClusterTrackCallback?.(buffer, view.nodes.length, SA_AIS_OK))
+  }
+}
+
+const CLM = new SaService<MembershipSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+
+function bufferOf(viewNumber: number, changes: readonly NodeChange[]): SaClmClusterNotificationBufferT {
+  const notification = changes.map(({ node, change }) => ({
+    clusterNode: clusterNode(node, change !== 'left'),
+    clusterChange: CHANGES[change],
+  }))
+  return { viewNumber: BigInt(viewNumber), numberOfItems: notification.length, notification }
+}
+
+function clusterNode({ nodeId, name, address, bootTime, initialView }: DescribedNode, member: boolean) {
+  return {
+    nodeId,
+    nodeAddress: { family: isIPv6(address) ? SA_CLM_AF_INET6 : SA_CLM_AF_INET, value: address },
+    nodeName: name,
+    member,
+    bootTimestamp: BigInt(bootTime) * SA_TIME_ONE_SECOND,
+    initialViewNumber: BigInt(initialView),
+  } as const
+}
+
+async function openSession(callbacks: SaClmCallbacksT): Promise<MembershipSession> {
+  const { cluster, release } = await acquireCluster()
+  try {
+    const memberships = await membershipsOf(cluster).acquire()
+    const session = new MembershipSession(callbacks, memberships.kept, cluster.nodeId)
+    session.onFinalize(async () => {
+      await memberships.release()
+      await release()
+    })
+    return session
+  } catch (error) {
+    await release()
+    throw error
+  }
+}
+
+export async function saClmInitialize(
+  clmCallbacks: SaClmCallbacksT | undefined,
+  version: SaVersionT | undefined,
+): Promise<{ rc: SaAisErrorT; clmHandle?: SaClmHandleT; version?: SaVersionT }> {
+  const { handle, ...result } = await CLM.initialize(version, () => openSession(clmCallbacks ?? {}))
+  return handle === undefined ? result : { ...result, clmHandle: handle }
+}
+
+export function saClmSelectionObjectGet(
+  clmHandle: SaClmHandleT,
+): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
+  return CLM.selectionObject(clmHandle)
+}
+
+export function saClmDispatch(clmHandle: SaClmHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
+  return CLM.dispatch(clmHandle, dispatchFlags)
+}
+
+export function saClmFinalize(clmHandle: SaClmHandleT): Promise<{ rc: SaAisErrorT }> {
+  return CLM.finalize(clmHandle)
+}
+
+/**
+ * `trackFlags`: of SA_TRACK_*. The current members come in `notificationBuffer` if it is given, and to the callback if
+ * not. CURRENT alone leaves a tracking as it is; CHANGES and CHANGES_ONLY replace each other.
+ */
+export async function saClmClusterTrack(
+  clmHandle: SaClmHandleT,
+  trackFlags: number,
+  notificationBuffer?: SaClmNotificationRoom,
+): Promise<{ rc: SaAisErrorT; notificationBuffer?: SaClmClusterNotificationBufferT }> {
+  return resultWith(async () => {
+    checkTrackFlags(trackFlags)
+    const room = roomIn(notificationBuffer)
+    const current = CLM.get(clmHandle).track(trackFlags, room !== undefined)
+    if (current === undefined) return { rc: SA_AIS_OK }
+    const notification = current.notification.slice(0, room)
+    const rc = notification.length < current.numberOfItems ? SA_AIS_ERR_NO_SPACE : SA_AIS_OK
+    return { rc, notificationBuffer: { ...current, notification } }
+  })
+}
+
+export function saClmClusterTrackStop(clmHandle: SaClmHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    CLM.get(clmHandle).stop()
+    return {}
+  })
+}
+
+/** `nodeId`: of a member, or SA_CLM_LOCAL_NODE_ID. */
+export function saClmClusterNodeGet(
+  clmHandle: SaClmHandleT,
+  nodeId: SaClmNodeIdT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT; clusterNode?: SaClmClusterNodeT }> {
+  return resultOf(() => {
+    if (msOf(timeout) === 0) throw new SaError(SA_AIS_ERR_TIMEOUT)
+    return { clusterNode: CLM.get(clmHandle).node(nodeId) }
+  })
+}
+
+/** The callback gets the node, or the error. */
+export function saClmClusterNodeGetAsync(
+  clmHandle: SaClmHandleT,
+  invocation: SaInvocationT,
+  nodeId: SaClmNodeIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    CLM.get(clmHandle).getLater(invocation, nodeId)
+    return {}
+  })
+}

@@ -1,0 +1,170 @@
+// What a program knows of the members of the cluster (spec: ais 3.4), for all who ask in this program. In: the events
+// of a process group, names of nodes. Out: the current view, and each change of it once. Works without a quorum. Must
+// not know: flags and callbacks of the SA Forum.
+
+import { uptime } from 'node:os'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import type { Cluster } from '../../cluster.js'
+import { ClosedError } from '../../core/errors.js'
+import type { GroupEvent } from '../../core/events.js'
+import type { Group } from '../../core/group.js'
+import { onePerCluster } from '../../core/per-cluster.js'
+import { type Closable, SharedUse } from '../../core/ref-counted.js'
+import { NodeDirectory } from './node-directory.js'
+import {
+  changesBetween,
+  type DescribedNode,
+  decodeClmAnnouncement,
+  encodeClmAnnouncement,
+  MembershipExchange,
+  type NodeChange,
+} from './state.js'
+
+const GROUP = `${SHARED_GROUP_PREFIX}clm`
+/** After this time a view does without the processes that say nothing. */
+const PATIENCE_MS = 1000
+
+export interface DescribedView {
+  readonly viewNumber: number
+  readonly nodes: readonly DescribedNode[]
+}
+
+export interface ViewChange {
+  readonly view: DescribedView
+  readonly changes: readonly NodeChange[]
+}
+
+export interface ViewListener {
+  changed(change: ViewChange): void
+  /** The connection to the cluster is lost. */
+  ended(): void
+}
+
+export class Memberships implements Closable {
+  readonly #exchange = new MembershipExchange(Math.round(Date.now() / 1000 - uptime()))
+  readonly #names: NodeDirectory
+  readonly #listeners = new Set<ViewListener>()
+  #group: Group | undefined
+  #view: DescribedView | undefined
+  #patience: NodeJS.Timeout | undefined
+  /** Views are described one after the other. */
+  #describing: Promise<void> = Promise.resolve()
+  #firstView: () => void = () => {}
+  /** Why the view is not kept up to date any more. */
+  error: Error | undefined
+
+  private constructor(cluster: Cluster) {
+    this.#names = new NodeDirectory(cluster, () => this.#describe())
+  }
+
+  /** Resolves when the members are known. Rejects as `join` of a group does. */
+  static async open(cluster: Cluster): Promise<Memberships> {
+    const memberships = new Memberships(cluster)
+    try {
+      await memberships.#start(cluster)
+      return memberships
+    } catch (error) {
+      await memberships.close()
+      throw error
+    }
+  }
+
+  get isOver(): boolean {
+    return this.error !== undefined
+  }
+
+  /** Throws when the connection to the cluster is lost. */
+  get view(): DescribedView {
+    if (this.error !== undefined) throw this.error
+    return this.#view!
+  }
+
+  /** `listener` gets all changes of the view as of now. Returns what ends that. */
+  follow(listener: ViewListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#patience)
+    await Promise.allSettled([this.#names.stop(), this.#group?.leave()])
+  }
+
+  async #start(cluster: Cluster): Promise<void> {
+    const known = new Promise<void>(resolve => {
+      this.#firstView = resolve
+    })
+    await this.#names.follow()
+    this.#group = await cluster.cpg.join(GROUP, {
+      onEvent: event => this.#happened(event),
+      onEnd: error => this.#ended(error ?? new ClosedError('the cluster')),
+    })
+    this.#announce()
+    await known
+    if (this.error !== undefined) throw this.error
+  }
+
+  #happened(event: GroupEvent): void {
+    if (event.type === 'message') {
+      const announcement = decodeClmAnnouncement(event.data)
+      if (announcement !== undefined) this.#exchange.announced(event, announcement)
+    } else if (event.type === 'membership') {
+      const lost = event.left.filter(({ reason }) => reason === 'nodedown')
+      this.#exchange.processesChanged(
+        event.members,
+        lost.map(({ nodeId }) => nodeId),
+      )
+      // Those that come with a new ring are told after it.
+      if (event.joined.some(({ reason }) => reason === 'join')) this.#announce()
+    } else if (this.#exchange.ringChanged(event.ring, event.members)) {
+      this.#announce()
+      clearTimeout(this.#patience)
+      this.#patience = setTimeout(() => {
+        this.#exchange.settle()
+        this.#describe()
+      }, PATIENCE_MS)
+    }
+    if (this.#exchange.isWaiting) return
+    clearTimeout(this.#patience)
+    this.#describe()
+  }
+
+  /** Tells the others what this process knows. A ring that ends before has a next one. */
+  #announce(): void {
+    const announcement = this.#exchange.announcement()
+    if (announcement !== undefined) this.#group?.send(encodeClmAnnouncement(announcement)).catch(() => {})
+  }
+
+  #describe(): void {
+    this.#describing = this.#describing.then(async () => {
+      await this.#names.learn(this.#exchange.members)
+      this.#tell()
+    })
+  }
+
+  #tell(): void {
+    const taken = this.#exchange.takeView()
+    if (taken === undefined) return
+    const { viewNumber, records, returned } = taken
+    const nodes = records.map(record => ({ ...record, ...this.#names.describe(record.nodeId) }))
+    const before = this.#view
+    this.#view = { viewNumber, nodes }
+    this.#firstView()
+    if (before === undefined) return
+    const changes = changesBetween(before.nodes, nodes, returned)
+    if (changes.every(({ change }) => change === 'none')) return
+    for (const listener of this.#listeners) listener.changed({ view: this.#view, changes })
+  }
+
+  #ended(error: Error): void {
+    this.error = error
+    clearTimeout(this.#patience)
+    this.#firstView()
+    for (const listener of this.#listeners) listener.ended()
+  }
+}
+
+/** One for all who use it in this program: a process can be in a group once. */
+export function membershipsOf(cluster: Cluster): SharedUse<Memberships> {
+  return onePerCluster(cluster, 'memberships', () => new SharedUse(() => Memberships.open(cluster)))
+}

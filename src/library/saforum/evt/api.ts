@@ -1,0 +1,348 @@
+// The event service of the SA Forum, B.01.01, under the names of its C header saEvt.h (spec: ais 5). In: calls. Out:
+// results, callbacks that the program dispatches. Arguments are checked first, then handles, then what the handle may
+// do (spec: ais 1.2). Must not know: who gets which event.
+
+import {
+  SA_AIS_ERR_ACCESS,
+  SA_AIS_ERR_BAD_HANDLE,
+  SA_AIS_ERR_INIT,
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_SPACE,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_ERR_TIMEOUT,
+  SA_AIS_ERR_TOO_BIG,
+  SA_AIS_OK,
+  SA_TIME_MAX,
+  SA_TIME_ONE_MICROSECOND,
+  SA_TIME_UNKNOWN,
+  type SaAisErrorT,
+  type SaDispatchFlagsT,
+  type SaInvocationT,
+  type SaNameT,
+  type SaSizeT,
+  type SaTimeT,
+  type SaVersionT,
+} from '../common/ais.js'
+import { acquireCluster, endingWith } from '../common/cluster.js'
+import {
+  checkSaFlags,
+  checkSaName,
+  codeOf,
+  dataOf,
+  msOf,
+  resultOf,
+  SaError,
+  type SaSelectionObject,
+  SaService,
+  within,
+} from '../common/session.js'
+import {
+  SA_EVT_PASS_ALL_FILTER,
+  SA_EVT_PREFIX_FILTER,
+  type SaEvtEventFilterT,
+  type SaEvtEventFilterTypeT,
+} from './filters.js'
+import { unreadEventLimits } from './limits.js'
+import { EVT_MAX_DATA_BYTES, EVT_MAX_PATTERN_BYTES, EVT_MAX_PATTERNS } from './messages.js'
+import { evtStateOf } from './replica.js'
+import { EVT_CHANNELS, EVT_EVENTS, EvtSession, FRESH_EVENT } from './session.js'
+import {
+  SA_EVT_CHANNEL_CREATE,
+  SA_EVT_CHANNEL_PUBLISHER,
+  SA_EVT_CHANNEL_SUBSCRIBER,
+  SA_EVT_EVENTID_NONE,
+  SA_EVT_LOWEST_PRIORITY,
+  type SaEvtCallbacksT,
+  type SaEvtChannelHandleT,
+  type SaEvtChannelOpenFlagsT,
+  type SaEvtEventAttributes,
+  type SaEvtEventFilterArrayT,
+  type SaEvtEventHandleT,
+  type SaEvtEventIdT,
+  type SaEvtEventPatternArrayT,
+  type SaEvtEventPriorityT,
+  type SaEvtHandleT,
+  type SaEvtSubscriptionIdT,
+} from './types.js'
+
+export * from './types.js'
+
+const ALL_FLAGS = SA_EVT_CHANNEL_PUBLISHER | SA_EVT_CHANNEL_SUBSCRIBER | SA_EVT_CHANNEL_CREATE
+const LAST_RESERVED_ID = 1000n
+const MAX_SUBSCRIPTION_ID = 2 ** 32 - 1
+
+const EVT = new SaService<EvtSession>({ releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+
+export async function saEvtInitialize(
+  evtCallbacks: SaEvtCallbacksT | undefined,
+  version: SaVersionT | undefined,
+): Promise<{ rc: SaAisErrorT; evtHandle?: SaEvtHandleT; version?: SaVersionT }> {
+  const { handle, ...result } = await EVT.initialize(version, async () => {
+    const { cluster, release } = await acquireCluster(true)
+    const state = evtStateOf(cluster)
+    // A majority of the nodes has to keep the channels, whoever uses them.
+    state.host()
+    const limits = await unreadEventLimits(cluster)
+    return endingWith(cluster, new EvtSession(state, evtCallbacks ?? {}, limits, release))
+  })
+  return handle === undefined ? result : { ...result, evtHandle: handle }
+}
+
+export function saEvtSelectionObjectGet(
+  evtHandle: SaEvtHandleT,
+): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
+  return EVT.selectionObject(evtHandle)
+}
+
+export function saEvtDispatch(evtHandle: SaEvtHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
+  return EVT.dispatch(evtHandle, dispatchFlags)
+}
+
+/** Closes all channels of the handle. */
+export function saEvtFinalize(evtHandle: SaEvtHandleT): Promise<{ rc: SaAisErrorT }> {
+  return EVT.finalize(evtHandle)
+}
+
+export function saEvtChannelOpen(
+  evtHandle: SaEvtHandleT,
+  channelName: SaNameT,
+  channelOpenFlags: SaEvtChannelOpenFlagsT,
+  timeout: SaTimeT = SA_TIME_MAX,
+): Promise<{ rc: SaAisErrorT; channelHandle?: SaEvtChannelHandleT }> {
+  return resultOf(async () => {
+    checkOpen(channelName, channelOpenFlags)
+    const ms = msOf(timeout)
+    if (ms === 0) throw new SaError(SA_AIS_ERR_TIMEOUT)
+    const session = EVT.get(evtHandle)
+    let isWanted = true
+    const opening = session.open(channelName, channelOpenFlags, () => isWanted)
+    try {
+      return { channelHandle: await within(ms, opening) }
+    } finally {
+      isWanted = false
+    }
+  })
+}
+
+/** The result comes to `saEvtChannelOpenCallback`. */
+export function saEvtChannelOpenAsync(
+  evtHandle: SaEvtHandleT,
+  invocation: SaInvocationT,
+  channelName: SaNameT,
+  channelOpenFlags: SaEvtChannelOpenFlagsT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    checkOpen(channelName, channelOpenFlags)
+    const session = EVT.get(evtHandle)
+    const { saEvtChannelOpenCallback: opened } = session.callbacks
+    if (typeof opened !== 'function') throw new SaError(SA_AIS_ERR_INIT)
+    session.open(channelName, channelOpenFlags).then(
+      channelHandle => session.later(() => opened(invocation, channelHandle, SA_AIS_OK)),
+      error => session.later(() => opened(invocation, undefined, codeOf(error))),
+    )
+    return {}
+  })
+}
+
+/** Its events and subscriptions end with it. The channel itself stays until it is unlinked. */
+export function saEvtChannelClose(channelHandle: SaEvtChannelHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const channel = EVT_CHANNELS.get(channelHandle)
+    await channel.session.close([channel])
+    return {}
+  })
+}
+
+/** Those that have it open can still use it. */
+export function saEvtChannelUnlink(evtHandle: SaEvtHandleT, channelName: SaNameT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    checkSaName(channelName)
+    if (!(await EVT.get(evtHandle).state.unlink(channelName))) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    return {}
+  })
+}
+
+export function saEvtEventAllocate(
+  channelHandle: SaEvtChannelHandleT,
+): Promise<{ rc: SaAisErrorT; eventHandle?: SaEvtEventHandleT }> {
+  return resultOf(() => {
+    const channel = EVT_CHANNELS.get(channelHandle)
+    return { eventHandle: channel.addEvent({ channel, id: undefined, content: FRESH_EVENT }) }
+  })
+}
+
+export function saEvtEventFree(eventHandle: SaEvtEventHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    EVT_EVENTS.get(eventHandle).channel.freeEvent(eventHandle)
+    return {}
+  })
+}
+
+/** Patterns and a publisher that are not given stay as they are. */
+export function saEvtEventAttributesSet(
+  eventHandle: SaEvtEventHandleT,
+  patternArray: SaEvtEventPatternArrayT | undefined,
+  priority: SaEvtEventPriorityT,
+  retentionTime: SaTimeT,
+  publisherName?: SaNameT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    const isGiven = patternArray !== undefined && patternArray !== null
+    const patterns = isGiven ? copyPatterns(patternArray) : undefined
+    check(Number.isInteger(priority) && priority >= 0 && priority <= SA_EVT_LOWEST_PRIORITY)
+    check(typeof retentionTime === 'bigint' && retentionTime >= 0n && retentionTime <= SA_TIME_MAX)
+    // Unlike other names, this one may be empty.
+    if ((publisherName ?? '') !== '') checkSaName(publisherName!)
+    const event = EVT_EVENTS.get(eventHandle)
+    if (event.id !== undefined) throw new SaError(SA_AIS_ERR_ACCESS)
+    const { content } = event
+    event.content = {
+      ...content,
+      priority,
+      retentionTime,
+      patterns: patterns ?? content.patterns,
+      publisherName: publisherName ?? content.publisherName,
+    }
+    return {}
+  })
+}
+
+/**
+ * `patternArray`: room for the patterns, as a C program has it. They are copied there, and too little room is NO_SPACE.
+ * The result has all of them also then.
+ */
+export async function saEvtEventAttributesGet(
+  eventHandle: SaEvtEventHandleT,
+  patternArray?: SaEvtEventPatternArrayT,
+): Promise<{ rc: SaAisErrorT } & Partial<SaEvtEventAttributes>> {
+  const result = await resultOf((): SaEvtEventAttributes => {
+    check(!patternArray || isPatternArray(patternArray))
+    const { id, content } = EVT_EVENTS.get(eventHandle)
+    const { patterns, priority, retentionTime, publisherName, publishTime } = content
+    return {
+      patternArray: patterns.map(pattern => pattern.slice()),
+      priority,
+      retentionTime,
+      publisherName,
+      publishTime: id === undefined ? SA_TIME_UNKNOWN : BigInt(publishTime) * SA_TIME_ONE_MICROSECOND,
+      eventId: id ?? SA_EVT_EVENTID_NONE,
+    }
+  })
+  if (!patternArray || result.patternArray === undefined) return result
+  const copied = result.patternArray.map((pattern, place) => copyInto(patternArray[place], pattern))
+  return copied.every(isWhole => isWhole) ? result : { ...result, rc: SA_AIS_ERR_NO_SPACE }
+}
+
+/** As much as there is room for. False if that is not all. */
+function copyInto(room: Uint8Array | undefined, data: Uint8Array, size = room?.length ?? 0): boolean {
+  const copied = data.subarray(0, size)
+  room?.set(copied)
+  return room !== undefined && copied.length === data.length
+}
+
+/**
+ * Copies the data of a received event into `eventData`, as much as there is room for. `eventDataSize` of the result is
+ * how much there is.
+ */
+export async function saEvtEventDataGet(
+  eventHandle: SaEvtEventHandleT,
+  eventData?: Uint8Array,
+  eventDataSize: SaSizeT = eventData?.length ?? 0,
+): Promise<{ rc: SaAisErrorT; eventDataSize?: SaSizeT }> {
+  const { rc, event } = await resultOf(() => {
+    check(!eventData || eventData instanceof Uint8Array)
+    check(Number.isInteger(eventDataSize) && eventDataSize >= 0)
+    return { event: EVT_EVENTS.get(eventHandle) }
+  })
+  if (event === undefined) return { rc }
+  const { data } = event.content
+  if (!eventData) return { rc: SA_AIS_ERR_NO_SPACE, eventDataSize: data.length }
+  if (event.id === undefined) return { rc: SA_AIS_ERR_BAD_HANDLE }
+  const isWhole = copyInto(eventData, data, Math.min(eventDataSize, eventData.length))
+  return { rc: isWhole ? SA_AIS_OK : SA_AIS_ERR_NO_SPACE, eventDataSize: data.length }
+}
+
+/** Resolves when the event is committed. It can be published again, as another event. */
+export function saEvtEventPublish(
+  eventHandle: SaEvtEventHandleT,
+  eventData?: Uint8Array,
+  eventDataSize?: SaSizeT,
+): Promise<{ rc: SaAisErrorT; eventId?: SaEvtEventIdT }> {
+  return resultOf(async () => {
+    const data = dataOf(eventData, eventDataSize)
+    if (data.length > EVT_MAX_DATA_BYTES) throw new SaError(SA_AIS_ERR_TOO_BIG)
+    const { channel, content } = EVT_EVENTS.get(eventHandle)
+    return { eventId: await channel.publish({ ...content, data }) }
+  })
+}
+
+/** Retained events that match come first, except for those that this channel handle has had. */
+export function saEvtEventSubscribe(
+  channelHandle: SaEvtChannelHandleT,
+  filters: SaEvtEventFilterArrayT,
+  subscriptionId: SaEvtSubscriptionIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const copies = copyFilters(filters)
+    check(Number.isInteger(subscriptionId) && subscriptionId >= 0 && subscriptionId <= MAX_SUBSCRIPTION_ID)
+    await EVT_CHANNELS.get(channelHandle).subscribe(subscriptionId, copies)
+    return {}
+  })
+}
+
+export function saEvtEventUnsubscribe(
+  channelHandle: SaEvtChannelHandleT,
+  subscriptionId: SaEvtSubscriptionIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    EVT_CHANNELS.get(channelHandle).unsubscribe(subscriptionId)
+    return {}
+  })
+}
+
+/** The event is no longer retained. */
+export function saEvtEventRetentionTimeClear(
+  channelHandle: SaEvtChannelHandleT,
+  eventId: SaEvtEventIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    check(typeof eventId === 'bigint' && eventId > LAST_RESERVED_ID && eventId < 2n ** 64n)
+    await EVT_CHANNELS.get(channelHandle).clear(eventId)
+    return {}
+  })
+}
+
+function check(isRight: boolean): asserts isRight {
+  if (!isRight) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+}
+
+function checkOpen(name: SaNameT, flags: SaEvtChannelOpenFlagsT): void {
+  check(typeof name === 'string')
+  checkSaFlags(flags, ALL_FLAGS)
+  checkSaName(name)
+}
+
+function isPatternArray(patterns: SaEvtEventPatternArrayT): boolean {
+  return Array.isArray(patterns) && patterns.every(pattern => pattern instanceof Uint8Array)
+}
+
+/** The program may change its own. */
+function copyPatterns(patterns: SaEvtEventPatternArrayT): SaEvtEventPatternArrayT {
+  check(isPatternArray(patterns))
+  const isTooBig = patterns.length > EVT_MAX_PATTERNS || patterns.some(({ length }) => length > EVT_MAX_PATTERN_BYTES)
+  if (isTooBig) throw new SaError(SA_AIS_ERR_TOO_BIG)
+  return patterns.map(pattern => new Uint8Array(pattern))
+}
+
+function copyFilters(filters: SaEvtEventFilterArrayT): SaEvtEventFilterArrayT {
+  check(Array.isArray(filters) && filters.every(({ filterType }) => isFilterType(filterType)))
+  // It may be left out where it does not matter, as in C.
+  const textOf = ({ filterType, filter }: SaEvtEventFilterT) =>
+    filterType === SA_EVT_PASS_ALL_FILTER ? (filter ?? new Uint8Array()) : filter
+  const patterns = copyPatterns(filters.map(textOf))
+  return filters.map(({ filterType }, place): SaEvtEventFilterT => ({ filterType, filter: patterns[place]! }))
+}
+
+function isFilterType(type: number): type is SaEvtEventFilterTypeT {
+  return Number.isInteger(type) && type >= SA_EVT_PREFIX_FILTER && type <= SA_EVT_PASS_ALL_FILTER
+}

@@ -1,0 +1,298 @@
+// One initialization of the event service: its open channels, their subscriptions, and what the program has not read
+// yet (spec: ais 5.2, 5.3, 5.6). In: calls whose arguments are checked, events in their order. Out: callbacks, each
+// event once per open channel. Must not know: how nodes agree.
+
+import { clock } from '../../coordination/backend/service-replica.js'
+import {
+  SA_AIS_ERR_ACCESS,
+  SA_AIS_ERR_BAD_HANDLE,
+  SA_AIS_ERR_EXIST,
+  SA_AIS_ERR_INIT,
+  SA_AIS_ERR_LIBRARY,
+  SA_AIS_ERR_NOT_EXIST,
+} from '../common/ais.js'
+import { Handles, type SaCallback, SaError, SaSession } from '../common/session.js'
+import { filtersMatch, type SaEvtEventFilterT } from './filters.js'
+import type { UnreadEventLimits } from './limits.js'
+import type { EventContent, OpenedChannel, ServiceEvent } from './messages.js'
+import { DeliveryQueue } from './queue.js'
+import type { EvtChannelUser, EvtState } from './replica.js'
+import {
+  SA_EVT_CHANNEL_CREATE,
+  SA_EVT_CHANNEL_PUBLISHER,
+  SA_EVT_CHANNEL_SUBSCRIBER,
+  SA_EVT_EVENTID_LOST,
+  SA_EVT_HIGHEST_PRIORITY,
+  SA_EVT_LOST_EVENT,
+  SA_EVT_LOST_EVENT_PATTERN,
+  SA_EVT_LOWEST_PRIORITY,
+  type SaEvtCallbacksT,
+  type SaEvtChannelHandleT,
+  type SaEvtChannelOpenFlagsT,
+  type SaEvtEventIdT,
+} from './types.js'
+
+const LOST_PUBLISHER = 'EVENT_SERVICE'
+
+export const FRESH_EVENT: EventContent = {
+  priority: SA_EVT_LOWEST_PRIORITY,
+  retentionTime: 0n,
+  publishTime: 0,
+  publisherName: '',
+  patterns: [],
+  data: new Uint8Array(),
+}
+
+/** What the program has a handle of: an event that it prepares, or one that it got. */
+export interface EvtEvent {
+  readonly channel: EvtChannel
+  /** Undefined for one that it prepares. */
+  readonly id: bigint | undefined
+  content: EventContent
+}
+
+interface Delivery {
+  readonly channel: EvtChannel
+  readonly subscriptionId: number
+  readonly id: bigint
+  readonly content: EventContent
+}
+
+export const EVT_CHANNELS = new Handles<EvtChannel>()
+export const EVT_EVENTS = new Handles<EvtEvent>()
+
+export class EvtSession extends SaSession {
+  readonly state: EvtState
+  readonly callbacks: SaEvtCallbacksT
+  readonly #channels = new Set<EvtChannel>()
+  /** With channels: an id is used once on a channel, however often that is open. */
+  readonly subscriptionIds = new Set<string>()
+  readonly #queue: DeliveryQueue<Delivery>
+  /** Retained events come while fewer wait, so that there is room for new ones. */
+  readonly #retainedMax: number
+  /** Each takes one from the queue. */
+  readonly #scheduled: SaCallback[] = []
+  #isFinalized = false
+
+  /** `release`: called when everything is closed. */
+  constructor(
+    state: EvtState,
+    callbacks: SaEvtCallbacksT,
+    { size, resume }: UnreadEventLimits,
+    release: () => Promise<void>,
+  ) {
+    super()
+    this.#queue = new DeliveryQueue(size, resume)
+    this.#retainedMax = resume
+    this.state = state
+    this.callbacks = callbacks
+    this.onFinalize(release)
+    this.onFinalize(() => {
+      this.#isFinalized = true
+      return this.close([...this.#channels])
+    })
+  }
+
+  /** Throws NOT_EXIST. `isWanted`: asked when it is open; if not, it is closed again. */
+  async open(name: string, flags: SaEvtChannelOpenFlagsT, isWanted = () => true): Promise<SaEvtChannelHandleT> {
+    const open = await this.state.open(name, (flags & SA_EVT_CHANNEL_CREATE) !== 0)
+    if (open === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    if (this.#isFinalized || !isWanted()) {
+      await this.state.close([open.number])
+      throw new SaError(SA_AIS_ERR_BAD_HANDLE)
+    }
+    const channel = new EvtChannel(this, open, flags)
+    this.#channels.add(channel)
+    this.state.use(channel)
+    return channel.handle
+  }
+
+  async close(channels: readonly EvtChannel[]): Promise<void> {
+    for (const channel of channels) {
+      channel.release()
+      this.#channels.delete(channel)
+    }
+    this.#review(delivery => (channels.includes(delivery.channel) ? undefined : delivery))
+    if (channels.length > 0) await this.state.close(channels.map(({ number }) => number))
+  }
+
+  get hasRoomForRetained(): boolean {
+    return this.#queue.length < this.#retainedMax
+  }
+
+  deliver(delivery: Delivery): void {
+    const dropped = this.#queue.push(delivery, delivery.content.priority, () => noticeFor(delivery))
+    dropped?.channel.notDelivered(dropped.id)
+    while (this.#scheduled.length < this.#queue.length) this.#scheduled.push(this.later(() => this.#deliverNext()))
+  }
+
+  /** The program has ended a subscription: others of the channel may match what waits. */
+  reviewQueue(channel: EvtChannel): void {
+    this.#review(delivery => {
+      if (delivery.channel !== channel || delivery.id === SA_EVT_EVENTID_LOST) return delivery
+      const subscriptionId = channel.subscriptionFor(delivery.content)
+      if (subscriptionId !== undefined) return { ...delivery, subscriptionId }
+      channel.notDelivered(delivery.id)
+      return undefined
+    })
+  }
+
+  /** Changes what waits, or takes it away. */
+  #review(change: (delivery: Delivery) => Delivery | undefined): void {
+    this.#queue.review(change)
+    for (const callback of this.#scheduled.splice(this.#queue.length)) this.withdraw(callback)
+  }
+
+  #deliverNext(): void {
+    this.#scheduled.shift()
+    const { channel, subscriptionId, id, content } = this.#queue.take()!
+    // Not for each event: what is retained is looked through.
+    if (this.#queue.length <= this.#retainedMax / 2) for (const each of this.#channels) each.catchUp()
+    const { saEvtEventDeliverCallback: delivered } = this.callbacks
+    delivered?.(subscriptionId, channel.addEvent({ channel, id, content }), content.data.length)
+  }
+}
+
+export class EvtChannel implements EvtChannelUser {
+  readonly session: EvtSession
+  readonly handle: bigint
+  readonly number: number
+  readonly channel: number
+  readonly name: string
+  /** The oldest first. */
+  readonly subscriptions = new Map<number, readonly SaEvtEventFilterT[]>()
+  readonly #flags: SaEvtChannelOpenFlagsT
+  readonly #events = new Set<bigint>()
+  /** Retained events that this channel has had. */
+  readonly #seen = new Set<bigint>()
+  /** There may be retained events that have found no room. */
+  #isBehind = false
+  #isLost = false
+
+  constructor(session: EvtSession, { number, channel, name }: OpenedChannel, flags: SaEvtChannelOpenFlagsT) {
+    this.session = session
+    this.number = number
+    this.channel = channel
+    this.name = name
+    this.#flags = flags
+    this.handle = EVT_CHANNELS.add(this)
+  }
+
+  addEvent(event: EvtEvent): bigint {
+    const handle = EVT_EVENTS.add(event)
+    this.#events.add(handle)
+    return handle
+  }
+
+  freeEvent(handle: bigint): void {
+    EVT_EVENTS.delete(handle)
+    this.#events.delete(handle)
+  }
+
+  /** Its handles are void from now on. */
+  release(): void {
+    EVT_CHANNELS.delete(this.handle)
+    for (const handle of this.#events) EVT_EVENTS.delete(handle)
+    for (const id of this.subscriptions.keys()) this.session.subscriptionIds.delete(this.#nameOf(id))
+  }
+
+  async publish(content: EventContent): Promise<bigint> {
+    this.#check()
+    this.#checkRight(SA_EVT_CHANNEL_PUBLISHER)
+    return this.session.state.publish(this.channel, { ...content, publishTime: clock() })
+  }
+
+  /** Throws NOT_EXIST if no such event is retained. */
+  async clear(event: SaEvtEventIdT): Promise<void> {
+    this.#check()
+    if (!(await this.session.state.clear(this.channel, event))) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+  }
+
+  async subscribe(id: number, filters: readonly SaEvtEventFilterT[]): Promise<void> {
+    const { session } = this
+    this.#check()
+    if (typeof session.callbacks.saEvtEventDeliverCallback !== 'function') throw new SaError(SA_AIS_ERR_INIT)
+    this.#checkRight(SA_EVT_CHANNEL_SUBSCRIBER)
+    await session.state.sync()
+    // The program may have closed or lost it since.
+    EVT_CHANNELS.get(this.handle).#check()
+    if (session.subscriptionIds.has(this.#nameOf(id))) throw new SaError(SA_AIS_ERR_EXIST)
+    session.subscriptionIds.add(this.#nameOf(id))
+    this.subscriptions.set(id, filters)
+    this.#isBehind = true
+    this.catchUp()
+  }
+
+  /** Brings retained events that the program has not had, as far as there is room. */
+  catchUp(): void {
+    if (!this.#isBehind) return
+    for (const event of this.session.state.retained(this.channel)) {
+      if (!this.session.hasRoomForRetained) return
+      this.published(event)
+    }
+    this.#isBehind = false
+  }
+
+  unsubscribe(id: number): void {
+    this.#check()
+    if (!this.subscriptions.delete(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    this.session.subscriptionIds.delete(this.#nameOf(id))
+    this.session.reviewQueue(this)
+  }
+
+  #nameOf(id: number): string {
+    return `${id} ${this.channel}`
+  }
+
+  subscriptionFor({ patterns }: EventContent): number | undefined {
+    for (const [id, filters] of this.subscriptions) if (filtersMatch(filters, patterns)) return id
+    return undefined
+  }
+
+  published(event: ServiceEvent): void {
+    if (this.#seen.has(event.id)) return
+    const subscriptionId = this.subscriptionFor(event)
+    if (subscriptionId === undefined) return
+    if (event.retentionTime > 0n) this.#seen.add(event.id)
+    this.session.deliver({ channel: this, subscriptionId, id: event.id, content: event })
+  }
+
+  forgotten({ id }: ServiceEvent): void {
+    this.#seen.delete(id)
+  }
+
+  /** It comes later, if it is still retained. */
+  notDelivered(id: bigint): void {
+    this.#seen.delete(id)
+    this.#isBehind = true
+  }
+
+  ended(): void {
+    this.#isLost = true
+    this.session.lose()
+  }
+
+  /** Throws LIBRARY if the program has lost the channel, for example because the daemon has stopped. */
+  #check(): void {
+    if (this.#isLost) throw new SaError(SA_AIS_ERR_LIBRARY)
+  }
+
+  #checkRight(flag: SaEvtChannelOpenFlagsT): void {
+    if ((this.#flags & flag) === 0) throw new SaError(SA_AIS_ERR_ACCESS)
+  }
+}
+
+/** It says that this delivery, or one that had to go for it, is lost. It comes also to those who do not ask for it. */
+function noticeFor({ channel, subscriptionId: lost }: Delivery): Delivery {
+  const content = {
+    ...FRESH_EVENT,
+    priority: SA_EVT_HIGHEST_PRIORITY,
+    publishTime: clock(),
+    publisherName: LOST_PUBLISHER,
+    patterns: [SA_EVT_LOST_EVENT_PATTERN],
+  }
+  // Programs that were written for openais look for the text with the NUL at its end.
+  const terminated = { ...content, patterns: [new TextEncoder().encode(`${SA_EVT_LOST_EVENT}\0`)] }
+  const subscriptionId = channel.subscriptionFor(content) ?? channel.subscriptionFor(terminated) ?? lost
+  return { channel, subscriptionId, id: SA_EVT_EVENTID_LOST, content }
+}

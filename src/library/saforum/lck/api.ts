@@ -1,0 +1,339 @@
+// The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
+// results, callbacks that the program dispatches. Must not know: how the nodes agree (see ./lck-state.ts).
+
+import {
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_TIMEOUT,
+  SA_AIS_OK,
+  SA_TIME_END,
+  type SaAisErrorT,
+  type SaDispatchFlagsT,
+  type SaInvocationT,
+  type SaNameT,
+  type SaSizeT,
+  type SaTimeT,
+  type SaVersionT,
+} from '../common/ais.js'
+import { acquireCluster, endingWith } from '../common/cluster.js'
+import {
+  checkSaFlags,
+  checkSaName,
+  codeOf,
+  Handles,
+  msOf,
+  registered,
+  resultOf,
+  SaError,
+  type SaSelectionObject,
+  SaService,
+  SaSession,
+  waitMsOf,
+} from '../common/session.js'
+import type { LckLock } from './locks.js'
+import { type LckState, type LckUser, lckStateOf, type OpenedLck, type WantedLck, wantedLck } from './replica.js'
+import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
+
+export type SaLckHandleT = bigint
+export type SaLckResourceHandleT = bigint
+export type SaLckLockIdT = bigint
+/** 64 bits. */
+export type SaLckWaiterSignalT = bigint
+export type SaLckResourceOpenFlagsT = number
+export type SaLckLockFlagsT = number
+export type SaLckOptionsT = number
+
+export const SA_LCK_RESOURCE_CREATE = 0x1
+
+export const SA_LCK_LOCK_NO_QUEUE = 0x1
+export const SA_LCK_LOCK_ORPHAN = 0x2
+
+export const SA_LCK_OPT_ORPHAN_LOCKS = 0x1
+export const SA_LCK_OPT_DEADLOCK_DETECTION = 0x2
+
+export const SA_LCK_PR_LOCK_MODE = 1
+export const SA_LCK_EX_LOCK_MODE = 2
+export type SaLckLockModeT = typeof SA_LCK_PR_LOCK_MODE | typeof SA_LCK_EX_LOCK_MODE
+
+export const SA_LCK_LOCK_GRANTED = 1
+export const SA_LCK_LOCK_DEADLOCK = 2
+export const SA_LCK_LOCK_NOT_QUEUED = 3
+export const SA_LCK_LOCK_ORPHANED = 4
+export const SA_LCK_LOCK_NO_MORE = 5
+export const SA_LCK_LOCK_DUPLICATE_EX = 6
+export type SaLckLockStatusT = 1 | 2 | 3 | 4 | 5 | 6
+
+export const SA_LCK_MAX_NUM_LOCKS_ID = 1
+export type SaLckLimitIdT = typeof SA_LCK_MAX_NUM_LOCKS_ID
+
+export interface SaLckCallbacksT {
+  /** The handle is undefined if the resource could not be opened. */
+  readonly saLckResourceOpenCallback?: (
+    invocation: SaInvocationT,
+    lockResourceHandle: SaLckResourceHandleT | undefined,
+    error: SaAisErrorT,
+  ) => void
+  /** The status is undefined after an error. */
+  readonly saLckLockGrantCallback?: (
+    invocation: SaInvocationT,
+    lockStatus: SaLckLockStatusT | undefined,
+    error: SaAisErrorT,
+  ) => void
+  readonly saLckLockWaiterCallback?: (
+    waiterSignal: SaLckWaiterSignalT,
+    lockId: SaLckLockIdT,
+    modeHeld: SaLckLockModeT,
+    modeRequested: SaLckLockModeT,
+  ) => void
+  readonly saLckResourceUnlockCallback?: (invocation: SaInvocationT, error: SaAisErrorT) => void
+}
+
+interface LckResult {
+  readonly lockId?: SaLckLockIdT
+  readonly lockStatus: SaLckLockStatusT
+}
+
+const MAX_SIGNAL = 2n ** 64n - 1n
+const STATUS: Partial<Record<LckAnswer, SaLckLockStatusT>> = {
+  granted: SA_LCK_LOCK_GRANTED,
+  deadlock: SA_LCK_LOCK_DEADLOCK,
+  'not queued': SA_LCK_LOCK_NOT_QUEUED,
+  orphaned: SA_LCK_LOCK_ORPHANED,
+  duplicate: SA_LCK_LOCK_DUPLICATE_EX,
+}
+
+class LckSession extends SaSession {
+  readonly callbacks: SaLckCallbacksT
+  readonly state: LckState
+  readonly user: LckUser
+  readonly #handles = new Map<OpenedLck, SaLckResourceHandleT>()
+
+  constructor(callbacks: SaLckCallbacksT, state: LckState, release: () => Promise<void>) {
+    super()
+    this.onFinalize(release)
+    this.callbacks = callbacks
+    this.state = state
+    const { saLckLockWaiterCallback: tell } = callbacks
+    this.user = state.connect(
+      tell &&
+        (({ id, wish }: WantedLck, waiter: LckLock) =>
+          this.later(() => tell(waiter.signal, id, modeOf(wish), modeOf(waiter)))),
+    )
+    sessions.set(this.user, this)
+    this.onFinalize(() => {
+      for (const handle of this.#handles.values()) resources.delete(handle)
+      return state.close([...this.user.opened])
+    })
+  }
+
+  async open(name: SaNameT, flags: SaLckResourceOpenFlagsT, waitMs?: number): Promise<SaLckResourceHandleT> {
+    const opened = await this.state.open(this.user, name, (flags & SA_LCK_RESOURCE_CREATE) !== 0, waitMs)
+    const handle = resources.add({ session: this, opened })
+    this.#handles.set(opened, handle)
+    return handle
+  }
+
+  async close(opened: OpenedLck): Promise<void> {
+    resources.delete(this.#handles.get(opened)!)
+    this.#handles.delete(opened)
+    await this.state.close([opened])
+  }
+}
+
+const LCK = new SaService<LckSession>({ releaseCode: 'B', majorVersion: 3, minorVersion: 1 })
+const sessions = new WeakMap<LckUser, LckSession>()
+const resources = new Handles<{ readonly session: LckSession; readonly opened: OpenedLck }>()
+
+export async function saLckInitialize(
+  lckCallbacks: SaLckCallbacksT | undefined,
+  version: SaVersionT | undefined,
+): Promise<{ rc: SaAisErrorT; lckHandle?: SaLckHandleT; version?: SaVersionT }> {
+  const { handle, ...result } = await LCK.initialize(version, async () => {
+    const { cluster, release } = await acquireCluster(true)
+    const state = lckStateOf(cluster)
+    // A majority of the nodes has to keep the locks, whoever uses them.
+    state.host()
+    return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, release))
+  })
+  return handle === undefined ? result : { ...result, lckHandle: handle }
+}
+
+export function saLckSelectionObjectGet(
+  lckHandle: SaLckHandleT,
+): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
+  return LCK.selectionObject(lckHandle)
+}
+
+export function saLckOptionCheck(lckHandle: SaLckHandleT): Promise<{ rc: SaAisErrorT; lckOptions?: SaLckOptionsT }> {
+  return resultOf(() => {
+    LCK.get(lckHandle)
+    return { lckOptions: SA_LCK_OPT_ORPHAN_LOCKS | SA_LCK_OPT_DEADLOCK_DETECTION }
+  })
+}
+
+export function saLckDispatch(lckHandle: SaLckHandleT, dispatchFlags: SaDispatchFlagsT): Promise<{ rc: SaAisErrorT }> {
+  return LCK.dispatch(lckHandle, dispatchFlags)
+}
+
+export function saLckFinalize(lckHandle: SaLckHandleT): Promise<{ rc: SaAisErrorT }> {
+  return LCK.finalize(lckHandle)
+}
+
+export function saLckResourceOpen(
+  lckHandle: SaLckHandleT,
+  lockResourceName: SaNameT,
+  resourceFlags: SaLckResourceOpenFlagsT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT; lockResourceHandle?: SaLckResourceHandleT }> {
+  return resultOf(async () => {
+    checkSaName(lockResourceName)
+    checkSaFlags(resourceFlags, SA_LCK_RESOURCE_CREATE)
+    const waitMs = waitMsOf(timeout)
+    return { lockResourceHandle: await LCK.get(lckHandle).open(lockResourceName, resourceFlags, waitMs) }
+  })
+}
+
+/** The handle comes with `saLckResourceOpenCallback`. */
+export function saLckResourceOpenAsync(
+  lckHandle: SaLckHandleT,
+  invocation: SaInvocationT,
+  lockResourceName: SaNameT,
+  resourceFlags: SaLckResourceOpenFlagsT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    checkSaName(lockResourceName)
+    checkSaFlags(resourceFlags, SA_LCK_RESOURCE_CREATE)
+    const session = LCK.get(lckHandle)
+    const callback = registered(session.callbacks.saLckResourceOpenCallback)
+    session.open(lockResourceName, resourceFlags).then(
+      handle => session.later(() => callback(invocation, handle, SA_AIS_OK)),
+      error => session.later(() => callback(invocation, undefined, codeOf(error))),
+    )
+    return {}
+  })
+}
+
+/** Unlocks what was locked through this handle. */
+export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const { session, opened } = resources.get(lockResourceHandle)
+    await session.close(opened)
+    return {}
+  })
+}
+
+/** Without `lockStatus` SA_LCK_LOCK_GRANTED there is no lock, and no `lockId`. */
+export function saLckResourceLock(
+  lockResourceHandle: SaLckResourceHandleT,
+  lockMode: SaLckLockModeT,
+  lockFlags: SaLckLockFlagsT,
+  waiterSignal: SaLckWaiterSignalT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT; lockId?: SaLckLockIdT; lockStatus?: SaLckLockStatusT }> {
+  return resultOf(() => {
+    checkLock(lockMode, lockFlags, waiterSignal)
+    const waitMs = msOf(timeout)
+    return granted(want(lockResourceHandle, lockMode, lockFlags, waiterSignal), waitMs)
+  })
+}
+
+/** With the `lockId`, the request can be given up. Its status comes with `saLckLockGrantCallback`. */
+export function saLckResourceLockAsync(
+  lockResourceHandle: SaLckResourceHandleT,
+  invocation: SaInvocationT,
+  lockMode: SaLckLockModeT,
+  lockFlags: SaLckLockFlagsT,
+  waiterSignal: SaLckWaiterSignalT,
+): Promise<{ rc: SaAisErrorT; lockId?: SaLckLockIdT }> {
+  return resultOf(() => {
+    checkLock(lockMode, lockFlags, waiterSignal)
+    const { session } = resources.get(lockResourceHandle)
+    const callback = registered(session.callbacks.saLckLockGrantCallback)
+    const lock = want(lockResourceHandle, lockMode, lockFlags, waiterSignal)
+    granted(lock, undefined).then(
+      ({ lockStatus }) => session.later(() => callback(invocation, lockStatus, SA_AIS_OK)),
+      error => session.later(() => callback(invocation, undefined, codeOf(error))),
+    )
+    return { lockId: lock.id }
+  })
+}
+
+/** A request that waits is given up: its caller gets SA_AIS_ERR_INTERRUPT. */
+export function saLckResourceUnlock(
+  lockId: SaLckLockIdT,
+  timeout: SaTimeT = SA_TIME_END,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const waitMs = waitMsOf(timeout)
+    const lock = wantedLck(lockId)
+    await lock.state.unlock(lock, waitMs)
+    return {}
+  })
+}
+
+export function saLckResourceUnlockAsync(
+  invocation: SaInvocationT,
+  lockId: SaLckLockIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    const lock = wantedLck(lockId)
+    const session = sessions.get(lock.opened.user)!
+    const callback = registered(session.callbacks.saLckResourceUnlockCallback)
+    lock.state.unlock(lock).then(
+      () => session.later(() => callback(invocation, SA_AIS_OK)),
+      error => session.later(() => callback(invocation, codeOf(error))),
+    )
+    return {}
+  })
+}
+
+/** Frees the locks of the resource that have outlived their programs. */
+export function saLckLockPurge(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(async () => {
+    const { session, opened } = resources.get(lockResourceHandle)
+    await session.state.purge(opened)
+    return {}
+  })
+}
+
+export function saLckLimitGet(
+  lckHandle: SaLckHandleT,
+  limitId: SaLckLimitIdT,
+): Promise<{ rc: SaAisErrorT; limitValue?: SaSizeT }> {
+  return resultOf(() => {
+    if (limitId !== SA_LCK_MAX_NUM_LOCKS_ID) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+    LCK.get(lckHandle)
+    return { limitValue: MAX_LCK_LOCKS }
+  })
+}
+
+function checkLock(mode: SaLckLockModeT, flags: SaLckLockFlagsT, signal: SaLckWaiterSignalT): void {
+  const isMode = mode === SA_LCK_PR_LOCK_MODE || mode === SA_LCK_EX_LOCK_MODE
+  const isSignal = typeof signal === 'bigint' && signal >= 0n && signal <= MAX_SIGNAL
+  if (!isMode || !isSignal) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+  checkSaFlags(flags, SA_LCK_LOCK_NO_QUEUE | SA_LCK_LOCK_ORPHAN)
+}
+
+function want(
+  handle: SaLckResourceHandleT,
+  mode: SaLckLockModeT,
+  flags: SaLckLockFlagsT,
+  signal: SaLckWaiterSignalT,
+): WantedLck {
+  const { session, opened } = resources.get(handle)
+  return session.state.want(opened, {
+    isExclusive: mode === SA_LCK_EX_LOCK_MODE,
+    isOrphanable: (flags & SA_LCK_LOCK_ORPHAN) !== 0,
+    isQueued: (flags & SA_LCK_LOCK_NO_QUEUE) === 0,
+    signal,
+  })
+}
+
+async function granted(lock: WantedLck, waitMs: number | undefined): Promise<LckResult> {
+  const lockStatus = STATUS[await lock.state.granted(lock, waitMs)]
+  if (lockStatus === undefined) throw new SaError(SA_AIS_ERR_TIMEOUT)
+  return lockStatus === SA_LCK_LOCK_GRANTED ? { lockId: lock.id, lockStatus } : { lockStatus }
+}
+
+function modeOf({ isExclusive }: Pick<LckLock, 'isExclusive'>): SaLckLockModeT {
+  return isExclusive ? SA_LCK_EX_LOCK_MODE : SA_LCK_PR_LOCK_MODE
+}

@@ -1,0 +1,341 @@
+// The lock service of the SA Forum as a state machine (spec: ais 7): resources, who has opened them, which locks are
+// granted or wait, and those that have outlived their program. In: commands in their order, owners that have left. Out:
+// answers; word of locks that have changed, and of holders that others wait for. Must not know: clocks, handles and
+// error codes of programs.
+
+import {
+  checkVersion,
+  decodeWith,
+  encodeWith,
+  FLAG,
+  listOf,
+  OWNER,
+  recordOf,
+  TEXT,
+  U32,
+  U53,
+  U64,
+} from '../../codecs/codecs.js'
+import { type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { WaitingLine } from '../../coordination/state/wait-queue.js'
+import { type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
+import {
+  conflictsWithHolders,
+  isCompatible,
+  judgeLckRequest,
+  type LckConnection,
+  type LckLock,
+  type LckOpen,
+  type LckResource,
+  type LckVerdict,
+} from './locks.js'
+
+/** Of the whole cluster: held, waited for, or left behind by programs that died. */
+export const MAX_LCK_LOCKS = 65_536
+
+/** `absent`: there is no such resource, or it is not open. `full`: there are too many locks. */
+export type LckAnswer = LckVerdict | 'done' | 'absent' | 'full'
+
+export interface LckOutput {
+  /** It was granted, or is no longer there. */
+  changed(lock: LckLock): void
+  /** A resource is open, or no longer. */
+  openChanged(open: LckOpen, isOpen: boolean): void
+  /** `waiter` has begun to wait for `holder`, whose program wants to know. */
+  blocked(holder: LckLock, waiter: LckLock): void
+}
+
+const VERSION = 1
+const LOCK = recordOf({
+  number: U53,
+  isExclusive: FLAG,
+  isOrphanable: FLAG,
+  isGranted: FLAG,
+  signal: U64,
+  order: U53,
+})
+const OPEN = recordOf({ owner: OWNER, number: U53, connection: U53, hasCallback: FLAG, locks: listOf(LOCK) })
+const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U32, opens: listOf(OPEN) })
+const SNAPSHOT = recordOf({ version: U32, order: U53, resources: listOf(RESOURCE) })
+
+export class LckTable {
+  readonly #output: LckOutput
+  readonly #limit: number
+  readonly #resources = new Map<string, LckResource>()
+  readonly #connections = new Map<string, LckConnection>()
+  readonly #opens = new TicketBook<LckOpen>()
+  readonly #locks = new TicketBook<LckLock>()
+  /** Those that somebody waits for. */
+  readonly #contended = new Set<LckResource>()
+  #count = 0
+  #order = 0
+
+  constructor(output: LckOutput, limit = MAX_LCK_LOCKS) {
+    this.#output = output
+    this.#limit = limit
+  }
+
+  /** How many locks there are. */
+  get size(): number {
+    return this.#count
+  }
+
+  /** Those that programs have open, or that have orphaned locks. */
+  get resources(): Iterable<LckResource> {
+    return this.#resources.values()
+  }
+
+  resource(name: string): LckResource | undefined {
+    return this.#resources.get(name)
+  }
+
+  find(owner: Owner, number: number): LckLock | undefined {
+    return this.#locks.find(owner, number)
+  }
+
+  opensOf(owner: Owner): readonly LckOpen[] {
+    return this.#opens.of([owner])
+  }
+
+  /** For an owner that was not told: who waits for its locks, and has begun after that place in the order. */
+  *blockedBy(owner: Owner, after: number): Generator<readonly [holder: LckLock, waiter: LckLock]> {
+    for (const holder of this.#locks.of([owner])) {
+      if (!holder.isGranted) continue
+      for (const waiter of holder.open.resource.waiting) {
+        if (waiter.order > Math.max(after, holder.order) && mustTell(holder, waiter)) yield [holder, waiter]
+      }
+    }
+  }
+
+  /** Throws for what is no command. All replicas do, so nothing changes. */
+  apply(bytes: Uint8Array, owner: Owner): LckAnswer {
+    const command = readLckCommand(bytes)
+    switch (command.kind) {
+      case 'open':
+        return this.#open(owner, command)
+      case 'lock':
+        return this.#lock(owner, command)
+      case 'close': {
+        const opens = knownOf(this.#opens, owner, command.numbers)
+        return this.#end(opens.flatMap(locksOf), opens)
+      }
+      case 'unlock': {
+        const locks = knownOf(this.#locks, owner, command.numbers)
+        return locks.length === 0 ? 'absent' : this.#end(locks, [])
+      }
+      case 'purge': {
+        const open = this.#opens.find(owner, command.open)
+        return open === undefined ? 'absent' : this.#purge(open.resource)
+      }
+    }
+  }
+
+  /** These owners have gone. Some of their locks stay, and belong to nobody. */
+  left(owners: readonly Owner[]): void {
+    const locks = this.#locks.of(owners)
+    for (const { isGranted, isOrphanable, isExclusive, open } of locks) {
+      if (!isGranted || !isOrphanable) continue
+      this.#count++
+      if (isExclusive) open.resource.exclusiveOrphans++
+      else open.resource.sharedOrphans++
+    }
+    this.#end(locks, this.#opens.of(owners))
+  }
+
+  #open(owner: Owner, { number, name, isCreating, connection, hasCallback }: LckOpenRequest): LckAnswer {
+    if (this.#opens.find(owner, number) !== undefined) return 'done'
+    const resource = this.#resources.get(name)
+    if (resource === undefined && !isCreating) return 'absent'
+    const open = this.#addOpen(owner, number, resource ?? this.#addResource(name), connection, hasCallback)
+    this.#output.openChanged(open, true)
+    return 'done'
+  }
+
+  #lock(owner: Owner, request: LckLockRequest): LckAnswer {
+    const { number, isExclusive, isOrphanable, signal } = request
+    const known = this.find(owner, number)
+    if (known !== undefined) return known.isGranted ? 'granted' : 'waiting'
+    const open = this.#opens.find(owner, request.open)
+    if (open === undefined) return 'absent'
+    const order = ++this.#order
+    const lock: LckLock = { owner, number, open, isExclusive, isOrphanable, signal, isGranted: false, order }
+    const verdict = judgeLckRequest(lock, request.isQueued, request.isPatient, this.#contended)
+    if (verdict !== 'granted' && verdict !== 'waiting') return verdict
+    if (this.#count >= this.#limit) return 'full'
+    lock.isGranted = verdict === 'granted'
+    this.#addLock(lock)
+    if (lock.isGranted) this.#output.changed(lock)
+    else if (lock.signal !== 0n && conflictsWithHolders(lock)) {
+      for (const holder of open.resource.holders) if (mustTell(holder, lock)) this.#output.blocked(holder, lock)
+    }
+    return verdict
+  }
+
+  #purge(resource: LckResource): LckAnswer {
+    this.#count -= resource.sharedOrphans + resource.exclusiveOrphans
+    resource.sharedOrphans = 0
+    resource.exclusiveOrphans = 0
+    this.#grantWaiting(resource)
+    return 'done'
+  }
+
+  /** All of them go before anything is granted: one that leaves gets nothing more. */
+  #end(locks: readonly LckLock[], opens: readonly LckOpen[]): LckAnswer {
+    const freed = new Set<LckResource>()
+    for (const lock of locks) {
+      this.#deleteLock(lock)
+      freed.add(lock.open.resource)
+    }
+    for (const open of opens) {
+      this.#deleteOpen(open)
+      freed.add(open.resource)
+    }
+    for (const lock of locks) this.#output.changed(lock)
+    for (const open of opens) this.#output.openChanged(open, false)
+    for (const resource of freed) {
+      this.#grantWaiting(resource)
+      const hasOrphans = resource.sharedOrphans + resource.exclusiveOrphans > 0
+      if (resource.opens.size === 0 && !hasOrphans) this.#resources.delete(resource.name)
+    }
+    return 'done'
+  }
+
+  #grantWaiting({ waiting }: LckResource): void {
+    for (const lock of waiting) {
+      if (!isCompatible(lock)) return
+      this.#deleteLock(lock)
+      lock.isGranted = true
+      lock.order = ++this.#order
+      this.#addLock(lock)
+      this.#output.changed(lock)
+    }
+  }
+
+  #addResource(name: string): LckResource {
+    const resource: LckResource = {
+      name,
+      opens: new Set(),
+      holders: new Set(),
+      holding: new Map(),
+      exclusive: undefined,
+      waiting: new WaitingLine(),
+      waitingExclusive: new WaitingLine(),
+      sharedOrphans: 0,
+      exclusiveOrphans: 0,
+    }
+    this.#resources.set(name, resource)
+    return resource
+  }
+
+  #addOpen(owner: Owner, number: number, resource: LckResource, connected: number, hasCallback: boolean): LckOpen {
+    const key = `${owner.nodeId}:${owner.pid}:${connected}`
+    const connection = this.#connections.get(key) ?? {
+      key,
+      number: connected,
+      hasCallback,
+      opens: new Set(),
+      waiting: new Set(),
+      locks: 0,
+    }
+    this.#connections.set(key, connection)
+    const open: LckOpen = { owner, number, connection, resource, locks: new Set(), exclusive: undefined }
+    this.#opens.add(open)
+    connection.opens.add(open)
+    resource.opens.add(open)
+    return open
+  }
+
+  #deleteOpen(open: LckOpen): void {
+    const { connection, resource } = open
+    this.#opens.delete(open)
+    resource.opens.delete(open)
+    connection.opens.delete(open)
+    if (connection.opens.size === 0) this.#connections.delete(connection.key)
+  }
+
+  #addLock(lock: LckLock): void {
+    const { open, isExclusive } = lock
+    const { connection, resource } = open
+    this.#count++
+    this.#locks.add(lock)
+    open.locks.add(lock)
+    connection.locks++
+    if (isExclusive) open.exclusive = lock
+    if (lock.isGranted) {
+      resource.holders.add(lock)
+      resource.holding.set(connection, (resource.holding.get(connection) ?? 0) + 1)
+      if (isExclusive) resource.exclusive = lock
+    } else {
+      connection.waiting.add(lock)
+      resource.waiting.add(lock)
+      this.#contended.add(resource)
+      if (isExclusive) resource.waitingExclusive.add(lock)
+    }
+  }
+
+  #deleteLock(lock: LckLock): void {
+    const { open, isExclusive } = lock
+    const { connection, resource } = open
+    this.#count--
+    this.#locks.delete(lock)
+    open.locks.delete(lock)
+    connection.locks--
+    if (isExclusive) open.exclusive = undefined
+    if (lock.isGranted) {
+      resource.holders.delete(lock)
+      const held = resource.holding.get(connection)! - 1
+      if (held === 0) resource.holding.delete(connection)
+      else resource.holding.set(connection, held)
+      if (isExclusive) resource.exclusive = undefined
+    } else {
+      connection.waiting.delete(lock)
+      resource.waiting.delete(lock)
+      resource.waitingExclusive.delete(lock)
+      if (resource.waiting.size === 0) this.#contended.delete(resource)
+    }
+  }
+
+  snapshot(): Uint8Array {
+    const resources = Array.from(this.#resources.values(), resource => ({
+      ...resource,
+      opens: Array.from(resource.opens, ({ owner, number, connection, locks }) => {
+        const { number: connected, hasCallback } = connection
+        return { owner, number, connection: connected, hasCallback, locks: [...locks] }
+      }),
+    }))
+    return encodeWith(SNAPSHOT, { version: VERSION, order: this.#order, resources })
+  }
+
+  /** Replaces everything. Nobody is told: look for one's own locks afterwards. */
+  restore(snapshot: Uint8Array): void {
+    checkVersion(snapshot, VERSION, 'the locks')
+    const { order, resources } = decodeWith(SNAPSHOT, snapshot)
+    this.#order = order
+    this.#count = 0
+    const kept = [this.#resources, this.#connections, this.#opens, this.#locks, this.#contended]
+    for (const each of kept) each.clear()
+    for (const { name, sharedOrphans, exclusiveOrphans, opens } of resources) {
+      const resource = Object.assign(this.#addResource(name), { sharedOrphans, exclusiveOrphans })
+      this.#count += sharedOrphans + exclusiveOrphans
+      const locks = opens.flatMap(({ owner, number, connection, hasCallback, locks }) => {
+        const open = this.#addOpen(owner, number, resource, connection, hasCallback)
+        return locks.map(lock => ({ ...lock, owner, open }))
+      })
+      for (const lock of locks.sort((a, b) => a.order - b.order)) this.#addLock(lock)
+    }
+  }
+}
+
+function mustTell(holder: LckLock, waiter: LckLock): boolean {
+  const isConflict = holder.isExclusive || waiter.isExclusive
+  return isConflict && waiter.signal !== 0n && holder.open.connection.hasCallback
+}
+
+/** By number: in an order that a snapshot does not change. */
+function locksOf({ locks }: LckOpen): readonly LckLock[] {
+  return [...locks].sort((a, b) => a.number - b.number)
+}
+
+function knownOf<Kept extends Ticket>(book: TicketBook<Kept>, owner: Owner, numbers: readonly number[]): Kept[] {
+  return [...new Set(numbers)].flatMap(number => book.find(owner, number) ?? [])
+}

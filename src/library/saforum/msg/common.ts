@@ -1,0 +1,35 @@
+// What the calls of the message service have in common: its initializations, checks of arguments, times. In: arguments
+// of programs. Out: what the state wants to hear, or error codes as exceptions. Must not know: what a call is for.
+
+import { SA_AIS_ERR_INVALID_PARAM, type SaAisErrorT, type SaNameT, type SaTimeT } from '../common/ais.js'
+import { checkSaName, resultOf, SaError, SaService } from '../common/session.js'
+import type { MsgBody } from './commands.js'
+import type { MsgSession } from './session.js'
+import type { SaMsgHandleT } from './types.js'
+
+export const MSG_SERVICE = new SaService<MsgSession>({ releaseCode: 'B', majorVersion: 3, minorVersion: 1 })
+
+const NANOSECONDS_PER_MICROSECOND = 1000n
+
+export type SaResult<Out extends object = object> = Promise<{ rc: SaAisErrorT } & Partial<Out>>
+
+export function checkSa(isRight: boolean, rc: SaAisErrorT = SA_AIS_ERR_INVALID_PARAM): void {
+  if (!isRight) throw new SaError(rc)
+}
+
+export function isSaSize(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
+}
+
+export function saTimeOf(microseconds: number): SaTimeT {
+  return BigInt(microseconds) * NANOSECONDS_PER_MICROSECOND
+}
+
+/** For a command that is one order to the state. */
+export function orderOfMsg(msgHandle: SaMsgHandleT, names: readonly SaNameT[], body: MsgBody): SaResult {
+  return resultOf(async () => {
+    for (const name of names) checkSaName(name)
+    await MSG_SERVICE.get(msgHandle).order(body)
+    return {}
+  })
+}

@@ -1,0 +1,95 @@
+// Queue groups of the message service, under the names of saMsg.h (spec: ais 6.4). In: calls. Out: results, callbacks
+// that tell the members of a group. Which member gets a message, ../../apps/msg-groups.ts decides.
+
+import {
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_SPACE,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_OK,
+  SA_TRACK_CURRENT,
+  type SaNameT,
+} from '../common/ais.js'
+import { checkSaName, checkTrackFlags, registered, resultOf, resultWith, roomIn, SaError } from '../common/session.js'
+import { MSG_POLICIES } from './commands.js'
+import { checkSa, MSG_SERVICE, orderOfMsg, type SaResult } from './common.js'
+import { currentMembers, tracksChanges } from './tracking.js'
+import type {
+  SaMsgHandleT,
+  SaMsgQueueGroupBufferSizeT,
+  SaMsgQueueGroupNotificationBufferT,
+  SaMsgQueueGroupPolicyT,
+} from './types.js'
+
+export function saMsgQueueGroupCreate(
+  msgHandle: SaMsgHandleT,
+  queueGroupName: SaNameT,
+  queueGroupPolicy: SaMsgQueueGroupPolicyT,
+): SaResult {
+  // A bigint would throw.
+  const policy = MSG_POLICIES[Number.isInteger(queueGroupPolicy) ? queueGroupPolicy - 1 : -1]
+  if (policy === undefined) return Promise.resolve({ rc: SA_AIS_ERR_INVALID_PARAM })
+  return orderOfMsg(msgHandle, [queueGroupName], { kind: 'createGroup', name: queueGroupName, policy })
+}
+
+export function saMsgQueueGroupInsert(msgHandle: SaMsgHandleT, queueGroupName: SaNameT, queueName: SaNameT): SaResult {
+  return orderOfMsg(msgHandle, [queueGroupName, queueName], { kind: 'insert', group: queueGroupName, queue: queueName })
+}
+
+export function saMsgQueueGroupRemove(msgHandle: SaMsgHandleT, queueGroupName: SaNameT, queueName: SaNameT): SaResult {
+  return orderOfMsg(msgHandle, [queueGroupName, queueName], { kind: 'remove', group: queueGroupName, queue: queueName })
+}
+
+export function saMsgQueueGroupDelete(msgHandle: SaMsgHandleT, queueGroupName: SaNameT): SaResult {
+  return orderOfMsg(msgHandle, [queueGroupName], { kind: 'deleteGroup', name: queueGroupName })
+}
+
+/** A list of the members at once, if there is a buffer; word of them, or of changes, by callbacks. */
+export function saMsgQueueGroupTrack(
+  msgHandle: SaMsgHandleT,
+  queueGroupName: SaNameT,
+  trackFlags: number,
+  notificationBuffer?: SaMsgQueueGroupBufferSizeT,
+): SaResult<{ notificationBuffer: SaMsgQueueGroupNotificationBufferT }> {
+  return resultWith(async () => {
+    checkSaName(queueGroupName)
+    checkTrackFlags(trackFlags)
+    const room = roomIn(notificationBuffer)
+    const session = MSG_SERVICE.get(msgHandle)
+    const { saMsgQueueGroupTrackCallback: tell } = session.callbacks
+    const isListed = (trackFlags & SA_TRACK_CURRENT) !== 0
+    const hasBuffer = isListed && room !== undefined
+    if (!hasBuffer || tracksChanges(trackFlags)) registered(tell)
+    const group = (await session.state.read()).group(queueGroupName)
+    if (group === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    session.track(group, trackFlags)
+    const current = currentMembers(group)
+    if (hasBuffer) {
+      // What does not fit is left out; the number says how much room it takes.
+      const notification = current.notification.slice(0, room)
+      const rc = notification.length < current.numberOfItems ? SA_AIS_ERR_NO_SPACE : SA_AIS_OK
+      return { rc, notificationBuffer: { ...current, notification } }
+    }
+    if (isListed) session.later(() => tell?.(queueGroupName, current, current.numberOfItems, SA_AIS_OK))
+    return { rc: SA_AIS_OK }
+  })
+}
+
+export function saMsgQueueGroupTrackStop(msgHandle: SaMsgHandleT, queueGroupName: SaNameT): SaResult {
+  return resultOf(() => {
+    checkSaName(queueGroupName)
+    MSG_SERVICE.get(msgHandle).stopTracking(queueGroupName)
+    return {}
+  })
+}
+
+/** For programs that were written for C: there is nothing to free. */
+export function saMsgQueueGroupNotificationFree(
+  msgHandle: SaMsgHandleT,
+  notification: SaMsgQueueGroupNotificationBufferT['notification'],
+): SaResult {
+  return resultOf(() => {
+    checkSa(Array.isArray(notification))
+    MSG_SERVICE.get(msgHandle)
+    return {}
+  })
+}

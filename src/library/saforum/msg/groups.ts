@@ -1,0 +1,191 @@
+// Groups of message queues: which member gets a message (spec: ais 6.4). In: members in the order in which they were
+// inserted, messages. Out: the member that accepts one, by the policy of the group. Whose turn it is belongs to the
+// state, and so does it for each node. Must not know: what accepts a message, commands.
+
+import { FLAG, listOf, recordOf, TEXT, U32, U53, wordOf } from '../../codecs/codecs.js'
+import { MSG_POLICIES, MSG_PRIORITIES, type MsgPolicy } from './commands.js'
+import type { MsgQueue } from './queues.js'
+
+export interface MsgGroup {
+  /** Another group of that name has another one. */
+  readonly id: number
+  readonly name: string
+  readonly policy: MsgPolicy
+  readonly members: MsgQueue[]
+  /** Whose turn it is: a place in `members`. */
+  next: number
+  /** The same for senders of a node that has members of its own. */
+  readonly nextOn: Map<number, number>
+  /** Per priority: all members are full. */
+  readonly isReached: boolean[]
+}
+
+export const MSG_GROUP = recordOf({
+  id: U53,
+  name: TEXT,
+  policy: wordOf(MSG_POLICIES),
+  members: listOf(U53),
+  next: U32,
+  nextOn: listOf(recordOf({ nodeId: U32, next: U32 })),
+  isReached: listOf(FLAG),
+})
+type WrittenGroup = ReturnType<typeof MSG_GROUP.read>
+
+function createMsgGroup(id: number, name: string, policy: MsgPolicy): MsgGroup {
+  const isReached = Array.from({ length: MSG_PRIORITIES }, () => false)
+  return { id, name, policy, members: [], next: 0, nextOn: new Map(), isReached }
+}
+
+/** `accept` puts the message into a queue, or is false if that is full. False if no member has accepted it. */
+export function routeToGroup(
+  group: MsgGroup,
+  senderNode: number,
+  priority: number,
+  accept: (queue: MsgQueue) => boolean,
+): boolean {
+  const { members, policy } = group
+  // Each of them gets it, also after one that has accepted it.
+  if (policy === 'broadcast') return members.filter(accept).length > 0
+  const local = members.filter(({ opener }) => opener?.owner.nodeId === senderNode)
+  if (policy === 'local best queue') {
+    const free = ({ areas }: MsgQueue) => areas[priority]!.size - areas[priority]!.used
+    const candidates = local.length > 0 ? local : members
+    return candidates.toSorted((a, b) => free(b) - free(a)).some(accept)
+  }
+  const isLocal = policy === 'local round robin' && local.length > 0
+  const next = isLocal ? (group.nextOn.get(senderNode) ?? 0) : group.next
+  for (let step = 0; step < members.length; step++) {
+    const at = (next + step) % members.length
+    const queue = members[at]!
+    if ((isLocal && !local.includes(queue)) || !accept(queue)) continue
+    const after = (at + 1) % members.length
+    if (isLocal) group.nextOn.set(senderNode, after)
+    else group.next = after
+    return true
+  }
+  return false
+}
+
+/** False if it is no member. If it was its turn, it is that of the one behind it. */
+function removeMember(group: MsgGroup, queue: MsgQueue): boolean {
+  const { members, nextOn } = group
+  const at = members.indexOf(queue)
+  if (at < 0) return false
+  members.splice(at, 1)
+  const moved = (next: number) => (next > at ? next - 1 : next === members.length ? 0 : next)
+  group.next = moved(group.next)
+  for (const [nodeId, next] of nextOn) nextOn.set(nodeId, moved(next))
+  return true
+}
+
+/** The priorities in which all members have become full, or one no longer is. */
+function reviewGroupCapacity({ members, isReached }: MsgGroup): readonly number[] {
+  return isReached.flatMap((before, priority) => {
+    const after = members.length > 0 && members.every(({ areas }) => areas[priority]!.isReached)
+    isReached[priority] = after
+    return after === before ? [] : [priority]
+  })
+}
+
+function writtenGroup(group: MsgGroup): WrittenGroup {
+  const nextOn = [...group.nextOn].sort(([a], [b]) => a - b).map(([nodeId, next]) => ({ nodeId, next }))
+  return { ...group, members: group.members.map(({ id }) => id), nextOn }
+}
+
+/** Throws for a member that is not there. */
+function restoredGroup(written: WrittenGroup, queues: ReadonlyMap<number, MsgQueue>): MsgGroup {
+  const members = written.members.map(id => {
+    const queue = queues.get(id)
+    if (queue === undefined) throw new RangeError(`the group '${written.name}' has a member that is not there`)
+    return queue
+  })
+  const nextOn = new Map(written.nextOn.map(({ nodeId, next }) => [nodeId, next]))
+  return { ...written, members, nextOn, isReached: [...written.isReached] }
+}
+
+export interface GroupOutput {
+  /** Members have come, gone, were opened or closed, or the group has gone. */
+  groupChanged(group: MsgGroup): void
+  /** All members of a group, or a queue, are full now, or no longer are. */
+  capacityChanged(destination: MsgQueue | MsgGroup, priority: number): void
+}
+
+export class MsgGroups {
+  readonly #output: GroupOutput
+  readonly #groups = new Map<string, MsgGroup>()
+
+  constructor(output: GroupOutput) {
+    this.#output = output
+  }
+
+  get size(): number {
+    return this.#groups.size
+  }
+
+  get(name: string): MsgGroup | undefined {
+    return this.#groups.get(name)
+  }
+
+  all(): Iterable<MsgGroup> {
+    return this.#groups.values()
+  }
+
+  create(id: number, name: string, policy: MsgPolicy): void {
+    this.#groups.set(name, createMsgGroup(id, name, policy))
+  }
+
+  /** False if there is none. */
+  delete(name: string): boolean {
+    const group = this.#groups.get(name)
+    this.#groups.delete(name)
+    if (group !== undefined) this.#output.groupChanged(group)
+    return group !== undefined
+  }
+
+  insert(group: MsgGroup, queue: MsgQueue): void {
+    group.members.push(queue)
+    this.#changed(group)
+  }
+
+  /** False if it is no member. */
+  remove(group: MsgGroup, queue: MsgQueue): boolean {
+    const isRemoved = removeMember(group, queue)
+    if (isRemoved) this.#changed(group)
+    return isRemoved
+  }
+
+  #changed(group: MsgGroup): void {
+    this.#output.groupChanged(group)
+    this.#review(group)
+  }
+
+  #review(group: MsgGroup): void {
+    for (const priority of reviewGroupCapacity(group)) this.#output.capacityChanged(group, priority)
+  }
+
+  /** No group has it any more. */
+  queueGone(queue: MsgQueue): void {
+    for (const group of this.#groups.values()) this.remove(group, queue)
+  }
+
+  /** It was opened or closed. */
+  queueChanged(queue: MsgQueue): void {
+    for (const group of this.#groups.values()) if (group.members.includes(queue)) this.#output.groupChanged(group)
+  }
+
+  /** It is full now, or no longer is. */
+  usageChanged(queue: MsgQueue): void {
+    for (const group of this.#groups.values()) if (group.members.includes(queue)) this.#review(group)
+  }
+
+  written(): readonly WrittenGroup[] {
+    return [...this.#groups.values()].map(writtenGroup)
+  }
+
+  /** Replaces all. Throws before it changes anything. */
+  restore(written: readonly WrittenGroup[], queues: ReadonlyMap<number, MsgQueue>): void {
+    const groups = written.map(group => restoredGroup(group, queues))
+    this.#groups.clear()
+    for (const group of groups) this.#groups.set(group.name, group)
+  }
+}

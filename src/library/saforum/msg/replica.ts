@@ -1,0 +1,183 @@
+// The shared state of the message service in this process (spec: ais 6.7): its replica, what programs ask, how long
+// closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch. Time is that of
+// each node's own clock, from when it has heard of the beginning: a little longer, and never shorter.
+
+import type { Cluster } from '../../cluster.js'
+import { OverdueWatch } from '../../coordination/backend/expiry.js'
+import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { firstNumberOf } from '../../coordination/state/tickets.js'
+import { onePerCluster } from '../../core/per-cluster.js'
+import { MsgCalls } from './calls.js'
+import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
+import type { MsgGroup } from './groups.js'
+import type { MsgQueue } from './queues.js'
+import { MsgTable } from './state.js'
+
+export interface CapacityChange {
+  readonly destination: string
+  readonly isGroup: boolean
+  readonly priority: number
+  readonly isReached: boolean
+}
+
+export interface MsgWatcher {
+  /** The queue that this process has opened by that request has got a message. */
+  arrived(open: number): void
+  groupsChanged(): void
+  capacityChanged(change: CapacityChange): void
+  /** The state is another one: any of it may have changed, except capacities, which are told. */
+  replaced(): void
+}
+
+export class MsgState {
+  readonly #replica: ServiceReplica<MsgTable, MsgAnswer>
+  readonly #calls: MsgCalls
+  readonly #watchers = new Set<MsgWatcher>()
+  /** Full queues and groups, as the watchers know them. */
+  #reached = new Map<string, CapacityChange>()
+  readonly #retained = new OverdueWatch<MsgQueue>(queues => this.#expire(queues))
+  #lastConnection = firstNumberOf(process.pid)
+
+  /** Created by `msgStateOf`. */
+  constructor(cluster: Cluster) {
+    this.#replica = new ServiceReplica(cluster, 'sa messages', () => this.#createTable(), {
+      replaced: () => this.#replaced(),
+      activeChanged: isActive => this.#calls.activeChanged(isActive),
+      ended: error => {
+        this.#retained.clear()
+        this.#calls.ended(error)
+      },
+    })
+    this.#calls = new MsgCalls({
+      submit: command => this.#replica.submit(command),
+      sync: () => this.#replica.sync(),
+      epoch: () => this.table.epochOf(this.#replica.self),
+      find: number => this.table.request(this.#replica.self, number),
+    })
+  }
+
+  /** As far as this node knows. */
+  get table(): MsgTable {
+    return this.#replica.machine
+  }
+
+  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
+  host(): void {
+    this.#replica.host()
+  }
+
+  /** With everything that was answered anywhere before. On a node that is cut off: what that knows. */
+  async read(): Promise<MsgTable> {
+    const known = await this.#replica.open()
+    return this.#calls.isActive ? this.#replica.sync().catch(() => known) : known
+  }
+
+  /** Everything of a connection is closed with it. */
+  connect(): number {
+    return ++this.#lastConnection
+  }
+
+  /** See `MsgCalls`. */
+  ask(connection: number, body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
+    return this.#calls.ask(connection, body, waitMs)
+  }
+
+  closeQueue(open: number): Promise<void> {
+    return this.#calls.closeQueue(open)
+  }
+
+  closeConnection(connection: number): Promise<void> {
+    return this.#calls.closeConnection(connection)
+  }
+
+  /** Undefined if the queue is no longer open by that request of this process. */
+  opened(id: number, open: number): MsgQueue | undefined {
+    const queue = this.table.queueById(id)
+    const opener = queue?.opener
+    return opener?.open === open && this.#replica.isOwn({ ...opener, number: open }) ? queue : undefined
+  }
+
+  /** Call what it returns to end it. */
+  watch(watcher: MsgWatcher): () => void {
+    this.#watchers.add(watcher)
+    return () => this.#watchers.delete(watcher)
+  }
+
+  #createTable(): MsgTable {
+    const table: MsgTable = new MsgTable({
+      answered: request => {
+        if (this.#replica.isOwn(request)) this.#calls.answered(request.number)
+      },
+      arrived: ({ opener }) => {
+        if (opener === undefined || !this.#replica.isOwn({ ...opener, number: opener.open })) return
+        for (const watcher of this.#watchers) watcher.arrived(opener.open)
+      },
+      queueChanged: queue => {
+        this.#watchRetention(table, queue)
+        this.#forgetCapacity(table, queue.name)
+      },
+      groupChanged: ({ name }) => {
+        this.#forgetCapacity(table, name)
+        for (const watcher of this.#watchers) watcher.groupsChanged()
+      },
+      capacityChanged: (destination, priority) => this.#tellCapacity(capacityOf(destination, priority)),
+    })
+    return table
+  }
+
+  #watchRetention(table: MsgTable, queue: MsgQueue): void {
+    this.#retained.delete(queue)
+    if (queue.ttlMs > 0 && table.queueById(queue.id) === queue) this.#retained.add(queue, 0)
+  }
+
+  #expire(queues: readonly MsgQueue[]): void {
+    const header = { number: 0, epoch: 0, connection: 0, clock: clock(), taken: [] }
+    this.#replica.submitIfOpen(encodeMsgCommand(header, { kind: 'expireQueues', queues })).catch(() => {})
+  }
+
+  #replaced(): void {
+    this.#calls.replaced()
+    this.#retained.clear()
+    for (const queue of this.table.queues) this.#watchRetention(this.table, queue)
+    for (const watcher of this.#watchers) watcher.replaced()
+    this.#reviewCapacity()
+  }
+
+  #tellCapacity(change: CapacityChange): void {
+    const key = `${change.priority} ${change.destination}`
+    if (change.isReached) this.#reached.set(key, change)
+    else this.#reached.delete(key)
+    for (const watcher of this.#watchers) watcher.capacityChanged(change)
+  }
+
+  /** Unless something still has the name. */
+  #forgetCapacity(table: MsgTable, name: string): void {
+    if (table.queue(name) !== undefined || table.group(name) !== undefined) return
+    for (let priority = 0; priority < MSG_PRIORITIES; priority++) this.#reached.delete(`${priority} ${name}`)
+  }
+
+  /** What was full and what is, where nobody was told of each change. */
+  #reviewCapacity(): void {
+    const before = new Map(this.#reached)
+    for (const destination of [...this.table.queues, ...this.table.groups]) {
+      for (let priority = 0; priority < MSG_PRIORITIES; priority++) {
+        const change = capacityOf(destination, priority)
+        const wasReached = before.delete(`${priority} ${change.destination}`)
+        if (change.isReached !== wasReached) this.#tellCapacity(change)
+      }
+    }
+    // These have gone.
+    for (const key of before.keys()) this.#reached.delete(key)
+  }
+}
+
+function capacityOf(destination: MsgQueue | MsgGroup, priority: number): CapacityChange {
+  const isGroup = 'members' in destination
+  const isReached = isGroup ? destination.isReached[priority]! : destination.areas[priority]!.isReached
+  return { destination: destination.name, isGroup, priority, isReached }
+}
+
+/** The one of this process. */
+export function msgStateOf(cluster: Cluster): MsgState {
+  return onePerCluster(cluster, 'sa messages', () => new MsgState(cluster))
+}

@@ -1,0 +1,89 @@
+// What the programs of the message service have asked for: requests that wait, and answers that their owners have
+// perhaps not got (spec: ais 6.5). In: requests by owner and number, answers. Out: the same request again is answered
+// as before. A message that was given to a program stays here until that has it. Must not know: queues.
+
+import { type Decoded, OWNER, optional, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
+import { MSG_ANSWER, type MsgAnswer } from './commands.js'
+
+const REQUEST = {
+  owner: OWNER,
+  number: U53,
+  connection: U53,
+  /** The queue that it wants a message of; 0 for none. */
+  queue: U53,
+  /** Where its reply comes; 0 if it wants none. */
+  slot: U32,
+  /** How many bytes fit in the program's buffer. */
+  room: U53,
+}
+/** In a snapshot. `answer`: undefined while it waits. */
+export const MSG_REQUEST = recordOf({ ...REQUEST, answer: optional(MSG_ANSWER) })
+const REQUEST_RECORD = recordOf(REQUEST)
+
+export interface MsgRequest extends Decoded<typeof REQUEST_RECORD> {
+  answer: MsgAnswer | undefined
+}
+
+export const MSG_CLIENT = recordOf({ owner: OWNER, epoch: U53 })
+
+/** An owner. */
+export interface MsgClient extends Decoded<typeof MSG_CLIENT> {
+  /** By number. */
+  readonly requests: Map<number, MsgRequest>
+}
+
+export class MsgRequests {
+  readonly #clients = new Map<string, MsgClient>()
+  readonly #slots = new Map<number, MsgRequest>()
+  lastSlot = 0
+
+  client(owner: Owner): MsgClient | undefined {
+    return this.#clients.get(ownerKey(owner))
+  }
+
+  addClient(owner: Owner, epoch: number): MsgClient {
+    const client = { owner, epoch, requests: new Map() }
+    this.#clients.set(ownerKey(owner), client)
+    return client
+  }
+
+  deleteClient({ owner }: MsgClient): void {
+    this.#clients.delete(ownerKey(owner))
+  }
+
+  add(request: MsgRequest): void {
+    this.client(request.owner)!.requests.set(request.number, request)
+    if (request.slot !== 0 && request.answer === undefined) this.#slots.set(request.slot, request)
+  }
+
+  delete({ owner, number, slot }: MsgRequest): void {
+    this.client(owner)?.requests.delete(number)
+    this.#slots.delete(slot)
+  }
+
+  answer(request: MsgRequest, answer: MsgAnswer): void {
+    request.answer = answer
+    this.#slots.delete(request.slot)
+  }
+
+  /** Which request waits for that reply. */
+  atSlot(slot: number): MsgRequest | undefined {
+    return this.#slots.get(slot)
+  }
+
+  newSlot(): number {
+    do this.lastSlot = this.lastSlot >= 0xffffffff ? 1 : this.lastSlot + 1
+    while (this.#slots.has(this.lastSlot))
+    return this.lastSlot
+  }
+
+  written(): readonly MsgClient[] {
+    return [...this.#clients.values()]
+  }
+
+  clear(): void {
+    this.#clients.clear()
+    this.#slots.clear()
+  }
+}

@@ -1,0 +1,182 @@
+// One initialization of the message service: what it has opened and follows, and its callbacks. In: requests, word of
+// changes in the shared state. Out: results, callbacks that the program dispatches, error codes as exceptions. Must not
+// know: how the state is kept.
+
+import {
+  SA_AIS_ERR_BAD_HANDLE,
+  SA_AIS_ERR_BAD_OPERATION,
+  SA_AIS_ERR_BUSY,
+  SA_AIS_ERR_EXIST,
+  SA_AIS_ERR_INTERRUPT,
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NO_RESOURCES,
+  SA_AIS_ERR_NO_SPACE,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_AIS_ERR_NOT_SUPPORTED,
+  SA_AIS_ERR_QUEUE_FULL,
+  SA_AIS_ERR_QUEUE_NOT_AVAILABLE,
+  SA_AIS_ERR_TIMEOUT,
+  SA_AIS_ERR_TOO_BIG,
+  SA_AIS_ERR_TRY_AGAIN,
+  SA_AIS_OK,
+  type SaAisErrorT,
+} from '../common/ais.js'
+import { Handles, SaError, SaSession } from '../common/session.js'
+import type { MsgAnswer, MsgBody, MsgOutcome } from './commands.js'
+import type { MsgGroup } from './groups.js'
+import type { MsgQueue } from './queues.js'
+import type { CapacityChange, MsgState } from './replica.js'
+import { GroupTracking, tracksChanges } from './tracking.js'
+import {
+  SA_MSG_QUEUE_CAPACITY_AVAILABLE,
+  SA_MSG_QUEUE_CAPACITY_REACHED,
+  SA_MSG_QUEUE_GROUP_CAPACITY_AVAILABLE,
+  SA_MSG_QUEUE_GROUP_CAPACITY_REACHED,
+  type SaMsgCallbacksT,
+  type SaMsgQueueHandleT,
+} from './types.js'
+
+const CODES: Readonly<Record<MsgOutcome, SaAisErrorT>> = {
+  done: SA_AIS_OK,
+  waiting: SA_AIS_ERR_TRY_AGAIN,
+  outdated: SA_AIS_ERR_TRY_AGAIN,
+  absent: SA_AIS_ERR_NOT_EXIST,
+  exists: SA_AIS_ERR_EXIST,
+  busy: SA_AIS_ERR_BUSY,
+  'too big': SA_AIS_ERR_TOO_BIG,
+  'no resources': SA_AIS_ERR_NO_RESOURCES,
+  full: SA_AIS_ERR_QUEUE_FULL,
+  unavailable: SA_AIS_ERR_QUEUE_NOT_AVAILABLE,
+  'no space': SA_AIS_ERR_NO_SPACE,
+  'not supported': SA_AIS_ERR_NOT_SUPPORTED,
+  'not possible': SA_AIS_ERR_BAD_OPERATION,
+  invalid: SA_AIS_ERR_INVALID_PARAM,
+  interrupted: SA_AIS_ERR_INTERRUPT,
+  expired: SA_AIS_ERR_TIMEOUT,
+  lost: SA_AIS_ERR_BAD_HANDLE,
+}
+
+export function msgCodeOf({ state }: MsgAnswer): SaAisErrorT {
+  return CODES[state]
+}
+
+/** A queue that this process has opened. */
+export interface OpenedQueue {
+  readonly session: MsgSession
+  /** Of the queue in the state. */
+  readonly queue: number
+  /** Of the request that has opened it. */
+  readonly open: number
+  readonly isTold: boolean
+  /** How many arrivals the program was told of. */
+  arrivals: number
+}
+
+export const OPENED_QUEUES = new Handles<OpenedQueue>()
+
+export class MsgSession extends SaSession {
+  readonly state: MsgState
+  readonly callbacks: SaMsgCallbacksT
+  readonly #connection: number
+  /** By the requests that have opened them. */
+  readonly #queues = new Map<number, SaMsgQueueHandleT>()
+  readonly #trackings = new Map<string, GroupTracking>()
+
+  constructor(state: MsgState, callbacks: SaMsgCallbacksT, release: () => Promise<void>) {
+    super()
+    this.state = state
+    this.callbacks = callbacks
+    this.#connection = state.connect()
+    this.onFinalize(release)
+    this.onFinalize(() => state.closeConnection(this.#connection))
+    const unwatch = state.watch({
+      arrived: open => this.#tellArrivals(open),
+      groupsChanged: () => this.#reviewTrackings(),
+      capacityChanged: change => this.#tellCapacity(change),
+      replaced: () => {
+        for (const open of this.#queues.keys()) this.#tellArrivals(open)
+        this.#reviewTrackings()
+      },
+    })
+    this.onFinalize(() => {
+      unwatch()
+      for (const handle of this.#queues.values()) OPENED_QUEUES.delete(handle)
+      this.#queues.clear()
+    })
+  }
+
+  ask(body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
+    return this.state.ask(this.#connection, body, waitMs)
+  }
+
+  /** Throws the code of an answer that is not 'done'. */
+  async order(body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
+    const answer = await this.ask(body, waitMs)
+    if (answer.state !== 'done') throw new SaError(msgCodeOf(answer))
+    return answer
+  }
+
+  async open(body: MsgBody, isTold: boolean, waitMs?: number): Promise<SaMsgQueueHandleT> {
+    const { number, queue } = await this.order(body, waitMs)
+    const handle = OPENED_QUEUES.add({ session: this, queue, open: number, isTold, arrivals: 0 })
+    this.#queues.set(number, handle)
+    this.#tellArrivals(number)
+    return handle
+  }
+
+  async close(handle: SaMsgQueueHandleT): Promise<void> {
+    const { open } = OPENED_QUEUES.get(handle)
+    OPENED_QUEUES.delete(handle)
+    this.#queues.delete(open)
+    await this.state.closeQueue(open)
+  }
+
+  /** Throws BAD_HANDLE if this node was cut off and has lost it. */
+  queueOf({ queue, open }: OpenedQueue): MsgQueue {
+    this.checkConnected()
+    const found = this.state.opened(queue, open)
+    if (found === undefined) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
+    return found
+  }
+
+  /** Replaces what the program has asked for before. */
+  track(group: MsgGroup, trackFlags: number): void {
+    if (tracksChanges(trackFlags)) this.#trackings.set(group.name, new GroupTracking(group, trackFlags))
+  }
+
+  stopTracking(name: string): void {
+    if (!this.#trackings.delete(name)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+  }
+
+  #reviewTrackings(): void {
+    for (const [name, tracking] of this.#trackings) {
+      const news = tracking.review(this.state.table.group(name))
+      if (news === undefined) continue
+      if (news.isLast) this.#trackings.delete(name)
+      this.later(() =>
+        this.callbacks.saMsgQueueGroupTrackCallback?.(name, news.buffer, news.numberOfMembers, SA_AIS_OK),
+      )
+    }
+  }
+
+  #tellArrivals(open: number): void {
+    const handle = this.#queues.get(open)
+    if (handle === undefined) return
+    const opened = OPENED_QUEUES.get(handle)
+    const { arrivals } = this.state.opened(opened.queue, opened.open) ?? opened
+    if (opened.isTold) {
+      for (let count = opened.arrivals; count < arrivals; count++) {
+        this.later(() => this.callbacks.saMsgMessageReceivedCallback?.(handle))
+      }
+    }
+    opened.arrivals = arrivals
+  }
+
+  #tellCapacity({ destination, isGroup, priority, isReached }: CapacityChange): void {
+    const tell = this.callbacks.saMsgCapacityStatusCallback
+    if (tell === undefined) return
+    const ofQueue = isReached ? SA_MSG_QUEUE_CAPACITY_REACHED : SA_MSG_QUEUE_CAPACITY_AVAILABLE
+    const ofGroup = isReached ? SA_MSG_QUEUE_GROUP_CAPACITY_REACHED : SA_MSG_QUEUE_GROUP_CAPACITY_AVAILABLE
+    this.later(() => tell(destination, priority, isGroup ? ofGroup : ofQueue))
+  }
+}

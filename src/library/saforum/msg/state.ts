@@ -1,0 +1,395 @@
+// The message service as a state machine (spec: ais 6): queues, groups, who has opened what, who waits for a message or
+// a reply. In: commands in their order, owners that have left. Out: answers, and word of what has changed. The rules of
+// one queue are in msg-queues.ts, those of groups in msg-groups.ts. Must not know: clocks of this host, error codes.
+
+import { checkVersion, decodeWith, encodeWith, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
+import {
+  decodeMsgCommand,
+  MSG_LIMITS,
+  type MsgAnswer,
+  type MsgBody,
+  type MsgContent,
+  type MsgHeader,
+  type MsgMessage,
+  type MsgOutcome,
+  msgAnswer,
+} from './commands.js'
+import { type FlowOutput, MsgFlow } from './flow.js'
+import { type GroupOutput, MSG_GROUP, type MsgGroup, MsgGroups, routeToGroup } from './groups.js'
+import {
+  closeMsgQueue,
+  createMsgQueue,
+  emptyQueueAreas,
+  firstMessage,
+  MSG_QUEUE,
+  type MsgQueue,
+  openMsgQueue,
+  restoredQueue,
+  returnMessage,
+  reviewCapacity,
+  writtenQueue,
+} from './queues.js'
+import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests } from './requests.js'
+
+export interface MsgOutput extends FlowOutput, GroupOutput {
+  /** It was opened, closed, or has gone. */
+  queueChanged(queue: MsgQueue): void
+}
+
+interface Asking {
+  readonly header: MsgHeader
+  readonly owner: Owner
+}
+
+type BodyOf<Kind extends MsgBody['kind']> = Extract<MsgBody, { readonly kind: Kind }>
+
+const VERSION = 1
+const SNAPSHOT = recordOf({
+  version: U32,
+  last: U53,
+  lastSlot: U32,
+  clock: U53,
+  queues: listOf(MSG_QUEUE),
+  groups: listOf(MSG_GROUP),
+  clients: listOf(MSG_CLIENT),
+  /** Of each queue those that wait, in their order. */
+  requests: listOf(MSG_REQUEST),
+})
+
+export class MsgTable {
+  readonly #output: MsgOutput
+  readonly #queues = new Map<number, MsgQueue>()
+  /** Without those that are unlinked. */
+  readonly #names = new Map<string, MsgQueue>()
+  readonly #groups: MsgGroups
+  readonly #requests = new MsgRequests()
+  readonly #flow: MsgFlow
+  /** Ids of queues, groups, messages and epochs of owners. */
+  #last = 0
+  /** The latest time of day that a command has told. */
+  #clock = 0
+
+  constructor(output: MsgOutput) {
+    this.#output = output
+    this.#groups = new MsgGroups(output)
+    this.#flow = new MsgFlow(this.#requests, output, queue => this.#reviewCapacity(queue))
+  }
+
+  /** Those that have a name. */
+  get queues(): Iterable<MsgQueue> {
+    return this.#names.values()
+  }
+
+  get groups(): Iterable<MsgGroup> {
+    return this.#groups.all()
+  }
+
+  queue(name: string): MsgQueue | undefined {
+    return this.#names.get(name)
+  }
+
+  queueById(id: number): MsgQueue | undefined {
+    return this.#queues.get(id)
+  }
+
+  group(name: string): MsgGroup | undefined {
+    return this.#groups.get(name)
+  }
+
+  /** It is another one after the owner was gone; 0 if the state does not know it. */
+  epochOf(owner: Owner): number {
+    return this.#requests.client(owner)?.epoch ?? 0
+  }
+
+  request(owner: Owner, number: number): MsgRequest | undefined {
+    return this.#requests.client(owner)?.requests.get(number)
+  }
+
+  /** Throws for what is no command. All replicas do, so nothing changes. */
+  apply(command: Uint8Array, owner: Owner): MsgAnswer {
+    const { header, body } = decodeMsgCommand(command)
+    const known = this.#requests.client(owner)
+    if (header.epoch !== 0 && header.epoch !== known?.epoch) return msgAnswer('outdated')
+    this.#clock = Math.max(this.#clock, header.clock)
+    const client = known ?? this.#requests.addClient(owner, ++this.#last)
+    for (const number of header.taken) {
+      const request = client.requests.get(number)
+      if (request?.answer !== undefined) this.#requests.delete(request)
+    }
+    const earlier = client.requests.get(header.number)
+    if (earlier !== undefined) return earlier.answer ?? msgAnswer('waiting')
+    const result = this.#act(body, { header, owner })
+    const answer = typeof result === 'string' ? msgAnswer(result) : result
+    if (header.number !== 0 && answer.state !== 'waiting' && !client.requests.has(header.number)) {
+      this.#requests.add({ ...this.#newRequest({ header, owner }), answer })
+    }
+    return answer
+  }
+
+  /** These owners have gone, and all that they had is closed. */
+  left(owners: readonly Owner[]): void {
+    const clients = owners.flatMap(owner => this.#requests.client(owner) ?? [])
+    this.#release(clients, () => true)
+    for (const client of clients) this.#requests.deleteClient(client)
+  }
+
+  #act(body: MsgBody, asking: Asking): MsgOutcome | MsgAnswer {
+    const { owner } = asking
+    switch (body.kind) {
+      case 'open':
+        return this.#open(body, asking)
+      case 'setRetention':
+      case 'setThresholds':
+      case 'get':
+      case 'cancel': {
+        const queue = this.#queues.get(body.queue)
+        const opener = queue?.opener
+        const isOwn =
+          opener?.open === body.open && opener.owner.nodeId === owner.nodeId && opener.owner.pid === owner.pid
+        return queue !== undefined && isOwn ? this.#actOn(queue, body, asking) : 'lost'
+      }
+      case 'unlink':
+        return this.#unlink(this.#names.get(body.name))
+      case 'createGroup': {
+        if (this.#groups.get(body.name) !== undefined || this.#names.has(body.name)) return 'exists'
+        if (this.#groups.size >= MSG_LIMITS.groups) return 'no resources'
+        this.#groups.create(++this.#last, body.name, body.policy)
+        return 'done'
+      }
+      case 'deleteGroup':
+        return this.#groups.delete(body.name) ? 'done' : 'absent'
+      case 'insert':
+      case 'remove':
+        return this.#changeMembers(body.kind, this.#groups.get(body.group), this.#names.get(body.queue))
+      case 'send':
+        return this.#send(body, asking)
+      case 'reply':
+        return this.#reply(body, asking)
+      case 'expire': {
+        const request = this.request(owner, body.request)
+        if (request !== undefined && request.answer === undefined) this.#flow.answer(request, msgAnswer('expired'))
+        return 'done'
+      }
+      case 'abandon': {
+        const client = this.#requests.client(owner)!
+        const [numbers, connections] = [new Set(body.requests), new Set(body.connections)]
+        this.#release([client], (number, connection) => numbers.has(number) || connections.has(connection))
+        return 'done'
+      }
+      case 'expireQueues':
+        for (const { id, renewals } of body.queues) {
+          const queue = this.#queues.get(id)
+          if (queue !== undefined && queue.ttlMs > 0 && queue.renewals === renewals) this.#free(queue)
+        }
+        return 'done'
+    }
+  }
+
+  #open({ name, attributes, isEmptied }: BodyOf<'open'>, { header, owner }: Asking): MsgOutcome | MsgAnswer {
+    const known = this.#names.get(name)
+    if (known === undefined && attributes === undefined) return 'absent'
+    if (attributes !== undefined) {
+      const { sizes } = attributes
+      const sum = sizes.reduce((total, size) => total + size, 0)
+      if (sum > MSG_LIMITS.queue || sizes.some(size => size > MSG_LIMITS.area)) return 'too big'
+    }
+    if (known === undefined) {
+      // Queues and groups share their names.
+      if (this.#groups.get(name) !== undefined) return 'exists'
+      if (this.#queues.size >= MSG_LIMITS.queues) return 'no resources'
+    } else if (known.opener !== undefined) return 'busy'
+    else if (attributes !== undefined) {
+      const isSame = known.areas.every(({ size }, priority) => size === attributes.sizes[priority])
+      if (!isSame || known.isPersistent !== attributes.isPersistent) return 'exists'
+    }
+    const queue = known ?? createMsgQueue(++this.#last, name, attributes!)
+    this.#queues.set(queue.id, queue)
+    this.#names.set(name, queue)
+    if (isEmptied) emptyQueueAreas(queue)
+    openMsgQueue(queue, { owner, connection: header.connection, open: header.number })
+    this.#changed(queue)
+    return msgAnswer('done', { queue: queue.id })
+  }
+
+  #actOn(
+    queue: MsgQueue,
+    body: BodyOf<'setRetention' | 'setThresholds' | 'get' | 'cancel'>,
+    asking: Asking,
+  ): MsgOutcome | MsgAnswer {
+    switch (body.kind) {
+      case 'setRetention':
+        if (queue.isPersistent || queue.isUnlinked) return 'not possible'
+        queue.retention = body.retention
+        return 'done'
+      case 'setThresholds': {
+        const { reached, available } = body
+        const isWrong = ({ size }: { size: number }, n: number) => reached[n]! > size || available[n]! > reached[n]!
+        if (queue.areas.some(isWrong)) return 'invalid'
+        for (const [priority, area] of queue.areas.entries()) {
+          area.reached = reached[priority]!
+          area.available = available[priority]!
+        }
+        this.#reviewCapacity(queue)
+        return 'done'
+      }
+      case 'get': {
+        if (firstMessage(queue) !== undefined) return this.#flow.take(queue, body.room)
+        if (!body.isPatient) return 'expired'
+        const request = { ...this.#newRequest(asking), queue: queue.id, room: body.room }
+        this.#flow.add(request)
+        return 'waiting'
+      }
+      case 'cancel':
+        return this.#flow.interrupt(queue) ? 'done' : 'absent'
+    }
+  }
+
+  #send({ destination, content, replyRoom }: BodyOf<'send'>, asking: Asking): MsgOutcome {
+    const queue = this.#names.get(destination)
+    const group = this.#groups.get(destination)
+    if (queue === undefined && group === undefined) return 'absent'
+    if (group?.policy === 'broadcast' && replyRoom !== undefined) return 'not supported'
+    if (group?.members.length === 0) return 'unavailable'
+    if (content.data.length > MSG_LIMITS.message) return 'too big'
+    const message = this.#newMessage(content, asking, replyRoom === undefined ? 0 : this.#requests.newSlot())
+    const accept = (target: MsgQueue) => this.#flow.deliver(target, message)
+    const isAccepted =
+      queue === undefined ? routeToGroup(group!, message.senderNode, message.priority, accept) : accept(queue)
+    if (!isAccepted) return 'full'
+    if (replyRoom === undefined) return 'done'
+    this.#requests.add({ ...this.#newRequest(asking), slot: message.slot, room: replyRoom })
+    return 'waiting'
+  }
+
+  #reply({ senderNode, slot, content }: BodyOf<'reply'>, asking: Asking): MsgOutcome {
+    const request = this.#requests.atSlot(slot)
+    if (request?.owner.nodeId !== senderNode) return 'absent'
+    const size = content.data.length
+    if (size > MSG_LIMITS.reply) return 'too big'
+    // Both sides are told: the one that waits could not know otherwise.
+    const isFitting = size <= request.room
+    const answer = isFitting ? { message: this.#newMessage(content, asking, 0) } : { size }
+    this.#flow.answer(request, msgAnswer(isFitting ? 'done' : 'no space', answer))
+    return isFitting ? 'done' : 'no space'
+  }
+
+  /** Ends what these owners have asked for. Messages come back before anything is given: who leaves gets nothing. */
+  #release(clients: readonly MsgClient[], isMeant: (number: number, connection: number) => boolean): void {
+    const answers: MsgAnswer[] = []
+    for (const request of clients.flatMap(({ requests }) => [...requests.values()])) {
+      if (!isMeant(request.number, request.connection)) continue
+      this.#flow.end(request)
+      if (request.answer?.message !== undefined) answers.push(request.answer)
+    }
+    const returned = new Map<MsgQueue, number>()
+    // The latest first: each comes before all others.
+    for (const { queue: id, message } of answers.sort((a, b) => b.message!.id - a.message!.id)) {
+      const queue = this.#queues.get(id)
+      if (queue === undefined) continue
+      returnMessage(queue, message!)
+      returned.set(queue, (returned.get(queue) ?? 0) + 1)
+    }
+    const owners = clients.map(({ owner }) => ownerKey(owner))
+    for (const queue of [...this.#queues.values()]) {
+      if (queue.opener === undefined) continue
+      const { owner, connection, open } = queue.opener
+      if (owners.includes(ownerKey(owner)) && isMeant(open, connection)) this.#close(queue)
+    }
+    for (const [queue, count] of returned) if (this.#queues.has(queue.id)) this.#flow.returned(queue, count)
+  }
+
+  #close(queue: MsgQueue): void {
+    this.#flow.interrupt(queue)
+    closeMsgQueue(queue, this.#clock)
+    if (queue.isUnlinked || (!queue.isPersistent && queue.ttlMs === 0)) this.#free(queue)
+    else this.#changed(queue)
+  }
+
+  #unlink(queue: MsgQueue | undefined): MsgOutcome {
+    if (queue === undefined) return 'absent'
+    queue.isUnlinked = true
+    this.#forgetName(queue)
+    if (queue.opener === undefined) this.#free(queue)
+    return 'done'
+  }
+
+  #free(queue: MsgQueue): void {
+    this.#queues.delete(queue.id)
+    this.#flow.forget(queue)
+    this.#forgetName(queue)
+    this.#output.queueChanged(queue)
+  }
+
+  /** Groups have their members by name. */
+  #forgetName(queue: MsgQueue): void {
+    if (this.#names.get(queue.name) !== queue) return
+    this.#names.delete(queue.name)
+    this.#groups.queueGone(queue)
+  }
+
+  #changeMembers(kind: 'insert' | 'remove', group: MsgGroup | undefined, queue: MsgQueue | undefined): MsgOutcome {
+    if (group === undefined || queue === undefined) return 'absent'
+    if (kind === 'remove') return this.#groups.remove(group, queue) ? 'done' : 'absent'
+    if (group.members.includes(queue)) return 'exists'
+    if (group.members.length >= MSG_LIMITS.members) return 'no resources'
+    this.#groups.insert(group, queue)
+    return 'done'
+  }
+
+  /** It was opened or closed. */
+  #changed(queue: MsgQueue): void {
+    this.#output.queueChanged(queue)
+    this.#groups.queueChanged(queue)
+    this.#reviewCapacity(queue)
+  }
+
+  #reviewCapacity(queue: MsgQueue): void {
+    const changed = queue.isUnlinked ? [] : reviewCapacity(queue)
+    for (const priority of changed) this.#output.capacityChanged(queue, priority)
+    if (changed.length > 0) this.#groups.usageChanged(queue)
+  }
+
+  #newMessage(content: MsgContent, { header, owner }: Asking, slot: number): MsgMessage {
+    // Field by field: a copy by spreading takes several times as long.
+    const { type, version, priority, senderName, data } = content
+    const id = ++this.#last
+    return { type, version, priority, senderName, data, id, sendTime: header.clock, senderNode: owner.nodeId, slot }
+  }
+
+  #newRequest({ header: { number, connection }, owner }: Asking): MsgRequest {
+    return { owner, number, connection, queue: 0, slot: 0, room: 0, answer: undefined }
+  }
+
+  snapshot(): Uint8Array {
+    const clients = this.#requests.written()
+    return encodeWith(SNAPSHOT, {
+      version: VERSION,
+      last: this.#last,
+      lastSlot: this.#requests.lastSlot,
+      clock: this.#clock,
+      queues: [...this.#queues.values()].map(writtenQueue),
+      groups: this.#groups.written(),
+      clients,
+      requests: clients.flatMap(({ requests }) => [...requests.values()]),
+    })
+  }
+
+  /** Replaces everything. Nobody is told of changes: look for one's own afterwards. */
+  restore(snapshot: Uint8Array): void {
+    checkVersion(snapshot, VERSION, 'the messages')
+    const { last, lastSlot, clock, clients, requests, ...written } = decodeWith(SNAPSHOT, snapshot)
+    const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))
+    this.#groups.restore(written.groups, queues)
+    for (const map of [this.#queues, this.#names, this.#flow, this.#requests]) map.clear()
+    this.#last = last
+    this.#requests.lastSlot = lastSlot
+    this.#clock = clock
+    for (const queue of queues.values()) {
+      this.#queues.set(queue.id, queue)
+      if (!queue.isUnlinked) this.#names.set(queue.name, queue)
+    }
+    for (const { owner, epoch } of clients) this.#requests.addClient(owner, epoch)
+    for (const request of requests) this.#flow.add({ ...request })
+  }
+}

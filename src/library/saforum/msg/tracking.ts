@@ -1,0 +1,92 @@
+// Who follows the members of a queue group (spec: ais 3.3, 6.4). In: the state after each change. Out: what is
+// different from what the program was told last, as it wants to hear it. Must not know: what has changed the state,
+// how programs are told.
+
+import { SA_TRACK_CHANGES, SA_TRACK_CHANGES_ONLY } from '../common/ais.js'
+import { MSG_POLICIES } from './commands.js'
+import type { MsgGroup } from './groups.js'
+import {
+  SA_MSG_QUEUE_GROUP_ADDED,
+  SA_MSG_QUEUE_GROUP_NO_CHANGE,
+  SA_MSG_QUEUE_GROUP_REMOVED,
+  SA_MSG_QUEUE_GROUP_STATE_CHANGED,
+  type SaMsgQueueGroupChangesT,
+  type SaMsgQueueGroupNotificationBufferT,
+  type SaMsgQueueGroupNotificationT,
+  type SaMsgQueueGroupPolicyT,
+} from './types.js'
+
+interface KnownMember {
+  readonly name: string
+  readonly isOpen: boolean
+}
+
+function membersOf(group: MsgGroup | undefined): ReadonlyMap<number, KnownMember> {
+  const members = group?.members ?? []
+  return new Map(members.map(({ id, name, opener }) => [id, { name, isOpen: opener !== undefined }]))
+}
+
+function notificationOf(name: string, change: SaMsgQueueGroupChangesT): SaMsgQueueGroupNotificationT {
+  return { member: { queueName: name }, change }
+}
+
+function bufferOf(
+  { policy }: MsgGroup,
+  notification: readonly SaMsgQueueGroupNotificationT[],
+): SaMsgQueueGroupNotificationBufferT {
+  const queueGroupPolicy = (MSG_POLICIES.indexOf(policy) + 1) as SaMsgQueueGroupPolicyT
+  return { numberOfItems: notification.length, notification, queueGroupPolicy }
+}
+
+/** All members, without changes. */
+export function currentMembers(group: MsgGroup): SaMsgQueueGroupNotificationBufferT {
+  return bufferOf(
+    group,
+    group.members.map(({ name }) => notificationOf(name, SA_MSG_QUEUE_GROUP_NO_CHANGE)),
+  )
+}
+
+export class GroupTracking {
+  readonly #group: MsgGroup
+  readonly #isOnlyChanges: boolean
+  #known: ReadonlyMap<number, KnownMember>
+
+  constructor(group: MsgGroup, trackFlags: number) {
+    this.#group = group
+    this.#isOnlyChanges = (trackFlags & SA_TRACK_CHANGES_ONLY) !== 0
+    this.#known = membersOf(group)
+  }
+
+  /** `group`: the one that has the name now. Undefined if the program has heard of everything. */
+  review(group: MsgGroup | undefined):
+    | {
+        readonly buffer: SaMsgQueueGroupNotificationBufferT
+        readonly numberOfMembers: number
+        /** The group has gone. */
+        readonly isLast: boolean
+      }
+    | undefined {
+    const isLast = group?.id !== this.#group.id
+    const before = this.#known
+    const after = membersOf(isLast ? undefined : group)
+    this.#known = after
+    const items = [...after].map(([id, { name, isOpen }]) => {
+      const known = before.get(id)
+      if (known === undefined) return notificationOf(name, SA_MSG_QUEUE_GROUP_ADDED)
+      const isSame = known.isOpen === isOpen
+      return notificationOf(name, isSame ? SA_MSG_QUEUE_GROUP_NO_CHANGE : SA_MSG_QUEUE_GROUP_STATE_CHANGED)
+    })
+    for (const [id, { name }] of before) {
+      if (!after.has(id)) items.push(notificationOf(name, SA_MSG_QUEUE_GROUP_REMOVED))
+    }
+    const changed = items.filter(({ change }) => change !== SA_MSG_QUEUE_GROUP_NO_CHANGE)
+    if (changed.length === 0 && !isLast) return undefined
+    const buffer = bufferOf(this.#group, this.#isOnlyChanges ? changed : items)
+    return { buffer, numberOfMembers: after.size, isLast }
+  }
+}
+
+/** Whether the program wants to hear of changes. */
+export function tracksChanges(trackFlags: number): boolean {
+  return (trackFlags & (SA_TRACK_CHANGES | SA_TRACK_CHANGES_ONLY)) !== 0
+}

@@ -1,0 +1,226 @@
+// The Simple Availability Manager under the names of its C header sam.h. In: calls. Out: codes of cs_error_t, results.
+// Node.js cannot fork a running program: `sam_register` starts the same program again as the child, and stands by in
+// the parent. What runs before it runs in every process. Must not know: when a process is started again.
+
+import { constants } from 'node:os'
+import { CsError } from '../../../base/cs-errors.js'
+import { type Bytes, checkFunction, checkWhole, wrongArgument } from '../../core/arguments.js'
+import { ClusterError } from '../../core/errors.js'
+import { checkSupervisor, isSupervised, SupervisorLink } from '../../supervision/child.js'
+import { storedData } from '../../supervision/messages.js'
+import { superviseAs } from '../../supervision/supervise.js'
+import type { SaAisErrorT } from '../common/ais.js'
+import { acquireCluster } from '../common/cluster.js'
+import { resultOf } from '../common/session.js'
+
+export const SAM_RECOVERY_POLICY_QUIT = 1
+export const SAM_RECOVERY_POLICY_RESTART = 2
+export const SAM_RECOVERY_POLICY_QUORUM = 0x08
+export const SAM_RECOVERY_POLICY_QUORUM_QUIT = 0x09
+export const SAM_RECOVERY_POLICY_QUORUM_RESTART = 0x0a
+export const SAM_RECOVERY_POLICY_CMAP = 0x10
+export const SAM_RECOVERY_POLICY_CONFDB = 0x10
+
+/** 0 if the program is well. */
+export type sam_hc_callback_t = () => number
+
+interface Registration {
+  readonly interval: number
+  readonly policy: number
+  state: 'initialized' | 'registered' | 'started' | 'finalized'
+  warnSignal: NodeJS.Signals
+  /** What the child finds when it registers. */
+  data: Uint8Array
+  callback: sam_hc_callback_t | undefined
+  /** In the child, from `sam_register` on. */
+  link: SupervisorLink | undefined
+  /** In the parent, if the policy needs it. */
+  cluster: Awaited<ReturnType<typeof acquireCluster>> | undefined
+}
+
+type Result<Values = object> = Promise<{ rc: SaAisErrorT } & Partial<Values>>
+
+const INT_MAX = 0x7fffffff
+
+let registration: Registration | undefined
+
+/** Throws BAD_HANDLE in any other state than these. */
+function registered(...states: Registration['state'][]): Registration {
+  if (registration !== undefined && states.includes(registration.state)) return registration
+  throw new ClusterError(CsError.BAD_HANDLE, 'the call does not suit the state of the library')
+}
+
+/** `time_interval` in ms; 0 if no health checks are expected. Connects to the daemon if the policy needs it. */
+export function sam_initialize(time_interval: number, recovery_policy: number): Result {
+  return resultOf(async () => {
+    checkWhole('time_interval', time_interval, -INT_MAX - 1, INT_MAX)
+    const action = recovery_policy & ~(SAM_RECOVERY_POLICY_QUORUM | SAM_RECOVERY_POLICY_CMAP)
+    if (registration !== undefined) throw new ClusterError(CsError.BAD_HANDLE, 'the library is initialized already')
+    if (action !== SAM_RECOVERY_POLICY_QUIT && action !== SAM_RECOVERY_POLICY_RESTART) {
+      throw wrongArgument('recovery_policy', 'a combination of SAM_RECOVERY_POLICY_*', recovery_policy)
+    }
+    const begun: Registration = {
+      interval: Math.max(0, time_interval),
+      policy: recovery_policy,
+      state: 'initialized',
+      warnSignal: 'SIGTERM',
+      data: new Uint8Array(),
+      callback: undefined,
+      link: undefined,
+      cluster: undefined,
+    }
+    registration = begun
+    if (action === recovery_policy || isSupervised()) return {}
+    try {
+      begun.cluster = await acquireCluster()
+    } catch (error) {
+      registration = undefined
+      throw error
+    }
+    return {}
+  })
+}
+
+/** Ends the health checks for good; the process may end as it likes. */
+export function sam_finalize(): Result {
+  return resultOf(async () => {
+    const { link, cluster } = registered('initialized', 'registered', 'started')
+    registration!.state = 'finalized'
+    await link?.release()
+    await cluster?.release()
+    return {}
+  })
+}
+
+/**
+ * Resolves in the child only. The parent starts this program again with the same arguments, watches it, and ends as it
+ * ends.
+ */
+export function sam_register(): Result<{ instance_id: number }> {
+  return resultOf(async () => {
+    const begun = registered('initialized')
+    begun.state = 'registered'
+    try {
+      // It must not become a supervisor itself.
+      checkSupervisor()
+      if (!isSupervised()) return await standBy(begun)
+      begun.link = await SupervisorLink.open()
+    } catch (error) {
+      begun.state = 'initialized'
+      throw error
+    }
+    return { instance_id: begun.link.terms.instance }
+  })
+}
+
+async function standBy({ interval, policy, warnSignal, data, cluster }: Registration): Promise<never> {
+  const { cmap, quorum } = cluster?.cluster ?? {}
+  await superviseAs(
+    process.argv[1]!,
+    process.argv.slice(2),
+    {
+      policy: policy & SAM_RECOVERY_POLICY_RESTART ? 'restart' : 'quit',
+      intervalMs: interval,
+      warnSignal,
+      data,
+      endWithChild: true,
+      restartLimit: { restarts: Number.POSITIVE_INFINITY, withinMs: 0 },
+      ...(quorum !== undefined && policy & SAM_RECOVERY_POLICY_QUORUM ? { quorum } : {}),
+      ...(cmap !== undefined && policy & SAM_RECOVERY_POLICY_CMAP ? { cmap } : {}),
+    },
+    true,
+  )
+  return new Promise(() => {})
+}
+
+/** Begins the health checks. With a policy of quorum it resolves when the node has it. */
+export function sam_start(): Result {
+  return resultOf(async () => {
+    const begun = registered('registered')
+    begun.state = 'started'
+    const { callback, link } = begun
+    await link?.watch(callback === undefined ? { manual: true } : { check: () => callback() === 0 })
+    return {}
+  })
+}
+
+export function sam_stop(): Result {
+  return resultOf(async () => {
+    const begun = registered('started')
+    begun.state = 'registered'
+    await begun.link?.release()
+    return {}
+  })
+}
+
+/** A life sign. The child has to send one in every interval, unless it has registered a callback. */
+export function sam_hc_send(): Result {
+  return resultOf(() => {
+    registered('started').link?.alive()
+    return {}
+  })
+}
+
+/**
+ * The callback is asked four times in every interval, which must not be 0. Without one, the program calls `sam_hc_send`
+ * itself: undefined takes the last one back.
+ */
+export function sam_hc_callback_register(cb: sam_hc_callback_t | undefined): Result {
+  return resultOf(() => {
+    const begun = registered('registered')
+    const callback = cb ?? undefined
+    if (callback !== undefined || begun.callback === undefined) checkFunction('cb', callback)
+    if (begun.interval === 0) throw wrongArgument('time_interval', 'more than 0 for a callback', 0)
+    begun.callback = callback
+    return {}
+  })
+}
+
+export function sam_data_getsize(): Result<{ size: number }> {
+  return resultOf(() => ({ size: presentData().length }))
+}
+
+export function sam_data_restore(): Result<{ data: Uint8Array }> {
+  return resultOf(() => ({ data: presentData().slice() }))
+}
+
+/**
+ * Undefined deletes what is stored. What a child stores before it registers is lost: the parent has run the same lines.
+ */
+export function sam_data_store(data: Bytes | undefined): Result {
+  return resultOf(async () => {
+    const begun = registered('initialized', 'registered', 'started')
+    if (begun.link === undefined) begun.data = storedData('data', data ?? '')
+    else await begun.link.store(data ?? '')
+    return {}
+  })
+}
+
+function presentData(): Uint8Array {
+  const { link, data } = registered('initialized', 'registered', 'started')
+  return link?.data ?? data
+}
+
+/** By number, as in C, or by name. SIGKILL: there is no warning. */
+export function sam_warn_signal_set(warn_signal: number | NodeJS.Signals): Result {
+  return resultOf(async () => {
+    const begun = registered('initialized', 'registered', 'started')
+    const known = Object.entries(constants.signals).find(each => each.includes(warn_signal))
+    if (known === undefined) throw wrongArgument('warn_signal', 'a signal', warn_signal)
+    begun.warnSignal = known[0] as NodeJS.Signals
+    await begun.link?.warnBy(begun.warnSignal)
+    return {}
+  })
+}
+
+/** The child is killed without a warning, and no other one is started. Only with SAM_RECOVERY_POLICY_CMAP. */
+export function sam_mark_failed(): Result {
+  return resultOf(() => {
+    const { policy, link } = registered('registered', 'started')
+    if ((policy & SAM_RECOVERY_POLICY_CMAP) === 0) {
+      throw new ClusterError(CsError.INVALID_PARAM, 'the recovery policy lacks SAM_RECOVERY_POLICY_CMAP')
+    }
+    link?.failed()
+    return {}
+  })
+}

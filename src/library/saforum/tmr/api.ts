@@ -1,0 +1,239 @@
+// The timer service of the SA Forum, A.01.01, under the names of its C header saTmr.h (spec: ais 8). Timers are local
+// to the program. In: calls. Out: results, callbacks that the program dispatches.
+
+import {
+  SA_AIS_ERR_INVALID_PARAM,
+  SA_AIS_ERR_NOT_EXIST,
+  SA_TIME_ONE_MILLISECOND,
+  type SaAisErrorT,
+  type SaDispatchFlagsT,
+  type SaTimeT,
+  type SaVersionT,
+} from '../common/ais.js'
+import {
+  Handles,
+  registered,
+  resultOf,
+  type SaCallback,
+  SaError,
+  type SaSelectionObject,
+  SaService,
+  SaSession,
+} from '../common/session.js'
+import { ProgramTimers, type TimerPlan } from './state.js'
+
+export type SaTmrHandleT = bigint
+export type SaTmrTimerIdT = bigint
+
+export const SA_TIME_ABSOLUTE = 1
+export const SA_TIME_DURATION = 2
+export type SaTmrTimeTypeT = typeof SA_TIME_ABSOLUTE | typeof SA_TIME_DURATION
+
+export interface SaTmrTimerAttributesT {
+  readonly type: SaTmrTimeTypeT
+  readonly initialExpirationTime: SaTimeT
+  /** 0 for a timer that expires once. */
+  readonly timerPeriodDuration: SaTimeT
+}
+
+export interface SaTmrCallbacksT {
+  readonly saTmrTimerExpiredCallback?: (timerId: SaTmrTimerIdT, timerData: unknown, expirationCount: number) => void
+}
+
+interface StartedTimer {
+  readonly data: unknown
+  attributes: SaTmrTimerAttributesT
+  /** Expirations of which the program has not heard. */
+  readonly untold: Set<SaCallback>
+}
+
+const MS = Number(SA_TIME_ONE_MILLISECOND)
+/** Longer ones are looked at again before they expire. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** The time of day in nanoseconds. */
+const timeOfDay = (): SaTimeT => BigInt(Date.now()) * SA_TIME_ONE_MILLISECOND
+
+class TimerSession extends SaSession {
+  readonly #callbacks: SaTmrCallbacksT
+  readonly #table = new ProgramTimers()
+  readonly #timers = new Map<SaTmrTimerIdT, StartedTimer>()
+  #alarm: NodeJS.Timeout | undefined
+
+  constructor(callbacks: SaTmrCallbacksT) {
+    super()
+    this.#callbacks = callbacks
+    this.onFinalize(() => clearTimeout(this.#alarm))
+  }
+
+  start(plan: TimerPlan, attributes: SaTmrTimerAttributesT, data: unknown): SaTmrTimerIdT {
+    registered(this.#callbacks.saTmrTimerExpiredCallback)
+    const id = timerIds.add(undefined)
+    this.#timers.set(id, { data, attributes: { ...attributes }, untold: new Set() })
+    this.#table.start(id, plan)
+    this.#setAlarm()
+    return id
+  }
+
+  reschedule(id: SaTmrTimerIdT, attributes: SaTmrTimerAttributesT): void {
+    const timer = this.get(id)
+    const plan = planOf(attributes)
+    // A timer stays periodic, or does not become so.
+    const wasPeriodic = timer.attributes.timerPeriodDuration > 0n
+    if (plan.period > 0 !== wasPeriodic) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+    timer.attributes = { ...attributes }
+    this.#table.reschedule(id, plan)
+    this.#setAlarm()
+  }
+
+  cancel(id: SaTmrTimerIdT): unknown {
+    const { data, untold } = this.get(id)
+    for (const callback of untold) this.withdraw(callback)
+    this.#timers.delete(id)
+    this.#table.cancel(id)
+    this.#setAlarm()
+    return data
+  }
+
+  skip(id: SaTmrTimerIdT): void {
+    if (!this.#table.skip(id)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+  }
+
+  remaining(id: SaTmrTimerIdT): SaTimeT {
+    this.get(id)
+    return BigInt(Math.round((this.#table.remaining(id, performance.now()) ?? 0) * MS))
+  }
+
+  get(id: SaTmrTimerIdT): StartedTimer {
+    const timer = this.#timers.get(id)
+    if (timer === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
+    return timer
+  }
+
+  #setAlarm(): void {
+    clearTimeout(this.#alarm)
+    const wait = this.#table.nextDeadline - performance.now()
+    if (wait === Number.POSITIVE_INFINITY) return
+    this.#alarm = setTimeout(() => this.#expire(), Math.min(Math.max(0, Math.ceil(wait)), MAX_TIMER_MS))
+  }
+
+  #expire(): void {
+    for (const { id, count } of this.#table.expire(performance.now())) {
+      const { data, untold } = this.get(id)
+      const callback = this.later(() => {
+        untold.delete(callback)
+        this.#callbacks.saTmrTimerExpiredCallback?.(id, data, count)
+      })
+      untold.add(callback)
+    }
+    this.#setAlarm()
+  }
+}
+
+const TMR = new SaService<TimerSession>({ releaseCode: 'A', majorVersion: 1, minorVersion: 1 })
+const timerIds = new Handles<undefined>()
+
+function planOf({ type, initialExpirationTime, timerPeriodDuration }: SaTmrTimerAttributesT): TimerPlan {
+  const areTimes = [initialExpirationTime, timerPeriodDuration].every(time => typeof time === 'bigint')
+  const isKnown = areTimes && (type === SA_TIME_ABSOLUTE || type === SA_TIME_DURATION)
+  const wait = type === SA_TIME_ABSOLUTE ? initialExpirationTime - timeOfDay() : initialExpirationTime
+  if (!isKnown || wait < 0n || timerPeriodDuration < 0n) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
+  return { at: performance.now() + Number(wait) / MS, period: Number(timerPeriodDuration) / MS }
+}
+
+/** The handle has the name that it has in the C header of openais, and that of the specification. */
+export async function saTmrInitialize(
+  timerCallbacks: SaTmrCallbacksT | undefined,
+  version: SaVersionT | undefined,
+): Promise<{ rc: SaAisErrorT; tmrHandle?: SaTmrHandleT; timerHandle?: SaTmrHandleT; version?: SaVersionT }> {
+  const { handle, ...result } = await TMR.initialize(version, () => new TimerSession(timerCallbacks ?? {}))
+  return handle === undefined ? result : { ...result, tmrHandle: handle, timerHandle: handle }
+}
+
+export function saTmrSelectionObjectGet(
+  timerHandle: SaTmrHandleT,
+): Promise<{ rc: SaAisErrorT; selectionObject?: SaSelectionObject }> {
+  return TMR.selectionObject(timerHandle)
+}
+
+export function saTmrDispatch(
+  timerHandle: SaTmrHandleT,
+  dispatchFlags: SaDispatchFlagsT,
+): Promise<{ rc: SaAisErrorT }> {
+  return TMR.dispatch(timerHandle, dispatchFlags)
+}
+
+export function saTmrFinalize(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT }> {
+  return TMR.finalize(timerHandle)
+}
+
+/** `timerData`: given to the callback, and back by `saTmrTimerCancel`. */
+export function saTmrTimerStart(
+  timerHandle: SaTmrHandleT,
+  timerAttributes: SaTmrTimerAttributesT,
+  timerData?: unknown,
+): Promise<{ rc: SaAisErrorT; timerId?: SaTmrTimerIdT; callTime?: SaTimeT }> {
+  return resultOf(() => {
+    const plan = planOf(timerAttributes)
+    const timerId = TMR.get(timerHandle).start(plan, timerAttributes, timerData)
+    return { timerId, callTime: timeOfDay() }
+  })
+}
+
+export function saTmrTimerReschedule(
+  timerHandle: SaTmrHandleT,
+  timerId: SaTmrTimerIdT,
+  timerAttributes: SaTmrTimerAttributesT,
+): Promise<{ rc: SaAisErrorT; callTime?: SaTimeT }> {
+  return resultOf(() => {
+    TMR.get(timerHandle).reschedule(timerId, timerAttributes)
+    return { callTime: timeOfDay() }
+  })
+}
+
+export function saTmrTimerCancel(
+  timerHandle: SaTmrHandleT,
+  timerId: SaTmrTimerIdT,
+): Promise<{ rc: SaAisErrorT; timerData?: unknown }> {
+  return resultOf(() => ({ timerData: TMR.get(timerHandle).cancel(timerId) }))
+}
+
+/** The next expiration is counted, and not told. */
+export function saTmrPeriodicTimerSkip(
+  timerHandle: SaTmrHandleT,
+  timerId: SaTmrTimerIdT,
+): Promise<{ rc: SaAisErrorT }> {
+  return resultOf(() => {
+    TMR.get(timerHandle).skip(timerId)
+    return {}
+  })
+}
+
+export function saTmrTimerRemainingTimeGet(
+  timerHandle: SaTmrHandleT,
+  timerId: SaTmrTimerIdT,
+): Promise<{ rc: SaAisErrorT; remainingTime?: SaTimeT }> {
+  return resultOf(() => ({ remainingTime: TMR.get(timerHandle).remaining(timerId) }))
+}
+
+export function saTmrTimerAttributesGet(
+  timerHandle: SaTmrHandleT,
+  timerId: SaTmrTimerIdT,
+): Promise<{ rc: SaAisErrorT; timerAttributes?: SaTmrTimerAttributesT }> {
+  return resultOf(() => ({ timerAttributes: TMR.get(timerHandle).get(timerId).attributes }))
+}
+
+export function saTmrTimeGet(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT; currentTime?: SaTimeT }> {
+  return resultOf(() => {
+    TMR.get(timerHandle)
+    return { currentTime: timeOfDay() }
+  })
+}
+
+/** The resolution of the timers. */
+export function saTmrClockTickGet(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErrorT; clockTick?: SaTimeT }> {
+  return resultOf(() => {
+    TMR.get(timerHandle)
+    return { clockTick: SA_TIME_ONE_MILLISECOND }
+  })
+}

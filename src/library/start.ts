@@ -1,0 +1,284 @@
+// Starts a node inside this program. In: a configuration as a file, a text or a description. Out: a cluster handle once
+// the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise node:dgram.
+
+import { CsError } from '../base/cs-errors.js'
+import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
+import { native } from '../base/sys/native.js'
+import { asksForEncryption, whyClearText } from '../engine/config/clear-text.js'
+import { type ConfigProblem, type Configuration, loadConfiguration, problemLines } from '../engine/config/index.js'
+import { parseIp } from '../engine/config/ip.js'
+import type { HostInfo } from '../engine/config/localnode.js'
+import { threadProblem } from '../runtime/executive/handle.js'
+import { HOST_FILES, readHost, resolveHost, resolveNames } from '../runtime/executive/host.js'
+import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
+import type { LogRecord } from '../runtime/log/record.js'
+import { levelRank } from '../runtime/log/settings.js'
+import { EngineRecording } from '../runtime/recorder/engine-recording.js'
+import { Cluster } from './cluster.js'
+import { checkAmount, checkFunction, checkOptions, checkText, checkWord, wrongArgument } from './core/arguments.js'
+import type { EngineLink, EngineListener } from './core/engine-connection.js'
+import { ClusterError, EngineError } from './core/errors.js'
+import { keepLog } from './core/log.js'
+import { createDgramLink } from './embedded/dgram-connection.js'
+import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
+import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
+import { WorkerLink } from './embedded/worker-connection.js'
+
+export interface StartOptions {
+  /** The path of a corosync.conf, or a description of the cluster. */
+  readonly config: string | NodeDescription
+  /**
+   * `native`: a separate thread with the native loop (Linux, with the binding to the C library). `dgram`: this thread
+   * with node:dgram, transport udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
+   * why. `engine` of the cluster says which one runs.
+   */
+  readonly engine?: 'auto' | 'native' | 'dgram'
+  /**
+   * A directory for the ring id. The default with a file is its state directory. The default with a description is
+   * none; ring ids are then derived from the time of day.
+   */
+  readonly stateDir?: string
+  /** Receives the engine's log lines. Without it nothing is logged. */
+  readonly log?: (record: LogRecord) => void
+  /** The least severe level that is passed to `log` (info). */
+  readonly logLevel?: LogLevel
+  /**
+   * A file to which every packet and configuration of the ring is written, for `corosync-sim check`. Each start of the
+   * node appends to it. If writing fails, the recording stops with a log line and the ring continues.
+   */
+  readonly record?: string
+  /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
+  readonly maxQueuedBytes?: number
+}
+
+/** The configuration is invalid, or uses unsupported settings. */
+export class ConfigurationError extends ClusterError {
+  readonly problems: readonly ConfigProblem[]
+
+  constructor(problems: readonly ConfigProblem[]) {
+    super(CsError.INVALID_PARAM, problems.flatMap(problemLines).join('\n'))
+    this.problems = problems
+  }
+}
+
+/** The file name in the positions of errors in a description. */
+const DESCRIPTION_FILE = '(description)'
+
+/** Starts a node; resolves when it is on a ring and groups can be joined. */
+export async function startNode(options: StartOptions): Promise<Cluster> {
+  checkStart(options)
+  const log = options.log ?? (() => {})
+  const rank = levelRank(options.logLevel ?? 'info')
+  const remarks = (record: LogRecord): void => {
+    if (levelRank(record.level) <= rank) log(record)
+  }
+  const configuration = await configurationOf(options, remarks)
+  if (typeof options.log !== 'function') warnOfClearText(configuration)
+  const start: Start = { setup: setupOf(configuration, options), log, remarks, record: options.record }
+  if (options.engine === 'dgram') return startDgram(start)
+  const started = await startNative(start)
+  if (started instanceof Cluster) return started
+  const problem = `the native engine does not run here: ${started.problem}`
+  if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
+  const message = `This node runs over node:dgram, on the thread of its program, because ${problem}`
+  remarks({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  try {
+    return await startDgram(start)
+  } catch (error) {
+    throw new EngineError(`${(error as Error).message}; ${problem}`, { cause: error })
+  }
+}
+
+interface Start {
+  readonly setup: ExecutiveSetup
+  readonly log: (record: LogRecord) => void
+  /** Log lines about the start itself. */
+  readonly remarks: (record: LogRecord) => void
+  readonly record: string | undefined
+}
+
+/** Why the native engine failed, as opposed to the ring or its configuration. */
+interface NativeFailure {
+  readonly problem: string
+  readonly cause?: unknown
+}
+
+async function startNative(start: Start): Promise<Cluster | NativeFailure> {
+  const problem = nativeProblem()
+  if (problem !== undefined) return { problem }
+  const recording = recordingOf(start)
+  let link: WorkerLink | undefined
+  try {
+    return await onRing(start, recording, listener => {
+      link = new WorkerLink(start.setup, listener, start.log, recording)
+      return link
+    })
+  } catch (error) {
+    if (link !== undefined && !link.died) throw error
+    return { problem: (error as Error).message, cause: error }
+  }
+}
+
+function startDgram(start: Start): Promise<Cluster> {
+  const recording = recordingOf(start)
+  return onRing(start, recording, listener => createDgramLink(start.setup, listener, start.log, recording))
+}
+
+async function onRing(
+  { remarks }: Start,
+  recording: EngineRecording | undefined,
+  attach: (listener: EngineListener) => EngineLink,
+): Promise<Cluster> {
+  const cluster = new Cluster(listener => {
+    try {
+      return attach(listener)
+    } catch (error) {
+      const { message } = error as Error
+      recording?.end('failed', message)
+      throw new EngineError(message, { cause: error })
+    }
+  })
+  keepLog(cluster, remarks)
+  await new Promise<void>((resolve, reject) => {
+    cluster.once('ring', () => resolve())
+    cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))
+  })
+  return cluster
+}
+
+function checkStart(options: StartOptions): void {
+  checkOptions(options, {
+    engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
+    stateDir: checkText,
+    log: checkFunction,
+    logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
+    record: checkText,
+    maxQueuedBytes: checkAmount,
+  })
+  const { config } = options
+  if (typeof config === 'string') return
+  if (typeof config !== 'object' || config === null) {
+    throw wrongArgument('config', 'the path of a corosync.conf or a description of the cluster', config)
+  }
+  checkDescription(config)
+}
+
+/** A program without a log is told only that its packets are not encrypted, by Node.js. */
+function warnOfClearText({ map }: Configuration): void {
+  const reason = whyClearText(name => map.getString(`totem.${name}`))
+  if (reason !== undefined) process.emitWarning(reason)
+}
+
+/** A program has no reason to write anything but on or off, so that another word is a mistake. */
+function checkSecurity({ map, origins }: Configuration): void {
+  const key = 'totem.secauth'
+  const secauth = map.getString(key) ?? 'off'
+  const message = whyClearText(name => map.getString(`totem.${name}`))
+  if (message === undefined || secauth === 'on' || !asksForEncryption(secauth)) return
+  const place = origins.get(key) ?? { file: DESCRIPTION_FILE, line: 0, column: 0 }
+  throw new ConfigurationError([{ stage: 'validation', ...place, key, message, help: "use 'on' or 'off'" }])
+}
+
+function recordingOf({ setup, log, record: path }: Start): EngineRecording | undefined {
+  if (typeof path !== 'string') return undefined
+  const onError = (error: Error): void =>
+    log({
+      timeMs: Date.now(),
+      level: 'error',
+      subsystem: 'MAIN',
+      message: `Recording to ${path} stopped. ${error.message}`,
+    })
+  try {
+    return new EngineRecording({ path, nodeId: setup.nodeId, onError })
+  } catch (error) {
+    throw new EngineError(`cannot write the recording ${path}: ${(error as Error).message}`, { cause: error })
+  }
+}
+
+function setupOf(configuration: Configuration, options: StartOptions): ExecutiveSetup {
+  const { config, stateDir, log, logLevel, maxQueuedBytes } = options
+  return executiveSetup(
+    configuration,
+    { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
+    {
+      stateDir: stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined),
+      ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
+    },
+  )
+}
+
+async function configurationOf(options: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
+  const { config } = options
+  const described = typeof config !== 'string'
+  const path = described ? DESCRIPTION_FILE : config
+  const text = described ? new TextEncoder().encode(describedText(config)) : undefined
+  const result = loadConfiguration({
+    path,
+    ...HOST_FILES,
+    ...(text === undefined ? {} : { read: file => (file === path ? text : HOST_FILES.read(file)), list: () => [] }),
+    host: described ? await hostOf(config) : await resolveHost(path),
+    environment: process.env,
+    withoutWireAdvice: described,
+  })
+  const { warnings } = result.ok ? result.configuration : result
+  const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  for (const { message } of warnings) warn(message)
+  const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
+  const problems = [
+    ...inFile(path, misplaced.problems),
+    ...(result.ok ? result.configuration.refusals : result.problems),
+  ]
+  if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
+  if (described) checkSecurity(result.configuration)
+  for (const message of misplaced.warnings) {
+    if (typeof options.log === 'function') warn(message)
+    else process.emitWarning(message)
+  }
+  return result.configuration
+}
+
+/** A name such as `keyFile` cannot be written to a file, so its right spelling is reported here. */
+function describedText(config: NodeDescription): string {
+  try {
+    return configurationText(config)
+  } catch (error) {
+    const { problems } = findMisplacedEncryption({ config: { totem: config.totem } }, undefined)
+    throw problems.length === 0 ? error : new ConfigurationError(inFile(DESCRIPTION_FILE, problems))
+  }
+}
+
+function inFile(file: string, problems: MisplacedEncryption['problems']): ConfigProblem[] {
+  return problems.map(problem => ({ stage: 'validation', file, line: 0, column: 0, ...problem }))
+}
+
+/** The host for a description: it is the node with that id, regardless of its other addresses. */
+async function hostOf({ nodeId, nodes }: NodeDescription): Promise<HostInfo> {
+  const own = nodes.find(node => node.nodeId === nodeId)
+  if (own === undefined)
+    throw new ClusterError(CsError.INVALID_PARAM, `the configuration has no node with the id ${nodeId}`)
+  const names = nodes.flatMap(({ address }) => (parseIp(address) === undefined ? [address] : []))
+  const addresses = await resolveNames(names)
+  const text = parseIp(own.address) === undefined ? (addresses.get(own.address)?.[0] ?? '') : own.address
+  const address = parseIp(text)
+  return {
+    ...readHost(addresses),
+    hostname: '',
+    interfaces:
+      address === undefined
+        ? []
+        : [{ name: 'own', family: address.family, address: text, prefix: address.bytes.length * 8 }],
+  }
+}
+
+/** Why the native engine cannot run in this program; undefined if nothing speaks against it. */
+function nativeProblem(): string | undefined {
+  if (process.platform !== 'linux') return 'it needs Linux'
+  // Its worker threads cannot take messages while they run.
+  if (process.versions.deno !== undefined) return 'it needs Node.js, and this is Deno'
+  try {
+    native()
+  } catch (error) {
+    return `the binding to the C library does not load: ${(error as Error).message.split('\n', 1)[0]}`
+  }
+  return threadProblem()
+}

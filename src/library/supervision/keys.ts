@@ -1,0 +1,79 @@
+// The keys of a supervised process in the configuration map, resources.process.PID.*, from which the daemon's watchdog
+// sees how it is (spec: services 8.3, config 18.2). In: states, life signs. Out: keys, written one after the other.
+// Must not know: what leads to a state.
+
+import type { ConfigurationMap } from '../core/cmap.js'
+import type { RecoveryPolicy, SupervisedState } from './recovery.js'
+
+/** The part of the configuration map that it takes. */
+export type ProcessKeysMap = Pick<ConfigurationMap, 'set' | 'delete'>
+
+const KEYS = ['recovery', 'poll_period', 'last_updated', 'state'] as const
+
+/** Names in use by this program: it may supervise several processes. */
+const names = new Set<string>()
+
+export class ProcessKeys {
+  readonly #map: ProcessKeysMap
+  readonly #onError: (error: Error) => void
+  readonly #name: string
+  readonly #intervalMs: number
+  #last: Promise<void> = Promise.resolve()
+  #isTouching = false
+
+  /** `onError` gets what the map answers to writes that nobody waits for. */
+  constructor(map: ProcessKeysMap, intervalMs: number, onError: (error: Error) => void) {
+    this.#map = map
+    this.#intervalMs = intervalMs
+    this.#onError = onError
+    // The process id is that of the supervisor, as in C: it stays the same after a restart.
+    let name = `${process.pid}`
+    for (let n = 2; names.has(name); n++) name = `${process.pid}-${n}`
+    names.add(name)
+    this.#name = name
+  }
+
+  /** Rejects if the keys cannot be written. */
+  async register(policy: RecoveryPolicy): Promise<void> {
+    try {
+      // The watchdog looks at a resource from when it has a state, so that comes last.
+      await this.#map.set(this.#key('recovery'), { type: 'str', value: policy })
+      await this.#map.set(this.#key('poll_period'), { type: 'u64', value: BigInt(Math.ceil(this.#intervalMs)) })
+      await this.#map.set(this.#key('last_updated'), { type: 'u64', value: 0n })
+      await this.#map.set(this.#key('state'), { type: 'str', value: 'stopped' })
+    } catch (error) {
+      names.delete(this.#name)
+      throw error
+    }
+  }
+
+  state(value: SupervisedState): void {
+    this.#write(() => this.#map.set(this.#key('state'), { type: 'str', value }))
+  }
+
+  /** The process has been heard of. */
+  touch(): void {
+    // Where no life signs are expected the time stays 0: the watchdog would take an old one for silence.
+    if (this.#intervalMs === 0 || this.#isTouching) return
+    this.#isTouching = true
+    this.#write(() => {
+      this.#isTouching = false
+      return this.#map.set(this.#key('last_updated'), { type: 'u64', value: process.hrtime.bigint() })
+    })
+  }
+
+  /** Resolves when everything is written. The keys of a process that has failed stay, for the watchdog. */
+  async end(hasFailed: boolean): Promise<void> {
+    if (!hasFailed) for (const key of [...KEYS].reverse()) this.#write(() => this.#map.delete(this.#key(key)))
+    await this.#last
+    if (!hasFailed) names.delete(this.#name)
+  }
+
+  #key(key: (typeof KEYS)[number]): string {
+    return `resources.process.${this.#name}.${key}`
+  }
+
+  #write(write: () => Promise<void>): void {
+    this.#last = this.#last.then(write).catch(this.#onError)
+  }
+}

@@ -1,0 +1,173 @@
+// Compression of packets (spec: knet 9): one configured model for those on their way out, and every model for those
+// that come in, since each node chooses its own. The work is done by the system's libraries, loaded when they are first
+// needed. One that is missing costs compression, not the node: packets leave as they are, and received ones are
+// dropped.
+
+import type { LogSink } from '../../base/log-types.js'
+import {
+  type Codec,
+  compressedBytesMax,
+  openBzip2,
+  openLz4,
+  openLz4Hc,
+  openLzma,
+  openLzo2,
+  openZlib,
+  openZstd,
+} from '../../base/sys/codecs.js'
+import { addressOf, NativeMemory } from '../../base/sys/native.js'
+import type { PacketCompression } from '../../engine/knet/types.js'
+import { KNET_PACKET_MAX } from '../../engine/knet/types.js'
+import { checkRange } from './range.js'
+
+/**
+ * What is compressed once to see whether the level does anything, as the C library does it: its largest packet with a
+ * header.
+ */
+const TEST_BYTES = KNET_PACKET_MAX + 26
+/** Where the threshold is 0. */
+const THRESHOLD_DEFAULT = 100
+
+interface Model {
+  readonly id: number
+  readonly name: string
+  readonly library: string
+  /** Debian's name for what has the library. */
+  readonly packageName: string
+  /** In place of a level that does not work; 0 is the default of the configuration, whatever the model. */
+  readonly defaultLevel: number
+  open(): Codec
+}
+
+const ZSTD: Model = {
+  id: 7,
+  name: 'zstd',
+  library: 'libzstd.so.1',
+  packageName: 'libzstd1',
+  defaultLevel: 3,
+  open: openZstd,
+}
+
+const MODELS: readonly Model[] = [
+  { id: 1, name: 'zlib', library: 'libz.so.1', packageName: 'zlib1g', defaultLevel: -1, open: openZlib },
+  { id: 2, name: 'lz4', library: 'liblz4.so.1', packageName: 'liblz4-1', defaultLevel: 1, open: openLz4 },
+  { id: 3, name: 'lz4hc', library: 'liblz4.so.1', packageName: 'liblz4-1', defaultLevel: 9, open: openLz4Hc },
+  { id: 4, name: 'lzo2', library: 'liblzo2.so.2', packageName: 'liblzo2-2', defaultLevel: 1, open: openLzo2 },
+  { id: 5, name: 'lzma', library: 'liblzma.so.5', packageName: 'liblzma5', defaultLevel: 0, open: openLzma },
+  {
+    id: 6,
+    name: 'bzip2',
+    library: 'libbz2.so.1.0',
+    packageName: 'libbz2-1.0',
+    defaultLevel: 9,
+    open: () => openBzip2(TEST_BYTES),
+  },
+  ZSTD,
+]
+
+export interface CompressionOptions {
+  /** totem.knet_compression_model: 'none' or the name of a model. */
+  readonly model: string
+  readonly level: number
+  readonly threshold: number
+  readonly log: LogSink
+}
+
+/** Needed with model 'none', too: peers may compress. Never throws. */
+export function createCompression(options: CompressionOptions): PacketCompression {
+  return new Compression(options)
+}
+
+/** Why this host cannot compress with this model, if so. Tries a missing library again: it may be installed by now. */
+export function compressionProblem(name: string): string | undefined {
+  const model = MODELS.find(candidate => candidate.name === name)
+  if (model === undefined) return `unknown compression model '${name}'`
+  if (codecs.get(model) === undefined) codecs.delete(model)
+  return codecOf(model) === undefined ? missingLibrary(model) : undefined
+}
+
+function missingLibrary({ name, library, packageName }: Model): string {
+  return `${name} needs ${library}, which cannot be loaded (Debian: ${packageName})`
+}
+
+/** Of this thread, by model; undefined where the library is missing. */
+const codecs = new Map<Model, Codec | undefined>()
+
+function codecOf(model: Model): Codec | undefined {
+  if (!codecs.has(model)) {
+    try {
+      codecs.set(model, model.open())
+    } catch {
+      codecs.set(model, undefined)
+    }
+  }
+  return codecs.get(model)
+}
+
+class Compression implements PacketCompression {
+  readonly outgoing: PacketCompression['outgoing']
+  readonly result: Uint8Array
+  readonly readsZstd: boolean
+  readonly #memory = new NativeMemory(compressedBytesMax(TEST_BYTES))
+  readonly #log: LogSink
+  readonly #codec: Codec | undefined
+  #level: number
+  /** Of received packets; said once. */
+  readonly #missing = new Set<Model>()
+
+  constructor({ model: name, level, threshold, log }: CompressionOptions) {
+    this.#log = log
+    this.#level = level
+    this.result = this.#memory.bytes
+    this.readsZstd = codecOf(ZSTD) !== undefined
+    const model = MODELS.find(candidate => candidate.name === name)
+    if (model === undefined) {
+      if (name !== 'none') log('error', 'KNET', `Unknown compression model '${name}': packets are sent uncompressed`)
+      return
+    }
+    this.#codec = codecOf(model)
+    if (this.#codec === undefined) this.#sayMissing(model, 'packets are sent uncompressed')
+    else if (this.#findLevel(model)) this.outgoing = { id: model.id, threshold: threshold || THRESHOLD_DEFAULT }
+  }
+
+  compress(buf: Uint8Array, off: number, length: number): number {
+    checkRange(buf, off, length)
+    if (this.#codec === undefined || length > TEST_BYTES) return 0
+    return Math.max(0, this.#codec.compress(addressOf(buf) + off, length, this.#memory.address, this.#level))
+  }
+
+  decompress(id: number, buf: Uint8Array, off: number, length: number): number {
+    checkRange(buf, off, length)
+    const model = MODELS[id - 1]
+    if (model === undefined) return -1
+    const codec = codecOf(model)
+    if (codec === undefined) {
+      if (!this.#missing.has(model)) this.#sayMissing(model, 'compressed packets of other nodes are dropped')
+      this.#missing.add(model)
+      return -1
+    }
+    const written = codec.decompress(addressOf(buf) + off, length, this.#memory.address, KNET_PACKET_MAX)
+    return written > 0 ? written : -2
+  }
+
+  /** Whether there is a level that works: zlib's 0, the default of the configuration, only copies. */
+  #findLevel(model: Model): boolean {
+    const zeros = new Uint8Array(TEST_BYTES)
+    if (this.compress(zeros, 0, TEST_BYTES) > 0) return true
+    const asked = this.#level
+    this.#level = model.defaultLevel
+    const works = this.compress(zeros, 0, TEST_BYTES) > 0
+    this.#log(
+      works ? 'warning' : 'error',
+      'KNET',
+      works
+        ? `compress: Requested compression level (${asked}) did not work, switching to default (${this.#level})`
+        : `compress: ${model.name} does not work; packets are sent uncompressed`,
+    )
+    return works
+  }
+
+  #sayMissing(model: Model, consequence: string): void {
+    this.#log('error', 'KNET', `compress: ${missingLibrary(model)}; ${consequence}`)
+  }
+}

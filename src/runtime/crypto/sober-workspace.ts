@@ -1,0 +1,102 @@
+// The memory in which SOBER-128 works on one packet, and the ways in and out of it. Every packet has a key of its own
+// for its digest, HMAC-SHA1. C functions do this without making objects; node:crypto serves where they are missing.
+
+import { createHmac } from 'node:crypto'
+import { addressOf } from '../../base/sys/native.js'
+import { SHA_CTX_BYTES, type Sha1Functions } from '../../base/sys/sha1.js'
+
+export const SHA1_BYTES = 20
+/** Of SHA-1, and so the length of a key in HMAC. */
+const BLOCK = 64
+const INNER_PAD = 0x36363636
+const OUTER_PAD = 0x5c5c5c5c
+
+/** Moves and signs the bytes of one message, which always begins at the same place of the memory. */
+export interface SoberWorkspace {
+  /** Copies `length` bytes into the memory, to the place `to`. */
+  read(bytes: Uint8Array, off: number, length: number, to: number): void
+  /** Copies `length` bytes out of the memory, from the place `from`. */
+  write(from: number, length: number, bytes: Uint8Array, off: number): void
+  /** Writes the digest of the first `length` bytes of the message to `bytes`. The key: 16 bytes at the place `key`. */
+  sign(key: number, length: number, bytes: Uint8Array, off: number): void
+}
+
+/** Room that a workspace takes in front of the message. */
+export const WORKSPACE_BYTES = 2 * SHA_CTX_BYTES + 3 * BLOCK
+
+const KEY_WORDS = 4
+
+export class DirectWorkspace implements SoberWorkspace {
+  readonly #functions: Sha1Functions
+  readonly #words: Int32Array
+  readonly #address: number
+  /** A context as SHA1_Init leaves it, and the one in use behind it. */
+  readonly #blank: number
+  readonly #context: number
+  readonly #outer: number
+  readonly #inner: number
+
+  /** `message`: a multiple of four. */
+  constructor(functions: Sha1Functions, memory: ArrayBuffer, message: number) {
+    this.#functions = functions
+    this.#words = new Int32Array(memory)
+    this.#address = addressOf(new Uint8Array(memory))
+    this.#inner = message - BLOCK
+    this.#outer = this.#inner - 2 * BLOCK
+    this.#context = this.#outer - SHA_CTX_BYTES
+    this.#blank = this.#context - SHA_CTX_BYTES
+    this.#words.fill(INNER_PAD, this.#inner / 4, (this.#inner + BLOCK) / 4)
+    this.#words.fill(OUTER_PAD, this.#outer / 4, (this.#outer + BLOCK) / 4)
+    functions.SHA1_Init(this.#address + this.#blank)
+  }
+
+  read(bytes: Uint8Array, off: number, length: number, to: number): void {
+    this.#functions.memcpy(this.#address + to, addressOf(bytes) + off, length)
+  }
+
+  write(from: number, length: number, bytes: Uint8Array, off: number): void {
+    this.#functions.memcpy(addressOf(bytes) + off, this.#address + from, length)
+  }
+
+  sign(key: number, length: number, bytes: Uint8Array, off: number): void {
+    const words = this.#words
+    for (let i = 0; i < KEY_WORDS; i++) {
+      const word = words[key / 4 + i]!
+      words[this.#inner / 4 + i] = word ^ INNER_PAD
+      words[this.#outer / 4 + i] = word ^ OUTER_PAD
+    }
+    this.#hash(this.#inner, BLOCK + length, this.#address + this.#outer + BLOCK)
+    this.#hash(this.#outer, BLOCK + SHA1_BYTES, addressOf(bytes) + off)
+  }
+
+  #hash(from: number, length: number, to: number): void {
+    const context = this.#address + this.#context
+    this.#words.copyWithin(this.#context / 4, this.#blank / 4, this.#context / 4)
+    this.#functions.SHA1_Update(context, this.#address + from, length)
+    this.#functions.SHA1_Final(to, context)
+  }
+}
+
+export class NodeWorkspace implements SoberWorkspace {
+  readonly #memory: Uint8Array
+  readonly #message: number
+
+  constructor(memory: ArrayBuffer, message: number) {
+    this.#memory = new Uint8Array(memory)
+    this.#message = message
+  }
+
+  read(bytes: Uint8Array, off: number, length: number, to: number): void {
+    this.#memory.set(bytes.subarray(off, off + length), to)
+  }
+
+  write(from: number, length: number, bytes: Uint8Array, off: number): void {
+    bytes.set(this.#memory.subarray(from, from + length), off)
+  }
+
+  sign(key: number, length: number, bytes: Uint8Array, off: number): void {
+    const hmac = createHmac('sha1', this.#memory.subarray(key, key + KEY_WORDS * 4))
+    const message = this.#memory.subarray(this.#message, this.#message + length)
+    bytes.set(hmac.update(message).digest(), off)
+  }
+}

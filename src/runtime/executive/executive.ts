@@ -1,0 +1,320 @@
+// The executive: one node on the real loop, with what it needs of this host and the programs that it serves. In: its
+// setup, messages of the main thread. Out: the ring; to the main thread rings, explanations, its end. It never waits
+// for anything but the loop's descriptors. The ways it ends: docs/architecture.md.
+
+import { Epoll } from '../../base/sys/layout.js'
+import type { WireGeneration } from '../../base/wire/generation.js'
+import { ClusterNode } from '../../engine/node/node.js'
+import type { NodeConfig, NodeMembership } from '../../engine/node/types.js'
+import type { ConfigurationRead } from '../../engine/services/cfg/types.js'
+import { GroupWatch } from '../../engine/services/cpg/group-watch.js'
+import { LogFilter } from '../log/filter.js'
+import type { RemoteLog } from '../log/remote.js'
+import { IntervalHistogram } from '../observe/interval-histogram.js'
+import { EngineRecorder } from '../recorder/engine-recorder.js'
+import { Absences } from './absences.js'
+import { createDeathNotice } from './death-notice.js'
+import { ExpectedVotesFile } from './expected-votes-file.js'
+import { Explanations } from './explanations.js'
+import { HOST_READINGS } from './host-readings.js'
+import { ringsParts } from './legacy-setup.js'
+import { type LibraryServer, servePrograms } from './library-server.js'
+import { Lingering } from './lingering.js'
+import { LocalMembers } from './local-members.js'
+import { LocalPrograms } from './local-programs.js'
+import { RingLoop } from './loop.js'
+import type { MainThreadPort } from './main-thread-port.js'
+import { MtuEcho } from './mtu-echo.js'
+import { MtuWatch } from './mtu-watch.js'
+import { takeSnapshot } from './node-snapshot.js'
+import { type FromExecutive, StopWish, type ToExecutive, type WorkerData } from './protocol.js'
+import { Reconfiguration } from './reconfiguration.js'
+import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
+import { sleepMaxMs } from './stall-watch.js'
+
+/** How long an orderly end waits for the services' last words; a ring that has lost its token never says them. */
+const DRAIN_MS = 1000
+/** In place of the number of a membership change: the hosts of nodes that have not joined. */
+const NO_RECORD = 0
+
+export class Executive {
+  readonly #main: MainThreadPort
+  readonly #log: RemoteLog
+  readonly #ringId: ReturnType<typeof openRingIdStore>
+  readonly #expectedVotes: ExpectedVotesFile | undefined
+  readonly #loop: RingLoop
+  readonly #explanations: Explanations
+  readonly #absences: Absences
+  readonly #mtu: MtuWatch
+  readonly #reconfiguration: Reconfiguration
+  readonly #node: ClusterNode
+  /** Times between tokens, and how late the node was told of deadlines. */
+  readonly #intervals = new IntervalHistogram()
+  readonly #delays = new IntervalHistogram()
+  /** Members of groups in this process, programs of this host, connections of this process to services. */
+  readonly #members: LocalMembers
+  readonly #lingering: Lingering
+  readonly #programs: LibraryServer | undefined
+  readonly #local: LocalPrograms
+  /** When the orderly end stops waiting; undefined while nobody wants it. */
+  #drainUntil: number | undefined
+
+  constructor({ setup, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
+    this.#main = main
+    this.#log = log
+    this.#ringId = openRingIdStore(setup)
+    const config = nodeConfig(setup)
+    this.#loop = this.#createLoop(setup, config.wire)
+    this.#expectedVotes = setup.stateDir === undefined ? undefined : new ExpectedVotesFile(setup.stateDir, log.log)
+    const map = liveMap(setup.map)
+    this.#reconfiguration = this.#createReconfiguration(setup, map)
+    this.#explanations = this.#createExplanations(setup.nodeId)
+    this.#mtu = new MtuWatch({
+      setup,
+      transport: this.#loop.transport,
+      ring: () => this.#node.ring,
+      map,
+      prober: new MtuEcho(this.#loop),
+      log: log.log,
+    })
+    this.#node = this.#createNode(config, map, recording)
+    this.#reconfiguration.attach(this.#node)
+    for (const part of [this.#loop.transport, this.#explanations, this.#mtu, this.#reconfiguration]) {
+      part.defineStats(this.#node.cmap.stats)
+    }
+    this.#loop.transport.publish(map)
+    this.#loop.addWorker(this.#reconfiguration)
+    this.#absences = new Absences({
+      nodeId: setup.nodeId,
+      transport: this.#loop.transport,
+      map,
+      members: () => this.#node.ring.members,
+      mtu: () => this.#mtu.report(),
+      log: log.log,
+      hostsWanted: hosts => main.tell({ type: 'hostsWanted', record: NO_RECORD, hosts }),
+    })
+    this.#loop.addWorker(this.#absences)
+    this.#loop.addWorker(this.#mtu)
+    this.#members = new LocalMembers({
+      cpg: this.#node.cpg,
+      nodeId: this.#node.nodeId,
+      ringUser: () => main.ringMembers(),
+      ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
+    })
+    this.#lingering = new Lingering({
+      haveAnswers: () => this.#members.notify() && this.#node.layer.sent && this.#node.ring.isAllSafe,
+      haveRequests: () => main.isRung,
+      performRequests: () => {
+        main.expectRing()
+        return this.#members.service(true)
+      },
+      clock: this.#loop.clock,
+    })
+    this.#programs = setup.ipc === undefined ? undefined : servePrograms(setup.ipc, this.#node, this.#loop, log.log)
+    this.#local = new LocalPrograms({
+      services: this.#node.services,
+      ownLibraries: [new GroupWatch(this.#node.cpg)],
+      port: this.#node.layer.port,
+      tellTime: () => this.#node.advance(this.#loop.clock()),
+      tell: message => main.tellProgram(message),
+    })
+    this.#node.onReady(() => this.#resumeRequests())
+    this.#node.onMembership(membership => this.#membershipChanged(membership))
+    if (setup.scheduling !== undefined) this.#lockMemory()
+    this.#loop.addFd(main.wakerFd, Epoll.IN, () => this.#rung())
+    this.#loop.attach(this.#node)
+  }
+
+  /** Until the node has left the ring, or is gone from it; how it ended. Rejects with what made it impossible. */
+  async run(): Promise<FromExecutive> {
+    await this.#loop.run(() => this.#shouldStop())
+    const { killedReason, leaveReason } = this.#main
+    this.#programs?.close()
+    if (killedReason === undefined) this.#loop.leave()
+    this.#mtu.close()
+    this.#loop.close()
+    this.#ringId.close()
+    this.#expectedVotes?.close()
+    return killedReason === undefined ? { type: 'left', reason: leaveReason } : { type: 'killed', reason: killedReason }
+  }
+
+  // ---- parts -----------------------------------------------------------------------------------------------------
+
+  #createLoop(setup: ExecutiveSetup, wire: WireGeneration): RingLoop {
+    return new RingLoop({
+      transport: setup.transport,
+      ringId: this.#ringId,
+      log: this.#log.log,
+      shutdownRequested: reason => this.#main.leaveWanted(reason),
+      heartbeat: this.#main.heartbeat,
+      sleepMaxMs: sleepMaxMs(setup.totem.tokenTimeoutMs),
+      ...(setup.legacyWire === undefined ? {} : { rings: ringsParts(wire, setup.legacyWire.security) }),
+    })
+  }
+
+  #createReconfiguration({ transport, tuning }: ExecutiveSetup, map: ReturnType<typeof liveMap>): Reconfiguration {
+    return new Reconfiguration({
+      map,
+      transport: this.#loop.transport,
+      clock: this.#loop.clock,
+      log: this.#log.log,
+      facts: tuning,
+      members: transport.members,
+      keys: transport.transport === 'knet' ? transport.crypto : undefined,
+      main: this.#main,
+      ordered: order => this.#explanations.ordered(order),
+    })
+  }
+
+  #createExplanations(nodeId: number): Explanations {
+    return new Explanations({
+      nodeId,
+      transport: this.#loop.transport,
+      ring: () => this.#node.ring,
+      log: this.#log.log,
+      now: this.#loop.clock,
+      timeOfDay: Date.now,
+      hostsWanted: (record, hosts) => this.#main.tell({ type: 'hostsWanted', record, hosts }),
+      recorded: record => this.#main.tell({ type: 'membership', record }),
+    })
+  }
+
+  #createNode(
+    config: NodeConfig,
+    map: ReturnType<typeof liveMap>,
+    recording: SharedArrayBuffer | undefined,
+  ): ClusterNode {
+    const { transport } = this.#loop
+    const links = transport.noticeLinks
+    const deathNotice =
+      links &&
+      createDeathNotice(config.nodeId, links, notice => this.#main.tell({ type: 'deathNotice', notice }), this.#log.log)
+    return new ClusterNode({
+      config,
+      output: { ...this.#loop.output, deathNotice },
+      random: Math.random,
+      observer: recording === undefined ? undefined : new EngineRecorder(recording, steadyTimeOfDay),
+      totemEvent: (now, event) => {
+        this.#explanations.take(now, event)
+        this.#mtu.take(now, event)
+      },
+      tokenReceived: now => {
+        this.#intervals.mark(now)
+        this.#lingering.tokenCame()
+      },
+      deliveredEarly: () => {
+        this.#members.notify()
+        this.#programs?.announce()
+      },
+      late: ms => this.#delays.add(ms),
+      map,
+      host: this.#reconfiguration,
+      expectedVotes: this.#expectedVotes,
+      readings: HOST_READINGS,
+      addressesOf: nodeId => transport.addressesOf(nodeId),
+      sendFailures: () => transport.stats.continuousSendFailures,
+      dumpFlightData: () => this.#main.tell({ type: 'flightDataWanted' }),
+    })
+  }
+
+  #lockMemory(): void {
+    const refused = this.#loop.lockMemory()
+    if (refused === undefined) return
+    this.#log.log('warning', 'MAIN', `Could not lock the ring's buffers in memory: ${refused.message}`)
+  }
+
+  // ---- programs --------------------------------------------------------------------------------------------------
+
+  /** Requests that the ring refused may be accepted now. */
+  #resumeRequests(): void {
+    this.#members.service()
+    this.#programs?.resume()
+    this.#local.resume()
+  }
+
+  #membershipChanged({ ring, members, synchronised }: NodeMembership): void {
+    this.#loop.transport.ringFormed(members.length)
+    if (synchronised) {
+      this.#programs?.synchronised()
+      this.#local.synchronised()
+      this.#main.tell({ type: 'ring', ring, members })
+    } else {
+      this.#programs?.synchronising()
+      this.#local.synchronising()
+    }
+  }
+
+  // ---- the main thread -------------------------------------------------------------------------------------------
+
+  #rung(): void {
+    this.#main.take(message => this.#take(message))
+    this.#members.service()
+  }
+
+  #take(message: ToExecutive): void {
+    switch (message.type) {
+      case 'member':
+        this.#members.add(message.memory)
+        break
+      case 'program':
+        this.#local.take(message.message)
+        break
+      case 'configuration':
+        this.#configurationRead(message.read)
+        break
+      case 'logFilesReopened':
+        this.#node.cfg.logFilesReopened(message.worked)
+        break
+      case 'hostsAnswered':
+        if (message.record === NO_RECORD) this.#absences.hostsAnswered(message.nodeIds)
+        else this.#explanations.hostsAnswered(message.record, message.nodeIds)
+        break
+      case 'snapshotWanted':
+        this.#sendSnapshot()
+        break
+      case 'logFilter':
+        this.#log.setFilter(new LogFilter(message.filter))
+    }
+  }
+
+  #configurationRead(read: ConfigurationRead): void {
+    this.#node.advance(this.#loop.clock())
+    this.#node.cfg.configurationRead(read)
+    this.#explanations.listed(read.kind !== 'invalid' || read.unlisted !== true)
+    this.#loop.transport.releaseInput()
+  }
+
+  #sendSnapshot(): void {
+    const snapshot = takeSnapshot({
+      node: this.#node,
+      transport: this.#loop.transport,
+      intervals: this.#intervals,
+      delays: this.#delays,
+      programs: this.#programs?.count ?? 0,
+      forming: this.#explanations.forming(),
+      time: Date.now(),
+    })
+    this.#main.tell({ type: 'snapshot', snapshot })
+  }
+
+  /** Asked before every turn. An orderly end waits until the services have said their last words. */
+  #shouldStop(): boolean {
+    this.#members.worked()
+    const { stopWish, killedReason } = this.#main
+    if (stopWish === StopWish.AT_ONCE || killedReason !== undefined) return true
+    if (stopWish === StopWish.NONE) return false
+    const now = this.#loop.clock()
+    if (this.#drainUntil === undefined) {
+      this.#drainUntil = now + DRAIN_MS
+      this.#members.closeAll()
+      this.#programs?.refuse()
+      this.#node.prepareToLeave(now)
+    }
+    return this.#node.drained || now >= this.#drainUntil
+  }
+}
+
+/** Never goes back, as recordings need it, and so does not follow corrections of the clock. */
+function steadyTimeOfDay(): number {
+  return performance.timeOrigin + performance.now()
+}

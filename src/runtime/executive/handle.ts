@@ -1,0 +1,270 @@
+// The main thread's hold on the executive: starts the worker, passes on what it says, wakes it, ends it. The daemon and
+// the embedded library both use it. In: a setup and a listener. Out: a handle. Knows nothing of what runs inside.
+
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Worker, type WorkerOptions } from 'node:worker_threads'
+import { BUNDLE_ADVICE, isInPlace } from '../../base/sys/bundle.js'
+import { openEventFd, signalEventFd } from '../../base/sys/eventfd.js'
+import { closeFd } from '../../base/sys/thread-fd.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
+import type { NodeSnapshot } from '../observe/snapshot.js'
+import type { EngineRecording } from '../recorder/engine-recording.js'
+import { DeathNoticeKeeper } from './death-notice-keeper.js'
+import type { LostHost } from './explanations.js'
+import { hostAnswers } from './host-answers.js'
+import type { FromService, ToService } from './local-programs.js'
+import {
+  type FromExecutive,
+  SHARED_BYTES,
+  SharedWord,
+  StopWish,
+  type ToExecutive,
+  type WorkerData,
+} from './protocol.js'
+import type { ExecutiveSetup } from './setup.js'
+import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
+
+/** What the library wants to know besides. */
+export interface EmbeddedListener extends ExecutiveListener {
+  ringChanged(ring: RingIdentity, members: readonly number[]): void
+  /** Channels have news. */
+  rung(): void
+  /** A service of the node has something to say. */
+  service(message: FromService): void
+}
+
+/** Promises on shared memory: Node has them, the library of types for its oldest version does not. */
+interface WaitAsync {
+  waitAsync(
+    words: Int32Array,
+    index: number,
+    value: number,
+  ): { readonly async: true; readonly value: Promise<string> } | { readonly async: false }
+}
+
+/** Why the executive's thread cannot start in this program; undefined if it can. */
+export function threadProblem(): string | undefined {
+  return isInPlace(import.meta.url, 'runtime/executive/handle') ? undefined : BUNDLE_ADVICE
+}
+
+/** The package has the modules of the thread joined in one file, which starts in a third of the time. */
+function startThread(options: WorkerOptions): Worker {
+  const joined = join(fileURLToPath(import.meta.url), '../../../../../bin/ring-thread.cjs')
+  if (existsSync(joined)) return new Worker(joined, options)
+  // Bundlers look for these words, and take the file along.
+  return new Worker(new URL('./worker.js', import.meta.url), options)
+}
+
+export class ExecutiveThread implements ExecutiveHandle {
+  readonly heartbeat: Int32Array
+  readonly #worker: Worker
+  readonly #words: Int32Array
+  readonly #wakerFd: number
+  readonly #listener: ExecutiveListener & Partial<EmbeddedListener>
+  /** Under way, and what ends it. */
+  #snapshot: Promise<NodeSnapshot> | undefined
+  #snapshotTaken: (snapshot: NodeSnapshot) => void = () => {}
+  readonly #recording: EngineRecording | undefined
+  readonly #isDaemon: boolean
+  readonly #deathNotice: DeathNoticeKeeper
+  #lastWord: ExecutiveEnd | undefined
+  #error: Error | undefined
+  #ended = false
+
+  constructor(
+    setup: ExecutiveSetup,
+    listener: ExecutiveListener & Partial<EmbeddedListener>,
+    recording?: EngineRecording,
+  ) {
+    const shared = new SharedArrayBuffer(SHARED_BYTES)
+    this.#words = new Int32Array(shared)
+    this.heartbeat = this.#words.subarray(SharedWord.HEARTBEAT, SharedWord.HEARTBEAT + 1)
+    this.#listener = listener
+    this.#recording = recording
+    this.#isDaemon = setup.ipc !== undefined
+    this.#deathNotice = new DeathNoticeKeeper(
+      (level, subsystem, message) => listener.log({ timeMs: Date.now(), level, subsystem, message }),
+      (this.#isDaemon && process.env.COROSYNC_DEATH_NOTICE_FILE) || undefined,
+    )
+    this.#wakerFd = openEventFd()
+    const data: WorkerData = {
+      setup,
+      shared,
+      wakerFd: this.#wakerFd,
+      ...(recording === undefined ? {} : { recording: recording.memory }),
+    }
+    this.#worker = startThread({ workerData: data, name: 'corosync-ring' })
+    this.#worker.on('message', (message: FromExecutive) => this.#take(message))
+    this.#worker.on('error', error => {
+      this.#error = error as Error
+    })
+    this.#worker.on('exit', code => this.#exited(code))
+    if (listener.rung !== undefined) this.#awaitRing()
+  }
+
+  /** Wakes the executive if it does not know already. */
+  ring(): void {
+    if (this.#ended || Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1) !== 0) return
+    signalEventFd(this.#wakerFd)
+  }
+
+  /** Hands over the channel of a member. */
+  addMember(memory: SharedArrayBuffer): void {
+    if (this.#ended) return
+    this.#post({ type: 'member', memory })
+  }
+
+  /** Asks a service of the node. */
+  program(message: ToService): void {
+    this.#post({ type: 'program', message })
+  }
+
+  snapshot(): Promise<NodeSnapshot> {
+    if (this.#ended) return Promise.reject(new Error('the executive has ended'))
+    this.#snapshot ??= new Promise(resolve => {
+      this.#snapshotTaken = resolve
+      this.#post({ type: 'snapshotWanted' })
+    })
+    return this.#snapshot
+  }
+
+  leave(): void {
+    Atomics.compareExchange(this.#words, SharedWord.STOP, StopWish.NONE, StopWish.LEAVE)
+    this.ring()
+  }
+
+  stopNow(timeoutMs: number): boolean {
+    if (this.#ended) return true
+    Atomics.store(this.#words, SharedWord.STOP, StopWish.AT_ONCE)
+    signalEventFd(this.#wakerFd)
+    Atomics.wait(this.#words, SharedWord.STOPPED, 0, timeoutMs)
+    const stopped = Atomics.load(this.#words, SharedWord.STOPPED) !== 0
+    if (stopped) this.#deathNotice.keep(undefined)
+    if (stopped) this.#recording?.end('left')
+    else this.#recording?.end('failed', 'the executive did not stop')
+    return stopped
+  }
+
+  #take(message: FromExecutive): void {
+    switch (message.type) {
+      case 'log':
+        Atomics.sub(this.#words, SharedWord.LINES_WAITING, 1)
+        this.#listener.log(message.record)
+        break
+      case 'ring':
+        this.#listener.ringChanged?.(message.ring, message.members)
+        this.#listener.synchronized()
+        break
+      case 'snapshot':
+        this.#snapshot = undefined
+        this.#snapshotTaken(message.snapshot)
+        break
+      case 'membership':
+        this.#listener.membershipExplained?.(message.record)
+        break
+      case 'hostsWanted':
+        this.#askHosts(message.record, message.hosts)
+        break
+      case 'service':
+        Atomics.sub(this.#words, SharedWord.SERVICE_WAITING, 1)
+        this.#listener.service?.(message.message)
+        break
+      case 'deathNotice':
+        this.#deathNotice.keep(message.notice)
+        break
+      case 'flightDataWanted':
+        this.#listener.flightDataWanted?.()
+        break
+      case 'readConfiguration':
+        this.#readConfiguration()
+        break
+      case 'reopenLogFiles':
+        this.#post({ type: 'logFilesReopened', worked: this.#listener.tasks?.reopenLogFiles() ?? false })
+        break
+      case 'loggingChanged': {
+        const filter = this.#listener.tasks?.loggingChanged(message.entries)
+        if (filter !== undefined) this.#post({ type: 'logFilter', filter })
+        break
+      }
+      case 'leaveWanted':
+        if (this.#listener.tasks === undefined) this.leave()
+        else this.#listener.tasks.leaveWanted(message.reason)
+        break
+      case 'killed':
+        this.#lastWord = { kind: 'killed', reason: message.reason }
+        break
+      case 'left':
+        this.#lastWord = { kind: 'left', reason: message.reason }
+        break
+      case 'fatal':
+        this.#lastWord = { kind: 'fatal', code: message.code, message: message.message }
+    }
+  }
+
+  async #askHosts(record: number, hosts: readonly LostHost[]): Promise<void> {
+    const answers = await Promise.all(hosts.map(({ addresses }) => hostAnswers(addresses)))
+    this.#post({ type: 'hostsAnswered', record, nodeIds: hosts.filter((_, i) => answers[i]).map(host => host.nodeId) })
+  }
+
+  #readConfiguration(): void {
+    const { tasks } = this.#listener
+    if (tasks === undefined) {
+      const problem = 'this node is configured by its program and has no configuration file'
+      this.#post({ type: 'configuration', read: { kind: 'unreadable', problem } })
+      return
+    }
+    tasks.readConfiguration().then(
+      read => this.#post({ type: 'configuration', read }),
+      // Whatever went wrong, the executive waits for an answer.
+      (error: Error) => this.#post({ type: 'configuration', read: { kind: 'unreadable', problem: error.message } }),
+    )
+  }
+
+  #post(message: ToExecutive): void {
+    if (this.#ended) return
+    this.#worker.postMessage(message)
+    this.ring()
+  }
+
+  #exited(exitCode: number): void {
+    this.#ended = true
+    closeFd(this.#wakerFd)
+    // Lets go of the promise that waits for a ring.
+    Atomics.notify(this.#words, SharedWord.TO_MAIN)
+    const end: ExecutiveEnd = this.#lastWord ?? { kind: 'died', error: this.#error, exitCode }
+    // A daemon that failed is about to exit, and needs its notice. A process with an embedded node may keep running.
+    if (end.kind === 'left' || !this.#isDaemon) this.#deathNotice.keep(undefined)
+    if (end.kind === 'left') this.#recording?.end('left', end.reason)
+    else if (end.kind === 'killed') this.#recording?.end('failed', end.reason)
+    else this.#recording?.end('failed', end.kind === 'fatal' ? end.message : end.error?.message)
+    this.#listener.ended(end)
+  }
+
+  #awaitRing(): void {
+    if (this.#ended) return
+    const wait = (Atomics as unknown as WaitAsync).waitAsync(this.#words, SharedWord.TO_MAIN, 0)
+    // Rung in the meantime: a turn of the event loop all the same, or the rest of the program starves.
+    if (wait.async) wait.value.then(() => this.#rung())
+    else setImmediate(() => this.#rung())
+  }
+
+  #rung(): void {
+    Atomics.store(this.#words, SharedWord.TO_MAIN, 0)
+    try {
+      this.#listener.rung?.()
+    } finally {
+      this.#awaitRing()
+    }
+  }
+}
+
+/** For the daemon. */
+export function startExecutive(
+  setup: ExecutiveSetup,
+  listener: ExecutiveListener,
+  recording?: EngineRecording,
+): ExecutiveHandle {
+  return new ExecutiveThread(setup, listener, recording)
+}

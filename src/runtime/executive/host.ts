@@ -1,0 +1,126 @@
+// What configuration needs to know of this host, looked up for real: interfaces, names, users. Names are resolved
+// beforehand and asynchronously, so that reading a configuration can stay synchronous.
+
+import { spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { type HostInfo, type HostInterface, type LoadOptions, namesToResolve } from '../../engine/config/index.js'
+import { formatIp, isLinkLocal } from '../../engine/config/ip.js'
+import { hostAddresses } from '../net/host-addresses.js'
+import { addressesOfName, nameOfAddress } from './name-service.js'
+
+/**
+ * How long to wait for names that only help to find this host in the nodelist, when an address of the list is known to
+ * be its own. They matter only if the two disagree.
+ */
+const IDENTITY_GRACE_MS = 1000
+/** Answers of the user data base take no longer. */
+const GETENT_TIMEOUT_MS = 5_000
+
+/** The host without any name resolved. */
+export function readHost(
+  resolved: ReadonlyMap<string, readonly string[]> = new Map(),
+  reversed: ReadonlyMap<string, string> = new Map(),
+): HostInfo {
+  return {
+    hostname: hostname(),
+    interfaces: readInterfaces(),
+    resolve: name => resolved.get(name) ?? [],
+    reverse: address => reversed.get(address),
+    userId: name => userOrGroup('passwd', name),
+    groupId: name => userOrGroup('group', name),
+  }
+}
+
+/** The host with every name resolved that the configuration file needs. A file that cannot be read needs none. */
+export async function resolveHost(path: string): Promise<HostInfo> {
+  const plain = readHost()
+  let bytes: Uint8Array
+  try {
+    bytes = readFileSync(path)
+  } catch {
+    return plain
+  }
+  const { names, nodeNames = [], reverse } = namesToResolve(bytes, plain)
+  const reversed = new Map<string, string>()
+  const giveUp = new AbortController()
+  const identified = Promise.all([
+    resolveNames(nodeNames, giveUp.signal),
+    ...(reverse ? plain.interfaces : []).map(async ({ address }) => {
+      const name = await nameOfAddress(address, { signal: giveUp.signal })
+      if (name !== undefined) reversed.set(address, name)
+    }),
+  ])
+  const resolved = await resolveNames(names.filter(name => !nodeNames.includes(name)))
+  const own = new Set(plain.interfaces.map(({ address }) => address))
+  const isFound = [...resolved.values()].flat().some(address => own.has(address))
+  const grace = isFound ? setTimeout(() => giveUp.abort(), IDENTITY_GRACE_MS) : undefined
+  const [more] = await identified
+  clearTimeout(grace)
+  return readHost(new Map([...resolved, ...more]), reversed)
+}
+
+/** The addresses of these names. One that is unknown, or whose answer is late, is left out. */
+export async function resolveNames(
+  names: readonly string[],
+  signal?: AbortSignal,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const resolved = new Map<string, readonly string[]>()
+  await Promise.all(
+    names.map(async name => {
+      const addresses = await addressesOfName(name, { signal })
+      if (addresses.length > 0) resolved.set(name, addresses)
+    }),
+  )
+  return resolved
+}
+
+/** How configurations are read on this host. */
+export const HOST_FILES: Required<Pick<LoadOptions, 'read' | 'list' | 'modeOf'>> = {
+  read: file => readFileSync(file),
+  list: listFiles,
+  // A configuration written by a program is no file.
+  modeOf: file => statSync(file, { throwIfNoEntry: false })?.mode ?? 0,
+}
+
+/** The names of the regular files of a directory, in directory order; none when it does not exist. */
+function listFiles(directory: string): string[] {
+  try {
+    return readdirSync(directory, { withFileTypes: true }).flatMap(entry => (entry.isFile() ? [entry.name] : []))
+  } catch {
+    return []
+  }
+}
+
+function readInterfaces(): HostInterface[] {
+  return hostAddresses().map(({ name, index, family, address, prefixLength }) => ({
+    name,
+    family,
+    address: formatIp(address),
+    prefix: prefixLength,
+    ...(isLinkLocal(address) ? { scope: index } : {}),
+  }))
+}
+
+/** The number of a user or group; the local file first, then whatever else the system asks. */
+function userOrGroup(database: 'passwd' | 'group', name: string): number | undefined {
+  if (name === '' || name.includes(':') || name.startsWith('-')) return undefined
+  let text = ''
+  try {
+    text = readFileSync(`/etc/${database}`, 'utf8')
+  } catch {
+    // No such file here: getent may know more.
+  }
+  const local = entryNumber(text, name)
+  if (local !== undefined) return local
+  const asked = spawnSync('getent', [database, name], { encoding: 'utf8', timeout: GETENT_TIMEOUT_MS })
+  return asked.status === 0 ? entryNumber(asked.stdout, name) : undefined
+}
+
+function entryNumber(text: string, name: string): number | undefined {
+  for (const line of text.split('\n')) {
+    const fields = line.split(':')
+    if (fields[0] === name && /^\d+$/.test(fields[2] ?? '')) return Number(fields[2])
+  }
+  return undefined
+}

@@ -1,0 +1,120 @@
+// What a node of the generations 1.4 and 2.4 needs besides one of 3.x: its rings, its generation object, which knows
+// processors by their addresses, and packet security (spec: legacy 2, 11 to 14). In: the configuration. Out: plain
+// values for the worker thread, and there the parts made from them.
+
+import type { WireGeneration } from '../../base/wire/generation.js'
+import { createLegacyGeneration } from '../../base/wire/generation-legacy.js'
+import { BROADCAST_ADDRESS, generateNodeId } from '../../engine/config/addresses.js'
+import { parseIp } from '../../engine/config/ip.js'
+import type {
+  Configuration,
+  LegacySecurity,
+  LegacyWireConfiguration,
+  LinkConfiguration,
+} from '../../engine/config/types.js'
+import type { DatagramSecurity } from '../crypto/datagram-security.js'
+import { createSecurity1x } from '../crypto/security-1x.js'
+import { createSecurity2x } from '../crypto/security-2x.js'
+import type { PlainTransportConfig, RingsTransportConfig, TransportMember } from '../net/transport.js'
+import type { RingsParts } from './transport/rings.js'
+
+export type LegacyWireName = RingsTransportConfig['wire']
+
+/** What the settings of all transports have in common. */
+type CommonConfig = Pick<PlainTransportConfig, 'nodeId' | 'members' | 'typeOfService' | 'offload'>
+
+export function ringsTransportConfig(
+  configuration: Configuration,
+  wire: LegacyWireName,
+  { rings: redundancy, memberAddresses }: LegacyWireConfiguration,
+  common: CommonConfig,
+): RingsTransportConfig {
+  const { nodeId, members, links } = configuration
+  return {
+    transport: 'rings',
+    wire,
+    nodeId,
+    members: common.members,
+    rings: links.map((link, ring) => ({
+      ...common,
+      // Member lists of 1.4 name addresses, of which only the nodes themselves know to whom they belong.
+      members: configuration.legacy ? othersOf(memberAddresses[ring] ?? [], link) : listedOn(members, link),
+      ...ringConfig(configuration, link),
+    })),
+    redundancy,
+  }
+}
+
+/** The nodelist may have no addresses for a multicast ring. */
+function listedOn(members: Configuration['members'], { number }: LinkConfiguration): CommonConfig['members'] {
+  return members.flatMap(({ nodeId, addresses }) => {
+    const address = addresses[number]
+    return address ? [{ nodeId, addresses: [address] }] : []
+  })
+}
+
+function ringConfig(
+  { wire, transport, blockUnlistedIps, totem }: Configuration,
+  { localAddress, mcastPort, mcastAddress, broadcast, ttl }: LinkConfiguration,
+): Omit<PlainTransportConfig, keyof CommonConfig> {
+  const group = broadcast ? BROADCAST_ADDRESS : mcastAddress
+  return {
+    transport: transport === 'udpu' ? 'udpu' : 'udp',
+    // The address is the node's name, so it never changes.
+    bindAddress: localAddress,
+    bindExact: true,
+    port: mcastPort,
+    ...(transport === 'udp' && group !== undefined ? { group } : {}),
+    ttl,
+    // 1.4 takes packets from everywhere.
+    blockUnlistedIps: blockUnlistedIps && wire !== '1.4',
+    downcheckMs: totem.downcheckMs,
+  }
+}
+
+function othersOf(addresses: readonly string[], { localAddress }: LinkConfiguration): TransportMember[] {
+  return addresses.flatMap((address, i) => (address === localAddress ? [] : [{ nodeId: i + 1, addresses: [address] }]))
+}
+
+/** The generation object of a node on these rings. It knows the listed nodes, and learns others from their messages. */
+export function createRingsGeneration(
+  { wire, nodeId, members, rings }: RingsTransportConfig,
+  clearHighBit: boolean,
+): WireGeneration {
+  const own = rings.map(({ bindAddress }) => bytesOf(bindAddress))
+  const rule = wire === '1.4' ? 'little-endian' : 'big-endian'
+  const generated = rings.map(({ bindAddress }) => generateNodeId(bindAddress, rule, clearHighBit))
+  // A second ring has a node id of its own where ids are made from addresses.
+  const secondNodeId = generated[0] === nodeId ? generated[1] : undefined
+  const generation = createLegacyGeneration({
+    name: wire,
+    nodeId,
+    own,
+    ...(secondNodeId === undefined ? {} : { secondNodeId }),
+  })
+  for (const { nodeId: id, addresses } of members) {
+    const known = addresses.filter(address => address !== '').map(bytesOf)
+    if (id !== nodeId && known.length > 0) generation.learn(id, known)
+  }
+  return generation
+}
+
+export function ringsParts(wire: WireGeneration, security: LegacySecurity | undefined): RingsParts {
+  return {
+    security: security === undefined ? undefined : datagramSecurity(security),
+    addressOf: (nodeId, ring) => wire.addressOf(wire.processorOfNode(nodeId), ring === 0 ? 0 : 1),
+  }
+}
+
+/** Throws UnavailableAlgorithmError. */
+export function datagramSecurity(security: LegacySecurity): DatagramSecurity {
+  if (security.wire === '2.4') return createSecurity2x(security)
+  const { accept, cipher, key } = security
+  return createSecurity1x({ accept, type: cipher, key })
+}
+
+function bytesOf(address: string): Uint8Array {
+  const parsed = parseIp(address)
+  if (parsed === undefined) throw new TypeError(`'${address}' is not a numeric address`)
+  return parsed.bytes
+}

@@ -1,0 +1,380 @@
+// The executive's side of the library: serves the members of groups that live in this process. In: requests from each
+// member's channel; out: calls on the closed-process-group service, and what the service tells, written to the channel.
+// Never waits and never holds up the ring: what a member does not take in time waits in a queue of its own, and when
+// that is full the membership ends. Knows nothing of threads; how the user's side is rung is given to it.
+
+import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
+import { Fifo } from '../../base/fifo.js'
+import { JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
+import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
+import {
+  type CpgConnection,
+  type CpgListener,
+  type CpgMembershipChange,
+  CpgPartial,
+  type CpgPartialType,
+} from '../../engine/services/cpg/types.js'
+import type { RingIdentity } from '../../engine/totem/types.js'
+import { RingReader, RingWriter } from '../ipc/ring-buffer.js'
+import {
+  ANSWERED,
+  CHANNEL_WORDS,
+  ChannelWord,
+  channelLayoutOf,
+  EventKind,
+  encodeAddresses,
+  encodeNodeIds,
+  HASTY,
+  MAX_RECORD_BYTES,
+  QUIET,
+  RequestKind,
+  type SharedMemory,
+} from './mailbox.js'
+
+/** What a member of this process may leave untaken before its membership ends, besides its channel's ring. */
+export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
+/** Accounted for each queued event besides its bytes. */
+const QUEUED_EVENT_OVERHEAD = 128
+/** What members send while the token is here surely leaves with it up to this length, headers included. */
+const LEAVING_BYTES_MAX = 640
+const HEADERS_BYTES = 200
+
+export interface CpgConnector {
+  connect(listener: CpgListener): CpgConnection
+}
+
+interface QueuedEvent {
+  readonly kind: number
+  readonly a: number
+  readonly b: number
+  readonly c: number
+  readonly bytes: Uint8Array
+}
+
+/** An answer to the oldest messages that have none. */
+interface SendAnswer {
+  readonly messages: number
+  readonly unknown: readonly number[]
+}
+
+const EMPTY = new Uint8Array(0)
+
+/** In the packet that leaves next, if that is certain. */
+interface LeavingRoom {
+  bytes: number
+}
+
+class LocalMember implements CpgListener {
+  readonly #control: Int32Array
+  readonly #doubtfulNodes: Uint32Array
+  readonly #requests: RingReader
+  readonly #events: RingWriter
+  readonly #connection: CpgConnection
+  readonly #maxQueuedBytes: number
+  readonly #nodeId: number
+  readonly #leaving: LeavingRoom
+  readonly #queue = new Fifo<QueuedEvent>()
+  #queuedBytes = 0
+  readonly #answers = new Fifo<SendAnswer>()
+  /** How far the event at the front of the queue has been written. */
+  #written = 0
+  #pid = 0
+  /** The membership is over: no request is performed and nothing more is told, but what is queued still goes out. */
+  #ended = false
+  #closed = false
+  /** Something has changed that the user's side wants to know. */
+  changed = false
+  /** Among it is a message of its own that has come back, or word that all nodes have one. */
+  isAnswered = false
+
+  constructor(cpg: CpgConnector, nodeId: number, memory: SharedMemory, maxQueuedBytes: number, leaving: LeavingRoom) {
+    const layout = channelLayoutOf(memory)
+    this.#control = new Int32Array(memory, 0, CHANNEL_WORDS)
+    this.#doubtfulNodes = new Uint32Array(memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
+    this.#requests = new RingReader(memory, layout.requestRing, layout.ringDataBytes, MAX_RECORD_BYTES)
+    this.#events = new RingWriter(memory, layout.eventRing, layout.ringDataBytes)
+    this.#maxQueuedBytes = maxQueuedBytes
+    this.#nodeId = nodeId
+    this.#leaving = leaving
+    this.#connection = cpg.connect(this)
+  }
+
+  /** The membership is over and the service is to be told that nobody listens. */
+  get ended(): boolean {
+    return this.#ended && !this.#closed
+  }
+
+  /** Nothing remains to be done for this member. */
+  get finished(): boolean {
+    return this.#closed && this.#queue.length === 0
+  }
+
+  /** Performs what can be performed. False when the service asks to try again later. */
+  service(): boolean {
+    if (Atomics.load(this.#control, ChannelWord.ABANDONED) !== 0) {
+      this.#ended = true
+      this.#queue.clear()
+    }
+    this.#flush()
+    this.#writeAnswers()
+    if (this.#ended) {
+      this.close()
+      return true
+    }
+    let accepted = true
+    while (!this.#ended && Atomics.load(this.#control, ChannelWord.FAILED) === 0 && this.#requests.peek()) {
+      const code = this.#perform()
+      if (code === CsError.TRY_AGAIN || code === CsError.BUSY) {
+        accepted = false
+        break
+      }
+      const isSent = code === CsError.OK && this.#requests.kind === RequestKind.MCAST
+      this.#leaving.bytes -= HEADERS_BYTES + this.#requests.len
+      const isLeaving = isSent && this.#requests.a === HASTY && this.#leaving.bytes >= 0
+      const isQuiet = isSent && this.#requests.b === QUIET && !isLeaving
+      this.#requests.consume()
+      if (code !== CsError.OK) {
+        Atomics.store(this.#control, ChannelWord.FAILED_AT, this.#control[ChannelWord.COMPLETED]!)
+        Atomics.store(this.#control, ChannelWord.FAILED, code)
+      }
+      if (isLeaving) {
+        Atomics.store(this.#control, ChannelWord.LEAVING, (this.#control[ChannelWord.COMPLETED]! + 1) | 0)
+        this.isAnswered = true
+      }
+      Atomics.add(this.#control, ChannelWord.COMPLETED, 1)
+      if (!isQuiet) this.changed = true
+    }
+    if (Atomics.exchange(this.#control, ChannelWord.REQUEST_SPACE_WANTED, 0) !== 0) this.changed = true
+    return accepted
+  }
+
+  /** The last touch of a finished member's channel. */
+  release(): void {
+    Atomics.store(this.#control, ChannelWord.RELEASED, 1)
+  }
+
+  /** Ends the membership if it has not ended; the others see reason PROCDOWN. */
+  close(): void {
+    this.#ended = true
+    if (this.#closed) return
+    this.#closed = true
+    this.#connection.close()
+    Atomics.store(this.#control, ChannelWord.ENDED, 1)
+    this.changed = true
+  }
+
+  deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (nodeId === this.#nodeId && pid === this.#pid) this.isAnswered = true
+    this.#tell(EventKind.DELIVER, nodeId, pid, 0, buf, off, len)
+  }
+
+  deliverPartial(
+    nodeId: number,
+    pid: number,
+    type: CpgPartialType,
+    total: number,
+    buf: Uint8Array,
+    off: number,
+    len: number,
+  ): void {
+    const kind =
+      type === CpgPartial.FIRST
+        ? EventKind.PARTIAL_FIRST
+        : type === CpgPartial.LAST
+          ? EventKind.PARTIAL_LAST
+          : EventKind.PARTIAL_CONTINUED
+    this.#tell(kind, nodeId, pid, total, buf, off, len)
+  }
+
+  membershipChanged(change: CpgMembershipChange): void {
+    const { members, left, joined } = change
+    const bytes = encodeAddresses(members, left, joined)
+    this.#tell(EventKind.MEMBERSHIP, members.length, left.length, joined.length, bytes, 0, bytes.length)
+    // The end of one's own membership is the end of the stream. The connection is closed later, not under the service's
+    // feet.
+    if (left.some(address => address.nodeId === this.#nodeId && address.pid === this.#pid)) this.#ended = true
+  }
+
+  ringChanged(ring: RingIdentity, members: readonly number[]): void {
+    const bytes = encodeNodeIds(members)
+    const high = Math.floor(ring.seq / 0x1_0000_0000)
+    this.#tell(EventKind.RING, ring.nodeId, ring.seq >>> 0, high, bytes, 0, bytes.length)
+  }
+
+  uncertain(nodes: readonly number[]): void {
+    const bytes = encodeNodeIds(nodes)
+    this.#tell(EventKind.UNCERTAIN, 0, 0, 0, bytes, 0, bytes.length)
+  }
+
+  torn(): void {
+    this.#tell(EventKind.TORN, 0, 0, 0, EMPTY, 0, 0)
+  }
+
+  sendsAnswered(messages: number, unknown: readonly number[]): void {
+    this.isAnswered = true
+    this.#answers.push({ messages, unknown })
+    this.#writeAnswers()
+  }
+
+  #writeAnswers(): void {
+    for (let answer = this.#answers.peek(); answer !== undefined; answer = this.#answers.peek()) {
+      if (Atomics.load(this.#control, ChannelWord.DOUBTFUL) !== 0) return
+      const { messages, unknown } = answer
+      if (unknown.length > 0) {
+        this.#doubtfulNodes.set(unknown)
+        Atomics.store(this.#control, ChannelWord.DOUBTFUL_NODES, unknown.length)
+        Atomics.store(this.#control, ChannelWord.DOUBTFUL_AT, this.#control[ChannelWord.ANSWERED]!)
+        Atomics.store(this.#control, ChannelWord.DOUBTFUL, messages)
+      }
+      Atomics.add(this.#control, ChannelWord.ANSWERED, messages)
+      this.#answers.shift()
+      this.changed = true
+    }
+  }
+
+  #perform(): CsErrorCode {
+    const { buf, off, len, a, b } = this.#requests
+    switch (this.#requests.kind) {
+      case RequestKind.JOIN:
+        this.#pid = a
+        if ((b & JOIN_SAFELY) !== 0) this.#connection.deliverSafely()
+        return this.#connection.join(buf.slice(off, off + len), a, b & ~JOIN_SAFELY)
+      case RequestKind.LEAVE:
+        return this.#connection.leave(buf.slice(off, off + len), a)
+      case RequestKind.MCAST:
+        return this.#connection.mcast(buf, off, len, a === ANSWERED)
+      case RequestKind.PARTIAL:
+        return this.#connection.mcastPartial((a & ~ANSWERED) as CpgPartialType, b, buf, off, len, (a & ANSWERED) !== 0)
+      default:
+        return CsError.INVALID_PARAM
+    }
+  }
+
+  #tell(kind: number, a: number, b: number, c: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#ended) return
+    this.changed = true
+    if (this.#queue.length === 0) {
+      const written = this.#events.write(kind, a, b, c, buf, off, len, 0)
+      if (written === len) return
+      this.#written = Math.max(written, 0)
+    }
+    this.#queuedBytes += len + QUEUED_EVENT_OVERHEAD
+    if (this.#queuedBytes > this.#maxQueuedBytes) {
+      // Readers accept the short message although a longer one is unfinished before it.
+      this.#ended = true
+      this.#queue.clear()
+      this.#written = 0
+      this.#queue.push({ kind: EventKind.DISCONNECTED, a: 0, b: 0, c: 0, bytes: EMPTY })
+    } else this.#queue.push({ kind, a, b, c, bytes: buf.slice(off, off + len) })
+    this.#flush()
+  }
+
+  /** Moves queued events to the ring, and leaves word that there are more when it is full. */
+  #flush(): void {
+    if (this.#queue.length === 0) return
+    this.#moveQueued()
+    if (this.#queue.length === 0) return
+    // The user's side may have read everything since: look again after leaving word, or both sides sleep.
+    Atomics.store(this.#control, ChannelWord.EVENT_SPACE_WANTED, 1)
+    this.#moveQueued()
+  }
+
+  #moveQueued(): void {
+    for (;;) {
+      const event = this.#queue.peek()
+      if (event === undefined) return
+      const { kind, a, b, c, bytes } = event
+      const written = this.#events.write(kind, a, b, c, bytes, 0, bytes.length, this.#written)
+      if (written < 0) return
+      this.changed = true
+      this.#written = written
+      if (written < bytes.length) return
+      this.#queue.shift()
+      this.#queuedBytes -= bytes.length + QUEUED_EVENT_OVERHEAD
+      this.#written = 0
+    }
+  }
+}
+
+export interface LocalMembersOptions {
+  readonly cpg: CpgConnector
+  readonly nodeId: number
+  /** Wakes the user's thread if it does not know already. */
+  readonly ringUser: () => void
+  readonly maxQueuedBytes?: number
+}
+
+export class LocalMembers {
+  readonly #options: LocalMembersOptions
+  readonly #maxQueuedBytes: number
+  #members: LocalMember[] = []
+  /** Whom to serve first: whoever comes first gets the room that the ring's queue has left. */
+  #turn = 0
+  #blocked = false
+  readonly #leaving: LeavingRoom = { bytes: 0 }
+
+  constructor(options: LocalMembersOptions) {
+    this.#options = options
+    this.#maxQueuedBytes = options.maxQueuedBytes ?? DEFAULT_MAX_QUEUED_BYTES
+  }
+
+  get count(): number {
+    return this.#members.length
+  }
+
+  /** To be called when the node has worked: performs what had to wait, and rings the user's side if there is news. */
+  worked(): void {
+    if (this.#blocked || this.#members.some(member => member.ended)) this.service()
+    else this.notify()
+  }
+
+  add(memory: SharedMemory): void {
+    const { cpg, nodeId } = this.#options
+    this.#members.push(new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving))
+    this.service()
+  }
+
+  /**
+   * Serves every member; to be called when the executive is rung, and when what was refused may succeed now. `leaves`:
+   * the token is here, and nothing else is on its way. Returns whether members have had answers.
+   */
+  service(leaves = false): boolean {
+    const members = this.#members
+    this.#blocked = false
+    this.#leaving.bytes = leaves ? LEAVING_BYTES_MAX : 0
+    let finished = false
+    this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length
+    for (let i = 0; i < members.length; i++) {
+      const member = members[(this.#turn + i) % members.length]!
+      if (!member.service()) this.#blocked = true
+      finished ||= member.finished
+    }
+    const isAnswered = this.notify()
+    if (finished) {
+      for (const member of members) if (member.finished) member.release()
+      this.#members = members.filter(member => !member.finished)
+    }
+    return isAnswered
+  }
+
+  /**
+   * Rings the user's side if anything has changed since the last time. Once per turn. Returns whether members have had
+   * answers.
+   */
+  notify(): boolean {
+    let changed = false
+    let isAnswered = false
+    for (const member of this.#members) {
+      changed ||= member.changed
+      isAnswered ||= member.isAnswered
+      member.changed = false
+      member.isAnswered = false
+    }
+    if (changed) this.#options.ringUser()
+    return isAnswered
+  }
+
+  closeAll(): void {
+    for (const member of this.#members) member.close()
+  }
+}

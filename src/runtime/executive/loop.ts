@@ -1,0 +1,237 @@
+// The real loop: one thread that waits in epoll, reads the ring's sockets, lets the node work and sends what came of
+// it, all synchronously. It drives one node, whose network is the transport. Whatever else the executive listens to
+// (wake-ups from other threads, IPC) is added as a descriptor with a handler. It knows nothing of what the messages
+// mean.
+
+import type { LogSink } from '../../base/log-types.js'
+import { EPOLL_WAIT_MAX_MS, EventPoll } from '../../base/sys/epoll.js'
+import type { SysError } from '../../base/sys/errno.js'
+import { clearEventFd, openEventFd } from '../../base/sys/eventfd.js'
+import { Epoll } from '../../base/sys/layout.js'
+import { lockMemory } from '../../base/sys/thread.js'
+import { closeFd } from '../../base/sys/thread-fd.js'
+import type { DrivenNode, NodeOutput } from '../../engine/node/types.js'
+import type { DriverOptions } from '../net/driver.js'
+import type { TransportConfig } from '../net/transport.js'
+import { KnetTransport } from './transport/knet.js'
+import { PlainTransport } from './transport/plain.js'
+import { type RingsParts, RingsTransport } from './transport/rings.js'
+import type { FdHandler, RingTransport, TransportHost } from './transport/transport.js'
+
+/** At least this often Node gets a turn: promises, weak references and messages of its own wait for it. */
+const YIELD_INTERVAL_MS = 100
+const SLEEP_MAX_MS = 250
+/** Expirations per turn: a ring of one works by expirations alone and must not keep the sockets waiting. */
+const EXPIRATIONS_PER_TURN = 16
+
+export interface RingLoopOptions extends DriverOptions {
+  /** One counter in shared memory that moves on every turn, for whoever watches this thread. */
+  readonly heartbeat?: Int32Array
+  /** With the transport `rings`. */
+  readonly rings?: RingsParts
+  /** How long `run` lets the thread sleep when nothing is due, ms; 250 when left out. */
+  readonly sleepMaxMs?: number
+}
+
+/** Something that works in the loop beside the node, a bounded amount every turn. */
+export interface LoopWorker {
+  /** After the descriptors and the node. True when it did something. */
+  work(now: number): boolean
+  /**
+   * When it wants to work again at the latest; in the past when work is pending, Infinity when only a descriptor can
+   * bring any.
+   */
+  nextDeadline(): number
+  /** Before the loop sleeps: may wait some microseconds for work, and do it. True when it did something. */
+  linger?(clock: () => number): boolean
+  /** True when there is work that no descriptor has reported yet. */
+  readonly isWanted?: boolean
+}
+
+export class RingLoop implements TransportHost {
+  readonly output: NodeOutput
+  readonly transport: RingTransport
+  readonly log: LogSink
+  /** The time that the node is told. */
+  readonly clock: () => number
+  readonly #options: RingLoopOptions
+  readonly #poll = new EventPoll()
+  readonly #handlers = new Map<number, FdHandler>()
+  readonly #tags = new Map<number, number>()
+  readonly #wakers = new Set<number>()
+  #workers: readonly LoopWorker[] = []
+  readonly #heartbeat: Int32Array
+  #nextTag = 1
+  #node: DrivenNode | undefined
+  #closed = false
+
+  constructor(options: RingLoopOptions) {
+    const { transport, log } = options
+    this.#options = options
+    this.log = log
+    this.clock = options.clock ?? (() => performance.now())
+    this.#heartbeat = options.heartbeat ?? new Int32Array(1)
+    this.transport = this.#createTransport(transport)
+    this.output = {
+      network: this.transport,
+      persistRingSequence: seq => options.ringId.write(seq),
+      shutdownRequested: options.shutdownRequested,
+      log,
+    }
+  }
+
+  /** The node to drive. The first turn after this starts it, or tries to. */
+  attach(node: DrivenNode): void {
+    this.#node = node
+    this.transport.attach(node, this.#options.ringId.sequence)
+  }
+
+  /** Listens to a further descriptor (level-triggered; `Epoll.IN` and so on). */
+  addFd(fd: number, events: number, handler: FdHandler): void {
+    const tag = this.#nextTag++
+    this.#poll.add(fd, events, tag)
+    this.#tags.set(fd, tag)
+    this.#handlers.set(tag, handler)
+  }
+
+  modifyFd(fd: number, events: number): void {
+    const tag = this.#tags.get(fd)
+    if (tag === undefined) throw new RangeError(`descriptor ${fd} was not added`)
+    this.#poll.modify(fd, events, tag)
+  }
+
+  /** To be called before the descriptor is closed. */
+  removeFd(fd: number): void {
+    const tag = this.#tags.get(fd)
+    if (tag === undefined) return
+    this.#poll.remove(fd)
+    this.#tags.delete(fd)
+    this.#handlers.delete(tag)
+  }
+
+  /** A descriptor by which other threads wake this loop (`signalEventFd`); `handler` runs in the loop. */
+  addWaker(handler: (now: number) => void): number {
+    const fd = openEventFd()
+    this.#wakers.add(fd)
+    this.addFd(fd, Epoll.IN, now => {
+      clearEventFd(fd)
+      handler(now)
+    })
+    return fd
+  }
+
+  addWorker(worker: LoopWorker): void {
+    this.#workers = [...this.#workers, worker]
+  }
+
+  /**
+   * One turn: waits for at most `maxWaitMs` (never over EPOLL_WAIT_MAX_MS), then does what there is to do, a bounded
+   * amount of it. False when it found nothing. Throws when the ring cannot be reached or its state cannot be kept.
+   */
+  turn(maxWaitMs: number): boolean {
+    const node = this.#node
+    if (node === undefined) throw new Error('no node attached')
+    Atomics.add(this.#heartbeat, 0, 1)
+    let began = this.clock()
+    if (this.transport.nextDeadline() <= began) {
+      this.transport.expire(began)
+      // Pings carry their time, and would wait here for as long as the loop does.
+      this.transport.flush()
+      began = this.clock()
+    }
+    let waitMs = this.#waitMs(node, began, maxWaitMs)
+    if (waitMs > 0 && this.#linger()) waitMs = 0
+    const ready = this.#poll.wait(waitMs)
+    const now = this.clock()
+    for (let i = 0; i < ready; i++) {
+      const handler = this.#handlers.get(this.#poll.tagAt(i))
+      // An earlier handler of this turn may have taken this descriptor away.
+      if (handler !== undefined) handler(now, this.#poll.eventsAt(i))
+    }
+    let worked = this.#expire(node) || ready > 0
+    for (const worker of this.#workers) if (worker.work(now)) worked = true
+    this.transport.flush()
+    return worked
+  }
+
+  /** Turns until `shouldStop` says so, letting Node work in between. Rejects with what a turn threw. */
+  run(shouldStop: () => boolean): Promise<void> {
+    const { sleepMaxMs = SLEEP_MAX_MS } = this.#options
+    return new Promise((resolve, reject) => {
+      const slice = () => {
+        try {
+          const until = this.clock() + YIELD_INTERVAL_MS
+          for (;;) {
+            if (shouldStop() || this.#closed) return resolve()
+            const worked = this.turn(sleepMaxMs)
+            if (!worked || this.clock() >= until) break
+          }
+          setImmediate(slice)
+        } catch (error) {
+          reject(error)
+        }
+      }
+      slice()
+    })
+  }
+
+  /** Lets the node multicast its leave message, at once. */
+  leave(): void {
+    this.#node?.leave(this.clock())
+    this.transport.flush()
+  }
+
+  /** Keeps the memory through which datagrams pass from being paged out; undefined, or why that is not allowed. */
+  lockMemory(): SysError | undefined {
+    for (const arena of this.transport.arenas) {
+      const refused = lockMemory(arena)
+      if (refused !== undefined) return refused
+    }
+    return undefined
+  }
+
+  /** Gives back every descriptor. Nothing may be called afterwards. */
+  close(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.transport.close()
+    for (const fd of this.#wakers) closeFd(fd)
+    this.#poll.close()
+  }
+
+  #createTransport(config: TransportConfig): RingTransport {
+    if (config.transport === 'knet') return new KnetTransport(config, this)
+    if (config.transport !== 'rings') return new PlainTransport(config, this)
+    const { rings } = this.#options
+    if (rings === undefined) throw new TypeError('redundant rings need the addresses that the node knows')
+    return new RingsTransport(config, rings, this)
+  }
+
+  #waitMs(node: DrivenNode, now: number, maxWaitMs: number): number {
+    let until = Math.min(node.nextDeadline(), this.transport.nextDeadline())
+    for (const worker of this.#workers) until = Math.min(until, worker.nextDeadline())
+    // Whole milliseconds, rounded up: waking early would only mean to wait again.
+    return Math.min(Math.ceil(until - now), maxWaitMs, EPOLL_WAIT_MAX_MS)
+  }
+
+  #linger(): boolean {
+    let worked = false
+    for (const worker of this.#workers) if (worker.linger?.(this.clock) === true) worked = true
+    return worked
+  }
+
+  #isWanted(): boolean {
+    for (const worker of this.#workers) if (worker.isWanted === true) return true
+    return false
+  }
+
+  #expire(node: DrivenNode): boolean {
+    let i = 0
+    for (; i < EXPIRATIONS_PER_TURN; i++) {
+      const now = this.clock()
+      if (node.nextDeadline() > now || (i > 0 && this.#isWanted())) break
+      node.expire(now)
+    }
+    return i > 0
+  }
+}

@@ -1,0 +1,178 @@
+// The memory between a member of a group (the user's thread) and the executive that runs the ring: a page of control
+// words, a ring of requests, a ring of events. Both sides read the layout off this file; nothing here acts.
+//
+//   0      control words (below)
+//   64     nodes that may lack messages (DOUBTFUL)
+//   1600   request ring   user -> executive    JOIN, LEAVE, MCAST, PARTIAL
+//   ...    event ring     executive -> user    DELIVER, PARTIAL_*, MEMBERSHIP, RING, DISCONNECTED
+//
+// Each request is performed once, in order; COMPLETED counts them. When one fails, FAILED holds its code and the
+// executive waits until the user's side has set it back to zero. Answers to safe sends work the same way, so that they
+// come even while nobody reads events: ANSWERED counts them, DOUBTFUL has those that some nodes may lack.
+
+import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
+import type { CpgAddress, CpgReasonCode } from '../../engine/services/cpg/types.js'
+import { MAX_RING_BYTES, ringBytes } from '../ipc/ring-buffer.js'
+
+export type SharedMemory = ArrayBuffer | SharedArrayBuffer
+
+const CONTROL_BYTES = 64
+export const CHANNEL_WORDS = CONTROL_BYTES / 4
+const NODES_BYTES = PROCESSOR_COUNT_MAX * 4
+
+export const ChannelWord = {
+  /** Requests performed, modulo 2^32. */
+  COMPLETED: 0,
+  /**
+   * Result code of the request that failed last, 0 when the user's side has seen it. Set before COMPLETED counts it.
+   */
+  FAILED: 1,
+  /** Which request that was: the value of COMPLETED before it. */
+  FAILED_AT: 5,
+  /** Set by the user's side when the request ring was full: it wants to be woken when there is room. */
+  REQUEST_SPACE_WANTED: 2,
+  /** Set by the executive when the event ring was full. */
+  EVENT_SPACE_WANTED: 3,
+  /** The user's side is done with the channel; the executive closes the connection. */
+  ABANDONED: 4,
+  /** The membership is over and its connection closed; events may remain. */
+  ENDED: 6,
+  /** The executive will not touch the channel again: its memory can serve another member. */
+  RELEASED: 7,
+  /** Messages sent as ANSWERED that have their answer, modulo 2^32: every node has them, or they are doubtful. */
+  ANSWERED: 8,
+  /**
+   * Of those, how many some nodes may lack, 0 when the user's side has seen it. Set before ANSWERED counts them. While
+   * it is set, nothing else is answered.
+   */
+  DOUBTFUL: 9,
+  /** Which these are: the value of ANSWERED before them. */
+  DOUBTFUL_AT: 10,
+  /** The number of those nodes. */
+  DOUBTFUL_NODES: 11,
+  /** COMPLETED after the last message sent as HASTY that leaves at once. Set before COMPLETED counts it. */
+  LEAVING: 12,
+} as const
+
+/** Added to `a` of MCAST and PARTIAL: the sender wants to know when every node has the message. */
+export const ANSWERED = 0x100
+
+/** In place of that: the sender wants to know if the message leaves at once, and so has its place in the order. */
+export const HASTY = 0x200
+
+/** The sender is not woken when the ring has accepted the message: it hears of that with the next event. */
+export const QUIET = 1
+
+/** Requests: a, b, c and bytes. */
+export const RequestKind = {
+  /** a: pid, b: flags, JOIN_SAFELY among them; bytes: group name. */
+  JOIN: 1,
+  /** a: pid; bytes: group name. */
+  LEAVE: 2,
+  /** a: 0, ANSWERED or HASTY; b: 0 or QUIET; bytes: the message. */
+  MCAST: 3,
+  /** a: place of the piece (CpgPartial), perhaps ANSWERED; b: length of the whole; bytes: the piece. */
+  PARTIAL: 4,
+} as const
+
+/** Events: a, b, c and bytes. */
+export const EventKind = {
+  /** a: node id, b: pid; bytes: the message. */
+  DELIVER: 1,
+  /** a: node id, b: pid, c: length of the whole message; bytes: a piece of it. */
+  PARTIAL_FIRST: 2,
+  PARTIAL_CONTINUED: 3,
+  PARTIAL_LAST: 4,
+  /** a, b, c: how many members, left, joined; bytes: 12 per entry, node id, pid, reason. */
+  MEMBERSHIP: 5,
+  /** a: the ring's node id, b and c: low and high half of its sequence number; bytes: 4 per member. */
+  RING: 6,
+  /** The executive has ended the membership, because events were not taken. The last event. */
+  DISCONNECTED: 7,
+  /** Safe delivery: other nodes may lack what follows, up to the next RING; bytes: 4 per node that comes along. */
+  UNCERTAIN: 8,
+  /** After UNCERTAIN: earlier messages may be missing from here on. */
+  TORN: 9,
+} as const
+
+/** Longest request or event; the service's own limit on messages is below it. */
+export const MAX_RECORD_BYTES = 2 << 20
+
+/** A quarter of each ring travels in one piece; four pieces of ordinary size keep both sides busy. */
+export const DEFAULT_CHANNEL_RING_BYTES = 1 << 20
+
+export interface ChannelLayout {
+  /** PROCESSOR_COUNT_MAX node ids. */
+  readonly doubtfulNodes: number
+  readonly requestRing: number
+  readonly eventRing: number
+  readonly ringDataBytes: number
+  readonly totalBytes: number
+}
+
+export function channelLayout(ringDataBytes: number): ChannelLayout {
+  const doubtfulNodes = CONTROL_BYTES
+  const requestRing = doubtfulNodes + NODES_BYTES
+  const eventRing = requestRing + ringBytes(ringDataBytes)
+  return { doubtfulNodes, requestRing, eventRing, ringDataBytes, totalBytes: eventRing + ringBytes(ringDataBytes) }
+}
+
+/** The layout of a channel that the other side has made. */
+export function channelLayoutOf(memory: SharedMemory): ChannelLayout {
+  for (let size = 1024; size <= MAX_RING_BYTES; size *= 2) {
+    const layout = channelLayout(size)
+    if (layout.totalBytes === memory.byteLength) return layout
+  }
+  throw new RangeError(`a channel of ${memory.byteLength} bytes`)
+}
+
+const ADDRESS_BYTES = 12
+
+export function encodeAddresses(
+  members: readonly CpgAddress[],
+  left: readonly CpgAddress[],
+  joined: readonly CpgAddress[],
+): Uint8Array {
+  const bytes = new Uint8Array((members.length + left.length + joined.length) * ADDRESS_BYTES)
+  const view = new DataView(bytes.buffer)
+  let at = 0
+  for (const list of [members, left, joined]) {
+    for (const address of list) {
+      view.setUint32(at, address.nodeId, true)
+      view.setUint32(at + 4, address.pid, true)
+      view.setUint32(at + 8, address.reason, true)
+      at += ADDRESS_BYTES
+    }
+  }
+  return bytes
+}
+
+export function decodeAddresses(buf: Uint8Array, off: number, index: number, count: number): CpgAddress[] {
+  const view = new DataView(buf.buffer, buf.byteOffset)
+  const addresses: CpgAddress[] = []
+  for (let i = 0; i < count; i++) {
+    const at = off + (index + i) * ADDRESS_BYTES
+    addresses.push({
+      nodeId: view.getUint32(at, true),
+      pid: view.getUint32(at + 4, true),
+      reason: view.getUint32(at + 8, true) as CpgReasonCode,
+    })
+  }
+  return addresses
+}
+
+export function encodeNodeIds(nodeIds: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(nodeIds.length * 4)
+  const view = new DataView(bytes.buffer)
+  nodeIds.forEach((nodeId, i) => {
+    view.setUint32(i * 4, nodeId, true)
+  })
+  return bytes
+}
+
+export function decodeNodeIds(buf: Uint8Array, off: number, len: number): number[] {
+  const view = new DataView(buf.buffer, buf.byteOffset)
+  const nodeIds: number[] = []
+  for (let at = 0; at + 4 <= len; at += 4) nodeIds.push(view.getUint32(off + at, true))
+  return nodeIds
+}

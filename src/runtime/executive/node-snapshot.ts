@@ -1,0 +1,118 @@
+// The state of the running node as plain data for the main thread. In: the node, its transport, the programs that are
+// served. Out: a snapshot. Runs in the executive, between two turns: it reads counters and copies short lists.
+
+import {
+  SHARED_COUNTS,
+  SHARED_COUNTS_LAST_S,
+  SHARED_TIME_KEY,
+  type SharedCounts,
+  sharedCountKey,
+} from '../../base/wire/shared-counts.js'
+import { readText } from '../../base/wire/text.js'
+import { whyClearText } from '../../engine/config/clear-text.js'
+import type { ClusterNode } from '../../engine/node/node.js'
+import { CpgIteration } from '../../engine/services/cpg/iteration.js'
+import type { IntervalHistogram } from '../observe/interval-histogram.js'
+import type { FormingRing } from '../observe/membership-record.js'
+import type { NodeSnapshot } from '../observe/snapshot.js'
+import type { RingTransport } from './transport/transport.js'
+
+export interface SnapshotSources {
+  readonly node: ClusterNode
+  readonly transport: RingTransport
+  readonly intervals: IntervalHistogram
+  readonly delays: IntervalHistogram
+  /** Connected programs of this host. */
+  readonly programs: number
+  readonly forming: FormingRing | undefined
+  /** Time of day, ms. */
+  readonly time: number
+}
+
+export function takeSnapshot({
+  node,
+  transport,
+  intervals,
+  delays,
+  programs,
+  forming,
+  time,
+}: SnapshotSources): NodeSnapshot {
+  const { ring, map, membership, quorum, votequorum } = node
+  const state = votequorum?.state
+  const votesOf = (nodeId: number) => state?.votesOf(nodeId) ?? 0
+  return {
+    time: Math.round(time),
+    nodeId: node.nodeId,
+    clusterName: map.getString('totem.cluster_name') ?? '',
+    clearText: whyClearText(name => map.getString(`totem.${name}`)),
+    ring: { nodeId: membership.ring.nodeId, seq: membership.ring.seq },
+    state: ring.state,
+    synchronised: ring.state === 'operational' && membership.synchronised,
+    forming,
+    members: [...membership.members],
+    nodes: listedNodes(node).map(({ nodeId, name }) => ({
+      nodeId,
+      name,
+      addresses: [...transport.addressesOf(nodeId)],
+      member: membership.members.includes(nodeId),
+      votes: votesOf(nodeId),
+    })),
+    totem: { ...ring.stats },
+    token: {
+      meanIntervalMs: ring.meanTokenIntervalMs,
+      rotationMs: ring.tokenRotationMs,
+      timeoutMs: ring.tokenTimeoutMs,
+      counts: [...intervals.counts],
+      sumMs: intervals.sumMs,
+    },
+    delay: { counts: [...delays.counts], sumMs: delays.sumMs },
+    queueFree: Math.max(0, ring.available()),
+    transport: {
+      receivedBytes: transport.stats.receivedBytes,
+      sentBytes: transport.stats.sentBytes,
+      sendFailures: transport.stats.sendFailures,
+    },
+    links: transport.readings().map(({ shownLoss, ...link }) => ({ ...link, loss: shownLoss })),
+    rings: transport.rings(),
+    quorum: {
+      quorate: quorum.view.quorate,
+      expected: state?.us.expected ?? 0,
+      highestExpected: state?.highestExpected ?? 0,
+      total: state?.totalVotes(false) ?? 0,
+      needed: state?.quorum ?? 0,
+    },
+    groups: groupsOf(node),
+    programs,
+    shared: sharedCounts(node, time),
+    heapBytes: process.memoryUsage().heapUsed,
+  }
+}
+
+/** The list of the configuration; without one, the members. */
+function listedNodes({ map, membership }: ClusterNode): { nodeId: number; name: string }[] {
+  const listed = map.keys('nodelist.node.').flatMap(key => {
+    if (!key.endsWith('.nodeid')) return []
+    const nodeId = map.getNumber(key, 'u32')
+    return nodeId === undefined ? [] : [{ nodeId, name: map.getString(key.replace(/nodeid$/, 'name')) ?? '' }]
+  })
+  return listed.length > 0
+    ? listed.sort((a, b) => a.nodeId - b.nodeId)
+    : membership.members.map(nodeId => ({ nodeId, name: '' }))
+}
+
+function groupsOf({ cpg }: ClusterNode): { name: string; members: number }[] {
+  const counts = new Map<string, number>()
+  for (const { group } of cpg.iterate(CpgIteration.ALL)) {
+    const name = readText(group, 0, group.length)
+    counts.set(name, (counts.get(name) ?? 0) + 1)
+  }
+  return [...counts].map(([name, members]) => ({ name, members }))
+}
+
+function sharedCounts({ map }: ClusterNode, timeMs: number): SharedCounts | undefined {
+  const told = map.getNumber(SHARED_TIME_KEY, 'u32')
+  if (told === undefined || Math.abs(timeMs / 1000 - told) > SHARED_COUNTS_LAST_S) return undefined
+  const counts = SHARED_COUNTS.map(name => [name, map.getNumber(sharedCountKey(name), 'u32') ?? 0])
+  return Object.fromEntries(counts) as SharedCounts
+}

@@ -1,0 +1,317 @@
+// What changes a running executive: orders of administrators, a file read again, values that programs write into the
+// map (spec: services 6 and 7.5, config 13). In: calls of the configuration service, changes of the map, answers
+// of the main thread. Out: other members, timers and log settings; questions to the main thread. Never waits for an
+// answer.
+
+import type { LogSink } from '../../base/log-types.js'
+import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
+import { type TuningFacts, tune } from '../../engine/config/tuning.js'
+import { RELOAD_TOTEM_KEY } from '../../engine/services/cfg/reload.js'
+import type {
+  CfgHost,
+  LinkStatusSource,
+  MapEntry,
+  PacketKeys,
+  ValidConfiguration,
+} from '../../engine/services/cfg/types.js'
+import type { LiveMap } from '../../engine/services/cmap/live-map.js'
+import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
+import type { TransportMember } from '../net/transport.js'
+import { EXPLAIN_FILE_TOTEM } from '../observe/keys.js'
+import type { Order } from '../observe/membership-record.js'
+import type { LoopWorker } from './loop.js'
+import { cryptoObstacle, knetObstacle, listedLinks, mapOf, protocolOf } from './reload-obstacles.js'
+import type { RingView } from './transport/plain-status.js'
+import type { RingTransport } from './transport/transport.js'
+
+const TOTEM_PREFIX = 'totem.'
+const LOGGING_PREFIX = 'logging.'
+/** The C daemon's reason why a link cannot change. */
+const RECREATE =
+  'Cannot configure new interface definitions: To reconfigure an interface it must be deleted and recreated. A working interface needs to be available to corosync at all times'
+
+/**
+ * How long those that are no longer listed are still heard, in ms, while this node has something to say about it: with
+ * them cut off the ring breaks, and what waits for the token would wait for the next ring. A few rotations of a slow
+ * ring.
+ */
+const PARTING_MS = 250
+
+/** What is asked of the main thread. */
+export interface MainThread {
+  /** The configuration file; the answer goes to `CfgService.configurationRead`. */
+  readConfiguration(): void
+  /** The log files; the answer goes to `CfgService.logFilesReopened`. */
+  reopenLogFiles(): void
+  /** All keys below `logging.`, which have changed. */
+  loggingChanged(entries: readonly MapEntry[]): void
+  /** The node shall leave in order. */
+  leaveWanted(reason: string): void
+  /** The node shall be gone. */
+  killed(reason: string): void
+}
+
+/** What this needs of the transport. */
+export type ReconfiguredTransport = Pick<
+  RingTransport,
+  'holdInput' | 'setMembers' | 'tune' | 'linkStatus' | 'loadSecurity' | 'activateSecurity' | 'cleanUpSecurity'
+>
+
+/** What this needs of the node. */
+export interface ReconfiguredNode {
+  readonly ring: RingView
+  readonly layer: { readonly sent: boolean }
+  setTotemParameters(now: number, parameters: TotemParameters): void
+}
+
+export interface ReconfigurationOptions {
+  readonly map: LiveMap
+  readonly transport: ReconfiguredTransport
+  /** The time that the node is told. */
+  readonly clock: () => number
+  readonly log: LogSink
+  readonly facts: TuningFacts
+  /** Every configured node at the start. */
+  readonly members: readonly TransportMember[]
+  /** How packets are sealed at the start. */
+  readonly keys?: PacketKeys | undefined
+  readonly main: MainThread
+  /** What explains that a node goes. */
+  readonly ordered: (order: Order) => void
+}
+
+interface Parting {
+  /** The listed nodes that the transport has now, beside the removed ones. */
+  readonly present: readonly TransportMember[]
+  /** All listed nodes. */
+  readonly members: readonly TransportMember[]
+  readonly until: number
+}
+
+export class Reconfiguration implements CfgHost, LoopWorker {
+  readonly links: LinkStatusSource
+  readonly #options: ReconfigurationOptions
+  #node: ReconfiguredNode | undefined
+  /** Every configured node, with its addresses. */
+  #members: ReadonlyMap<number, readonly string[]>
+  /** Those that are not in it are to be cut off; undefined while nobody is. */
+  #parting: Parting | undefined
+  /** Of packets; those loaded last. */
+  #keys: PacketKeys | undefined
+  /** 1 or 2 in turn, as the C daemon counts them in its log. */
+  #keysIndex = 1
+  #loggingTold: string
+  /** Of the totem section, before programs change the map. */
+  #fileNumbers: Readonly<Record<string, number>>
+  #loggingChanged = false
+
+  constructor(options: ReconfigurationOptions) {
+    const { transport, map } = options
+    this.#options = options
+    this.#keys = options.keys
+    this.#members = new Map(options.members.map(member => [member.nodeId, member.addresses]))
+    this.links = transport.linkStatus(() => this.#attached.ring)
+    this.#loggingTold = JSON.stringify(this.#logging())
+    this.#fileNumbers = this.#totemNumbers()
+    map.track(TOTEM_PREFIX, () => this.#retune(), { prefix: true })
+    map.track(LOGGING_PREFIX, () => this.#logChanges(), { prefix: true })
+    map.track(RELOAD_TOTEM_KEY, () => {
+      this.#retune()
+      this.#logChanges()
+    })
+  }
+
+  /** The node, once it is made. */
+  attach(node: ReconfiguredNode): void {
+    this.#node = node
+  }
+
+  defineStats(stats: StatsMap): void {
+    stats.define(EXPLAIN_FILE_TOTEM, () => ({ type: 'str', value: JSON.stringify(this.#fileNumbers) }))
+  }
+
+  killed(reason: string): void {
+    this.#options.main.killed(reason)
+  }
+
+  othersKilled(nodeId: number, by: number): void {
+    this.#options.ordered({ kind: 'killed', nodeId, by })
+  }
+
+  shutdown(reason: string): void {
+    this.#options.main.leaveWanted(reason)
+  }
+
+  readConfiguration(): void {
+    this.#options.transport.holdInput()
+    this.#options.main.readConfiguration()
+  }
+
+  reopenLogFiles(): void {
+    this.#options.main.reopenLogFiles()
+  }
+
+  refuses(configuration: ValidConfiguration): string | undefined {
+    const { map, facts } = this.#options
+    const { crypto } = configuration
+    return (
+      this.#changedLink(configuration) ??
+      knetObstacle(map, configuration, facts) ??
+      (crypto === undefined || sameKeys(crypto, this.#keys) ? undefined : cryptoObstacle(crypto))
+    )
+  }
+
+  /** A node keeps the address of a link as long as it has that link, and the link its protocol. */
+  #changedLink(configuration: ValidConfiguration): string | undefined {
+    const { log, map, facts } = this.#options
+    let refused: string | undefined
+    const next = mapOf(configuration)
+    const links = listedLinks(next)
+    for (const link of facts.transport === 'knet' ? listedLinks(map) : []) {
+      if (!links.includes(link) || protocolOf(map, link) === protocolOf(next, link)) continue
+      log('error', 'TOTEM', `New config has different knet transport for link ${link}. Internal value was NOT changed.`)
+      refused = RECREATE
+    }
+    for (const { nodeId, addresses } of configuration.nodes) {
+      for (const [link, before] of (this.#members.get(nodeId) ?? []).entries()) {
+        const after = addresses[link] ?? ''
+        if (before === after || before === '' || after === '') continue
+        const change = `addr changed from ${before} to ${after}`
+        const problem = `new config has different address for link ${link} (${change})`
+        log('error', 'TOTEM', `${problem}. Internal value was NOT changed.`)
+        refused = RECREATE
+      }
+    }
+    return refused
+  }
+
+  /** Timers follow when the flag falls. */
+  apply(configuration: ValidConfiguration): void {
+    const { transport, clock, map, facts, ordered } = this.#options
+    this.#fileNumbers = this.#totemNumbers()
+    const members = configuration.nodes
+    // Without a list membership is open: nodes are learned as they join.
+    if (members.length === 0) return
+    const before = this.#members
+    this.#members = new Map(members.map(member => [member.nodeId, member.addresses]))
+    const leaving = [...before].filter(([nodeId]) => !this.#members.has(nodeId))
+    for (const [nodeId] of leaving) ordered({ kind: 'removed', nodeId })
+    // New nodes are reached at the ports of this file.
+    const tuning = tune(map, facts)
+    if (tuning.ok) transport.tune(tuning)
+    // A transport has room for one full ring. If old and new nodes exceed it, the new ones wait until the old are gone.
+    const fits = members.length + leaving.length <= PROCESSOR_COUNT_MAX
+    const present = fits ? members : members.filter(({ nodeId }) => before.has(nodeId))
+    transport.setMembers([...present, ...leaving.map(([nodeId, addresses]) => ({ nodeId, addresses }))])
+    if (leaving.length > 0) this.#parting = { present, members, until: clock() + PARTING_MS }
+    else this.#parting = undefined
+  }
+
+  loadCrypto({ crypto }: ValidConfiguration): boolean {
+    const { transport, log } = this.#options
+    if (sameKeys(crypto, this.#keys)) return false
+    transport.loadSecurity(crypto)
+    this.#keys = crypto
+    this.#keysIndex = 3 - this.#keysIndex
+    const { model, cipher, hash } = crypto ?? CLEAR
+    log('info', 'TOTEM', `kronosnet crypto reconfigured on index ${this.#keysIndex}: ${model}/${cipher}/${hash}`)
+    return true
+  }
+
+  activateCrypto(): void {
+    this.#options.transport.activateSecurity()
+  }
+
+  cleanUpCrypto(): void {
+    this.#options.transport.cleanUpSecurity()
+  }
+
+  work(now: number): boolean {
+    const parted = this.#part(now)
+    return this.#tellLogging() || parted
+  }
+
+  nextDeadline(): number {
+    if (this.#loggingChanged) return Number.NEGATIVE_INFINITY
+    return this.#parting?.until ?? Number.POSITIVE_INFINITY
+  }
+
+  #part(now: number): boolean {
+    const parting = this.#parting
+    if (parting === undefined || (now < parting.until && !this.#attached.layer.sent)) return false
+    this.#parting = undefined
+    const { transport } = this.#options
+    // Two steps, because knet reuses the paths of removed nodes only in the next call.
+    if (parting.present.length < parting.members.length) transport.setMembers(parting.present)
+    transport.setMembers(parting.members)
+    return true
+  }
+
+  /** Once per turn, however many keys a program writes. */
+  #tellLogging(): boolean {
+    if (!this.#loggingChanged) return false
+    this.#loggingChanged = false
+    const entries = this.#logging()
+    const told = JSON.stringify(entries)
+    if (told === this.#loggingTold) return false
+    this.#loggingTold = told
+    this.#options.main.loggingChanged(entries)
+    return true
+  }
+
+  /** The map is being changed as a whole: nothing is taken from it before that is done. */
+  get #reloading(): boolean {
+    return this.#options.map.getNumber(RELOAD_TOTEM_KEY, 'u8') === 1
+  }
+
+  #retune(): void {
+    if (this.#reloading) return
+    const { map, log, facts, transport, clock } = this.#options
+    const tuning = tune(map, facts)
+    if (!tuning.ok) {
+      log('error', 'TOTEM', tuning.problem)
+      return
+    }
+    for (const [key, value] of tuning.published) map.set(key, value)
+    transport.tune(tuning)
+    this.#attached.setTotemParameters(clock(), tuning.totem)
+  }
+
+  #totemNumbers(): Record<string, number> {
+    const { map } = this.#options
+    return Object.fromEntries(
+      map.keys(TOTEM_PREFIX).flatMap(key => {
+        const value = map.getNumber(key, 'u32')
+        return value === undefined ? [] : [[key.slice(TOTEM_PREFIX.length), value]]
+      }),
+    )
+  }
+
+  #logChanges(): void {
+    if (!this.#reloading) this.#loggingChanged = true
+  }
+
+  #logging(): MapEntry[] {
+    const { map } = this.#options
+    return map.keys(LOGGING_PREFIX).flatMap(key => {
+      const value = map.get(key)
+      // Other types than texts count as missing.
+      return value?.type === 'str' ? [{ key, value }] : []
+    })
+  }
+
+  get #attached(): ReconfiguredNode {
+    if (this.#node === undefined) throw new Error('no node attached')
+    return this.#node
+  }
+}
+
+/** What the log calls packets without keys. */
+const CLEAR = { model: 'nss', cipher: 'none', hash: 'none' } as const
+
+function sameKeys(a: PacketKeys | undefined, b: PacketKeys | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  const named = a.model === b.model && a.cipher === b.cipher && a.hash === b.hash
+  return named && a.key.length === b.key.length && a.key.every((byte, i) => byte === b.key[i])
+}

@@ -1,0 +1,135 @@
+// What an executive is made from: plain values that travel to a worker thread, read off a configuration. In: the
+// configuration of the file. Out: the node's and the transport's parameters. Decides nothing by itself.
+
+import { createGeneration3 } from '../../base/wire/generation3.js'
+import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
+import type { ConfigMap, MapValue } from '../../engine/config/map.js'
+import type { TuningFacts } from '../../engine/config/tuning.js'
+import type { Configuration, LegacyWireConfiguration, SchedulingConfiguration } from '../../engine/config/types.js'
+import { KNET_LINKS_MAX } from '../../engine/knet/types.js'
+import type { NodeConfig } from '../../engine/node/types.js'
+import { LiveMap } from '../../engine/services/cmap/live-map.js'
+import type { TotemParameters } from '../../engine/totem/parameters.js'
+import type { IpcTransport } from '../ipc/types.js'
+import type { LogFilterState } from '../log/filter.js'
+import type { RingIdStore } from '../net/driver.js'
+import { knetSettings, type TransportConfig } from '../net/transport.js'
+import { createRingsGeneration, ringsTransportConfig } from './legacy-setup.js'
+import { RingIdFile } from './ring-id-file.js'
+
+export interface ExecutiveSetup {
+  readonly nodeId: number
+  readonly memberNodeIds: readonly number[]
+  /** The configuration map at start. */
+  readonly map: readonly (readonly [string, MapValue])[]
+  readonly totem: TotemParameters
+  /** What timers depend on besides the map. */
+  readonly tuning: TuningFacts
+  readonly transport: TransportConfig
+  /** Only with the wire generations 1.4 and 2.4. */
+  readonly legacyWire?: LegacyWireConfiguration | undefined
+  /** Where the ring id is kept; undefined for nowhere. */
+  readonly stateDir: string | undefined
+  readonly logFilter: LogFilterState
+  /** The daemon's: realtime scheduling, locked memory. The library leaves the thread as it is. */
+  readonly scheduling?: SchedulingConfiguration
+  /** The daemon's: programs of this host are served. */
+  readonly ipc?: IpcSetup
+  /** What a member in this process may leave untaken, in bytes. */
+  readonly maxQueuedBytes?: number
+}
+
+export interface IpcSetup {
+  readonly transport: IpcTransport
+  /** In front of the names of services. */
+  readonly prefix: string
+}
+
+export function executiveSetup(
+  configuration: Configuration,
+  logFilter: LogFilterState,
+  more: Pick<ExecutiveSetup, 'scheduling' | 'maxQueuedBytes' | 'ipc'> & { readonly stateDir: string | undefined },
+): ExecutiveSetup {
+  const { nodeId, members, legacy, transport } = configuration
+  return {
+    nodeId,
+    memberNodeIds: members.map(member => member.nodeId),
+    map: mapEntries(configuration.map),
+    totem: configuration.totem,
+    tuning: {
+      transport,
+      family: configuration.family,
+      netMtu: configuration.netMtu,
+      defaults: configuration.defaults,
+      legacy,
+    },
+    transport: transportConfig(configuration),
+    legacyWire: configuration.legacyWire,
+    logFilter,
+    ...more,
+  }
+}
+
+function transportConfig(configuration: Configuration): TransportConfig {
+  const { nodeId, wire, legacyWire, transport, legacy, knet, crypto, links } = configuration
+  const members = configuration.members.map(({ nodeId, addresses }) => ({ nodeId, addresses }))
+  const common = { nodeId, members, typeOfService: configuration.ipDscp * 4, offload: configuration.udpOffload }
+  if (wire !== '3' && legacyWire !== undefined) return ringsTransportConfig(configuration, wire, legacyWire, common)
+  if (transport === 'knet') {
+    if (knet === undefined) throw new TypeError('the configuration selects knet, but has no knet settings')
+    const byNumber = Array.from({ length: KNET_LINKS_MAX }, (_, number) => links.find(link => link.number === number))
+    const parameters = byNumber.map(link => link?.knet)
+    return {
+      ...common,
+      transport,
+      ports: byNumber.map(link => link?.mcastPort ?? 0),
+      linkMode: knet.linkMode,
+      settings: knetSettings(parameters, knet, configuration.blockUnlistedIps),
+      ...(knet.compression === undefined ? {} : { compression: knet.compression }),
+      ...(crypto === undefined ? {} : { crypto }),
+    }
+  }
+  const group = configuration.broadcast ? BROADCAST_ADDRESS : configuration.mcastAddress
+  return {
+    ...common,
+    transport,
+    bindAddress: configuration.bindAddress,
+    bindExact: !legacy,
+    port: configuration.mcastPort,
+    ...(transport === 'udp' && group !== undefined ? { group } : {}),
+    ttl: configuration.ttl,
+    blockUnlistedIps: configuration.blockUnlistedIps,
+    downcheckMs: configuration.totem.downcheckMs,
+  }
+}
+
+/** A map as plain data, which can go to another thread. */
+export function mapEntries(map: ConfigMap): [string, MapValue][] {
+  return map.keys().flatMap(key => {
+    const value = map.get(key)
+    return value === undefined ? [] : [[key, value] as [string, MapValue]]
+  })
+}
+
+/** The live map of a node that starts with these entries. */
+export function liveMap(entries: readonly (readonly [string, MapValue])[]): LiveMap {
+  const map = new LiveMap()
+  for (const [key, value] of entries) map.set(key, value)
+  return map
+}
+
+export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
+  const { nodeId, memberNodeIds, totem, transport } = setup
+  const clearHighBit = setup.map.some(([key, { value }]) => key === 'totem.clear_node_high_bit' && value === 'yes')
+  const wire = transport.transport === 'rings' ? createRingsGeneration(transport, clearHighBit) : createGeneration3()
+  return { nodeId, memberNodeIds, totem, wire }
+}
+
+/** A node that remembers nothing counts its rings from the time of day: ids grow from life to life all the same. */
+const SEQUENCE_PER_SECOND = 4
+
+export function openRingIdStore(setup: ExecutiveSetup): RingIdStore & { close(): void } {
+  const { stateDir, nodeId, legacyWire } = setup
+  if (stateDir !== undefined) return new RingIdFile(stateDir, legacyWire?.ringIdFile ?? `ringid_${nodeId}`)
+  return { sequence: Math.floor(Date.now() / 1000) * SEQUENCE_PER_SECOND, write() {}, close() {} }
+}

@@ -1,0 +1,88 @@
+// Asks the hosts of other nodes whether they are there, by ICMP echo. A kernel answers also while its daemon is paused.
+// In: node ids. Out: when each host answered last. A socket is opened when it is first needed.
+
+import { randomBytes } from 'node:crypto'
+import { EchoSocket } from '../../../base/sys/echo-socket.js'
+import { SysError } from '../../../base/sys/errno.js'
+import { Epoll } from '../../../base/sys/layout.js'
+import { readU32, writeU32 } from '../../../base/wire/cursor.js'
+import { parseIp } from '../../../engine/config/ip.js'
+import { scopeOf } from '../../net/host-addresses.js'
+import type { TransportHost } from './transport.js'
+
+/** A request holds random bytes that tell it from those of other programs, then the node id. */
+const MARK_BYTES = 8
+const DATA_BYTES = MARK_BYTES + 4
+
+export class HostEcho {
+  readonly #host: TransportHost
+  readonly #ownNodeId: number
+  readonly #addressesOf: (nodeId: number) => readonly string[]
+  /** Null where this process may not open one. */
+  readonly #sockets = new Map<4 | 6, EchoSocket | null>()
+  /** Of the nodes that were asked. */
+  readonly #answeredAt = new Map<number, number>()
+  #data: Uint8Array | undefined
+
+  constructor(host: TransportHost, ownNodeId: number, addressesOf: (nodeId: number) => readonly string[]) {
+    this.#host = host
+    this.#ownNodeId = ownNodeId
+    this.#addressesOf = addressesOf
+  }
+
+  /** At every address of the node. */
+  ask(nodeId: number): void {
+    this.#data ??= randomBytes(DATA_BYTES)
+    writeU32(this.#data, MARK_BYTES, nodeId, true)
+    const own = this.#addressesOf(this.#ownNodeId)
+    for (const [link, text] of this.#addressesOf(nodeId).entries()) {
+      const address = parseIp(text)
+      if (address === undefined) continue
+      this.#answeredAt.set(nodeId, this.answeredAt(nodeId))
+      this.#socket(address.family)?.send(address.bytes, scopeOf(own[link] ?? ''), this.#data)
+    }
+  }
+
+  answeredAt(nodeId: number): number {
+    return this.#answeredAt.get(nodeId) ?? Number.NEGATIVE_INFINITY
+  }
+
+  close(): void {
+    for (const socket of this.#sockets.values()) socket?.close()
+    this.#sockets.clear()
+  }
+
+  #socket(family: 4 | 6): EchoSocket | null {
+    let socket = this.#sockets.get(family)
+    if (socket === undefined) {
+      socket = this.#open(family)
+      this.#sockets.set(family, socket)
+    }
+    return socket
+  }
+
+  #open(family: 4 | 6): EchoSocket | null {
+    try {
+      const socket = new EchoSocket(family)
+      this.#host.addFd(socket.fd, Epoll.IN, now => this.#read(socket, now))
+      return socket
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error
+      this.#host.log(
+        'warning',
+        'TOTEM',
+        `Cannot send ICMP echo requests (${error.message}), so totem.remove_silent_hosts also removes paused daemons. ` +
+          'Give this process CAP_NET_RAW, or add its group to net.ipv4.ping_group_range.',
+      )
+      return null
+    }
+  }
+
+  #read(socket: EchoSocket, now: number): void {
+    for (const data of socket.replies()) {
+      if (data.length !== DATA_BYTES || data.some((byte, i) => i < MARK_BYTES && byte !== this.#data?.[i])) continue
+      const nodeId = readU32(data, MARK_BYTES, true)
+      if (this.#answeredAt.has(nodeId)) this.#answeredAt.set(nodeId, now)
+    }
+  }
+}

@@ -1,0 +1,40 @@
+// The interfaces of this host, for transports that are bound to some of them. In: notifications of the kernel. Out:
+// lists of addresses, and whether there is a new one to look at.
+
+import { SysError } from '../../../base/sys/errno.js'
+import { Epoll } from '../../../base/sys/layout.js'
+import { type InterfaceAddress, InterfaceMonitor } from '../../../base/sys/netlink.js'
+import type { TransportHost } from './transport.js'
+
+export class InterfaceWatch {
+  /** Something changed since `list` was called last. */
+  changed = true
+  readonly #host: TransportHost
+  readonly #monitor = new InterfaceMonitor()
+  #last: readonly InterfaceAddress[] | undefined
+
+  constructor(host: TransportHost) {
+    this.#host = host
+    host.addFd(this.#monitor.fd, Epoll.IN, () => {
+      this.#monitor.drain()
+      this.changed = true
+    })
+  }
+
+  /** As they were last, when the kernel refuses the list: links are looked at again soon. */
+  list(): readonly InterfaceAddress[] {
+    this.changed = false
+    try {
+      this.#last = this.#monitor.list()
+    } catch (error) {
+      if (!(error instanceof SysError) || this.#last === undefined) throw error
+      this.#host.log('warning', 'TOTEM', `Cannot list the network interfaces: ${error.message}`)
+    }
+    return this.#last
+  }
+
+  close(): void {
+    this.#host.removeFd(this.#monitor.fd)
+    this.#monitor.close()
+  }
+}

@@ -1,0 +1,76 @@
+// What the kernel says of paths: hosts without a listener, routes that are gone, packets that are too large (spec: knet
+// 7.4). In: sockets that report errors, sends that failed. Out: one piece of news per path, for when the endpoint is
+// not in the middle of something.
+
+import { Errno } from '../../../base/sys/errno.js'
+import { ERRORS_PER_TURN, ErrorQueue } from '../../../base/sys/error-queue.js'
+import type { KnetEndpointApi } from '../../../engine/knet/types.js'
+import type { KnetPaths } from '../../net/knet-paths.js'
+
+/** News of a path: it leads nowhere; anything else is its MTU. */
+const NO_ROUTE = -1
+
+export class KnetErrors {
+  readonly #paths: KnetPaths
+  readonly #linksOf: (fd: number) => readonly number[]
+  readonly #queue = new ErrorQueue()
+  readonly #news = new Map<number, number>()
+  /** Paths at whose end nobody listens, once for each refusal: they count when they repeat. */
+  readonly #refused: number[] = []
+  #localMtu = 0
+
+  /** `linksOf`: the links that use a socket. */
+  constructor(paths: KnetPaths, linksOf: (fd: number) => readonly number[]) {
+    this.#paths = paths
+    this.#linksOf = linksOf
+  }
+
+  get hasNews(): boolean {
+    return this.#news.size > 0 || this.#refused.length > 0
+  }
+
+  /** Takes what a socket has to say of datagrams sent earlier; false when it has nothing of that kind. */
+  take(fd: number): boolean {
+    const queue = this.#queue
+    let earlier = false
+    for (let i = 0; i < ERRORS_PER_TURN && queue.next(fd); i++) {
+      if (queue.local) {
+        this.#localMtu = queue.mtu
+        continue
+      }
+      earlier = true
+      const path = this.#paths.leadingTo(queue.destination.bytes, this.#linksOf(fd))
+      if (path === undefined) continue
+      if (queue.isRefusal) this.#refused.push(path)
+      else if (queue.errno !== Errno.EMSGSIZE) this.#news.set(path, NO_ROUTE)
+      // Not every router says what would pass. The next look at the path finds that out.
+      else if (queue.mtu > 0) this.#news.set(path, queue.mtu)
+    }
+    return earlier
+  }
+
+  /** The MTU that the kernel named last when it refused a datagram itself; 0 for none. */
+  takeLocalMtu(): number {
+    const mtu = this.#localMtu
+    this.#localMtu = 0
+    return mtu
+  }
+
+  sendFailed(path: number, errno: number): void {
+    if (errno === Errno.EMSGSIZE) {
+      const mtu = this.takeLocalMtu()
+      if (mtu > 0) this.#news.set(path, mtu)
+    } else if (errno === Errno.ENETUNREACH || errno === Errno.EHOSTUNREACH || errno === Errno.ENETDOWN) {
+      this.#news.set(path, NO_ROUTE)
+    }
+  }
+
+  tell(now: number, endpoint: KnetEndpointApi): void {
+    for (const [path, mtu] of this.#news) {
+      if (mtu === NO_ROUTE) endpoint.pathRefused(now, path, 'no-route')
+      else endpoint.pathShrunk(now, path, mtu)
+    }
+    this.#news.clear()
+    for (const path of this.#refused.splice(0)) endpoint.pathRefused(now, path, 'unreachable')
+  }
+}

@@ -1,0 +1,96 @@
+// The way in of knet on real sockets: takes what waits, takes joined datagrams apart, and hands each to the endpoint
+// with the text of its source. Who may send what is the endpoint's business.
+
+import { ReceiveBatch } from '../../../base/sys/datagrams.js'
+import { Errno } from '../../../base/sys/errno.js'
+import { Epoll } from '../../../base/sys/layout.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
+import { isDeathNotice } from '../../../base/wire/death-notice.js'
+import type { KnetEndpointApi } from '../../../engine/knet/types.js'
+import { SourceTexts } from '../../net/source-texts.js'
+import type { TransportStats } from '../../net/stats.js'
+import type { KnetErrors } from './knet-errors.js'
+import type { TransportHost } from './transport.js'
+
+/** Messages taken per system call; each may hold up to 64 datagrams. */
+const BATCH_MESSAGES = 16
+/** Calls per readable socket and turn, so that other links and other work get their share. */
+const ROUNDS_PER_TURN = 4
+
+export interface KnetReceiverOptions {
+  readonly endpoint: Pick<KnetEndpointApi, 'receive'>
+  readonly errors: KnetErrors
+  readonly stats: TransportStats
+  readonly host: TransportHost
+  /** Death notices are not knet packets: their sender has no key. */
+  readonly deathNotice: (now: number, buf: Uint8Array, off: number) => void
+  /** Nothing more is to be read now. */
+  readonly holding: () => boolean
+}
+
+export class KnetReceiver {
+  readonly #options: KnetReceiverOptions
+  readonly #batch = new ReceiveBatch(BATCH_MESSAGES)
+  readonly #sources = new SourceTexts()
+
+  constructor(options: KnetReceiverOptions) {
+    this.#options = options
+  }
+
+  /** Memory that the way in touches at every turn. */
+  get arena(): NativeMemory {
+    return this.#batch.slab
+  }
+
+  /** Reads the socket whenever something waits there, until the loop is told to forget it. */
+  listen(fd: number): void {
+    const { host, errors } = this.#options
+    host.addFd(fd, Epoll.IN, (_now, events) => {
+      if ((events & Epoll.ERR) !== 0) errors.take(fd)
+      this.read(fd, ROUNDS_PER_TURN)
+    })
+  }
+
+  /** At most `rounds` system calls. */
+  read(fd: number, rounds: number): void {
+    const { stats, errors, holding } = this.#options
+    const batch = this.#batch
+    for (let round = 0; round < rounds; round++) {
+      stats.receiveCalls++
+      const count = batch.receive(fd)
+      if (count === 0 || count === -Errno.EAGAIN) return
+      // An error of a datagram sent before stands in the way of those received.
+      if (count < 0) errors.take(fd)
+      else this.#hand(count)
+      if ((count >= 0 && count < batch.size) || holding()) return
+    }
+  }
+
+  #hand(count: number): void {
+    const { stats, endpoint, host, deathNotice } = this.#options
+    const batch = this.#batch
+    const { bytes } = batch.slab
+    const now = host.clock()
+    for (let i = 0; i < count; i++) {
+      const length = batch.length(i)
+      if (batch.truncated(i)) {
+        stats.truncated++
+        continue
+      }
+      if (length === 0) {
+        stats.empty++
+        continue
+      }
+      const from = this.#sources.of(batch.sources.bytes, batch.sourceOffset(i))
+      const segment = batch.segmentOf(i) || length
+      const start = batch.offset(i)
+      for (let at = 0; at < length; at += segment) {
+        const size = Math.min(length - at, segment)
+        stats.receivedDatagrams++
+        stats.receivedBytes += size
+        if (isDeathNotice(bytes, start + at, size)) deathNotice(now, bytes, start + at)
+        else endpoint.receive(now, bytes, start + at, size, from)
+      }
+    }
+  }
+}

@@ -1,0 +1,174 @@
+// The sockets of knet: one for each address and port of this node, shared by the links that have both in common (spec:
+// knet 6.1). In: the near ends of paths. Out: bound sockets, at once or when they can be had. Says in the log what is
+// wrong.
+
+import type { LogSink } from '../../../base/log-types.js'
+import { SysError } from '../../../base/sys/errno.js'
+import { SocketOption } from '../../../base/sys/layout.js'
+import { UdpSocket } from '../../../base/sys/socket.js'
+import { parseIp } from '../../../engine/config/ip.js'
+import { KNET_PATHS_MAX, type LocalEnd } from '../../net/knet-paths.js'
+import { RECEIVE_BUFFER_BYTES, TOKEN_PRIORITY } from '../../net/transport.js'
+
+/** An address that is taken, by a daemon that is still ending perhaps, is tried again this often. */
+const OPEN_PAUSE_MS = 1000
+/** IPTOS_LOWDELAY */
+const LOW_DELAY = 0x10
+
+export interface KnetSocketsOptions {
+  readonly typeOfService: number
+  readonly offload: boolean
+  readonly log: LogSink
+  readonly opened: (socket: KnetSocket) => void
+  /** To be taken out of the poll; it is closed afterwards. */
+  readonly closing: (socket: KnetSocket) => void
+}
+
+export interface KnetSocket {
+  readonly fd: number
+  /** Numbers of the links that use it. */
+  links: readonly number[]
+}
+
+interface Place {
+  ends: LocalEnd[]
+  socket: UdpSocket | undefined
+  view: KnetSocket | undefined
+  told: boolean
+}
+
+export class KnetSockets {
+  /** Descriptor by path; -1 where there is none. */
+  readonly fds = new Int32Array(KNET_PATHS_MAX).fill(-1)
+  readonly #options: KnetSocketsOptions
+  #places: ReadonlyMap<string, Place> = new Map()
+  #nextTry = Number.POSITIVE_INFINITY
+
+  constructor(options: KnetSocketsOptions) {
+    this.#options = options
+  }
+
+  /** When `arrange` wants to be called again because a socket could not be had. */
+  nextTry(): number {
+    return this.#nextTry
+  }
+
+  /** Datagrams that the receive buffers had no room for. */
+  get dropped(): number {
+    return [...this.#places.values()].reduce((sum, { socket }) => sum + (socket?.dropped ?? 0), 0)
+  }
+
+  get hasUnread(): boolean {
+    return [...this.#places.values()].some(({ socket }) => socket?.hasUnread)
+  }
+
+  /** What is needed from now on. Sockets that still are stay. */
+  arrange(now: number, ends: readonly LocalEnd[]): void {
+    const places = new Map<string, Place>()
+    for (const end of ends) {
+      const key = `${end.address} ${end.port}`
+      let place = places.get(key)
+      if (place === undefined) {
+        place = this.#places.get(key) ?? { ends: [], socket: undefined, view: undefined, told: false }
+        place.ends = []
+        places.set(key, place)
+      }
+      place.ends.push(end)
+    }
+    for (const [key, place] of this.#places) if (!places.has(key)) this.#close(place)
+    this.#places = places
+    this.#openAll(now)
+  }
+
+  /** Tries those that are not open. */
+  #openAll(now: number): void {
+    this.#nextTry = Number.POSITIVE_INFINITY
+    this.fds.fill(-1)
+    for (const place of this.#places.values()) {
+      if (place.socket === undefined) this.#open(place)
+      if (place.socket === undefined) this.#nextTry = now + OPEN_PAUSE_MS
+      else for (const { paths } of place.ends) for (const path of paths) this.fds[path] = place.socket.fd
+      if (place.view !== undefined) place.view.links = linksOf(place)
+    }
+  }
+
+  close(): void {
+    for (const place of this.#places.values()) this.#close(place)
+    this.#places = new Map()
+    this.fds.fill(-1)
+  }
+
+  #open(place: Place): void {
+    const { log, opened } = this.#options
+    const [end] = place.ends
+    if (end === undefined) return
+    const { address, port } = end
+    const where = `link=${linksOf(place).join()} address=${address} port=${port}`
+    try {
+      place.socket = this.#bound(end)
+      place.view = { fd: place.socket.fd, links: linksOf(place) }
+      opened(place.view)
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error
+      this.#close(place)
+      if (!place.told) {
+        const reason = error.message.replace(/^\w+: /, '')
+        log('error', 'TOTEM', `knet_link_set_config failed: ${reason} ${where} retry=${OPEN_PAUSE_MS}ms`)
+      }
+      place.told = true
+      return
+    }
+    if (place.told) log('notice', 'TOTEM', `The socket is open now. ${where}`)
+    place.told = false
+  }
+
+  #close(place: Place): void {
+    if (place.socket === undefined || place.view === undefined) return
+    this.#options.closing(place.view)
+    place.socket.close()
+    place.socket = undefined
+    place.view = undefined
+  }
+
+  #bound({ address, port, scope }: LocalEnd): UdpSocket {
+    const ip = parseIp(address)
+    if (ip === undefined) throw new TypeError(`'${address}' is not a numeric address`)
+    const socket = new UdpSocket(ip.family)
+    try {
+      this.#setOptions(socket)
+      socket.bind(ip.bytes, port, scope)
+    } catch (error) {
+      socket.close()
+      throw error
+    }
+    return socket
+  }
+
+  #setOptions(socket: UdpSocket): void {
+    const { typeOfService, offload, log } = this.#options
+    const { SOL_SOCKET, SOL_IP, SOL_IPV6, SOL_UDP, PMTUDISC_PROBE } = SocketOption
+    const granted = socket.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
+    socket.growSendBuffer(RECEIVE_BUFFER_BYTES)
+    log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${granted}`)
+    socket.keepErrors()
+    if (socket.family === 4) {
+      // The address need not be there yet: links come up when it is.
+      socket.setInt(SOL_IP, SocketOption.IP_FREEBIND, 1)
+      socket.setInt(SOL_IP, SocketOption.IP_MTU_DISCOVER, PMTUDISC_PROBE)
+      socket.trySetInt(SOL_IP, SocketOption.IP_TOS, typeOfService === 0 ? LOW_DELAY : typeOfService)
+    } else {
+      socket.setInt(SOL_IPV6, SocketOption.IPV6_V6ONLY, 1)
+      socket.setInt(SOL_IPV6, SocketOption.IPV6_FREEBIND, 1)
+      socket.setInt(SOL_IPV6, SocketOption.IPV6_MTU_DISCOVER, PMTUDISC_PROBE)
+      socket.setInt(SOL_IPV6, SocketOption.IPV6_DONTFRAG, 1)
+      if (typeOfService !== 0) socket.trySetInt(SOL_IPV6, SocketOption.IPV6_TCLASS, typeOfService)
+    }
+    // Last: the kernel derives a priority from IP_TOS.
+    socket.trySetInt(SOL_SOCKET, SocketOption.SO_PRIORITY, TOKEN_PRIORITY)
+    if (offload) socket.trySetInt(SOL_UDP, SocketOption.UDP_GRO, 1)
+  }
+}
+
+function linksOf(place: Place): number[] {
+  return place.ends.map(end => end.link)
+}

@@ -1,0 +1,156 @@
+// The way out of knet on real sockets: datagrams that the endpoint put together wait in a slab and leave as runs, one
+// system call per run and path. In: datagrams with their paths. Out: datagrams on the sockets of their links, what the
+// kernel says of paths. What the kernel has no room for is sent later; the protocol above recovers from what fails.
+
+import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import type { LogSink } from '../../../base/log-types.js'
+import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../../base/sys/datagrams.js'
+import { Errno } from '../../../base/sys/errno.js'
+import { NativeMemory, sysError } from '../../../base/sys/native.js'
+import type { KnetOutput, ProbeResult, SentKind } from '../../../engine/knet/types.js'
+import type { KnetPaths } from '../../net/knet-paths.js'
+import { SendRuns } from '../../net/send-runs.js'
+import type { TransportStats } from '../../net/stats.js'
+import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
+
+/**
+ * When so much waits it leaves: peers open it while this node seals the next, and the memory stays in the processor's
+ * cache.
+ */
+const WAITING_BYTES = 128 * 1024
+/** That, and a run of datagrams that is not broken off. */
+const SLAB_BYTES = 2 * WAITING_BYTES
+const RUNS_MAX = 1024
+
+export interface KnetTransmitterOptions {
+  readonly paths: KnetPaths
+  /** Holds the socket addresses of `paths`. */
+  readonly sockaddrs: NativeMemory
+  /** Descriptor of the socket of each path; -1 where there is none. */
+  readonly fds: Int32Array
+  readonly offload: boolean
+  readonly stats: TransportStats
+  readonly log: LogSink
+  readonly clock: () => number
+  readonly failures: PathFailures
+}
+
+/** What becomes of sends that fail. */
+export interface PathFailures {
+  /** Takes what the kernel has to say of earlier datagrams; false when it has nothing, so that this very one failed. */
+  takeErrors(fd: number): boolean
+  /** The MTU that the kernel named last when it refused a datagram of this socket; 0 for none. */
+  takeLocalMtu(): number
+  sendFailed(path: number, errno: number, kind: SentKind): void
+  /** The kernel had no room, and the datagram waits. */
+  sendRetried(path: number, kind: SentKind): void
+}
+
+export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
+  readonly bytes: Uint8Array
+  /** Memory that the way out touches at every turn. */
+  readonly arenas: readonly NativeMemory[]
+  readonly #options: KnetTransmitterOptions
+  readonly #runs: SendRuns
+  /** The paths of each run. */
+  readonly #paths: (readonly number[])[] = new Array(RUNS_MAX).fill([])
+  readonly #kinds: SentKind[] = new Array(RUNS_MAX).fill('data')
+  protected readonly sender: QueuedSender
+  readonly #failures: RateLimitedLog
+
+  constructor(options: KnetTransmitterOptions) {
+    super()
+    const { paths, sockaddrs, fds, offload, stats, log, clock, failures } = options
+    const slab = new NativeMemory(SLAB_BYTES + DATAGRAM_SIZE_MAX)
+    this.#options = options
+    this.bytes = slab.bytes
+    this.arenas = [slab]
+    this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
+    this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
+    this.sender = new QueuedSender({
+      sender: new DatagramSender(slab, sockaddrs, paths.lengths),
+      slab: slab.bytes,
+      spare: SLAB_BYTES,
+      fdOf: path => fds[path]!,
+      offload,
+      stats,
+      log,
+      clock,
+      failed: (path, errno, datagrams, kind) => this.#failed(path, errno, datagrams, kind),
+      delayed: (path, kind) => failures.sendRetried(path, kind),
+      mayRetry: fd => failures.takeErrors(fd),
+    })
+  }
+
+  /** Paths or sockets changed. */
+  forget(): void {
+    this.sender.forget()
+  }
+
+  reserve(length: number): number {
+    if (length > DATAGRAM_SIZE_MAX) throw new RangeError(`a datagram of ${length} bytes`)
+    const runs = this.#runs
+    if (!runs.fits(length) || (runs.end >= WAITING_BYTES && !runs.extendsLast(length))) this.flush()
+    return runs.end
+  }
+
+  send(length: number, paths: readonly number[], kind: SentKind): void {
+    const runs = this.#runs
+    const last = runs.count - 1
+    runs.append(length, runs.empty || this.#paths[last] !== paths || this.#kinds[last] !== kind)
+    this.#paths[runs.count - 1] = paths
+    this.#kinds[runs.count - 1] = kind
+  }
+
+  flush(): void {
+    const runs = this.#runs
+    const { sender } = this
+    sender.beginBatch()
+    if (runs.empty) return
+    const { starts, lengths, segments, frames } = runs
+    const { count } = runs
+    for (let r = 0; r < count; r++) {
+      const paths = this.#paths[r]!
+      const start = starts[r]!
+      const length = lengths[r]!
+      const segment = segments[r]!
+      const datagrams = frames[r]!
+      const kind = this.#kinds[r]!
+      // A token goes in the same call as the data before it, and last: by then everybody has those.
+      const joined = runs.takesNext(r) && this.#kinds[r + 1] === kind ? this.#onlyPath(r + 1, paths) : -1
+      for (let i = 0; i < paths.length; i++) {
+        if (paths[i] !== joined) sender.sendRun(paths[i]!, start, length, segment, datagrams, kind)
+      }
+      if (joined >= 0) sender.sendRun(joined, start, length + lengths[++r]!, segment, datagrams + 1, kind)
+    }
+    runs.clear()
+  }
+
+  probe(length: number, path: number): ProbeResult {
+    const { fds, failures } = this.#options
+    const fd = fds[path]!
+    if (fd < 0) return 'failed'
+    failures.takeLocalMtu()
+    // Behind whatever waits, where it was put together; the next datagram may take its place.
+    const errno = this.sender.probe(fd, path, this.#runs.end, length)
+    if (errno === 0) return 'sent'
+    if (errno !== Errno.EMSGSIZE && errno !== Errno.EPERM) return 'failed'
+    return failures.takeLocalMtu() || 'too big'
+  }
+
+  /** The one path of a run if it is among `paths`, or -1. */
+  #onlyPath(run: number, paths: readonly number[]): number {
+    const next = this.#paths[run]!
+    return next.length === 1 && paths.includes(next[0]!) ? next[0]! : -1
+  }
+
+  #failed(path: number, errno: number, datagrams: number, kind: SentKind): void {
+    const { stats, clock, failures } = this.#options
+    stats.sendFailures += datagrams
+    stats.continuousSendFailures++
+    failures.sendFailed(path, errno, kind)
+    const now = clock()
+    if (!this.#failures.ready(now)) return
+    this.#failures.write(now, `sendmsg(knet) failed (non-critical): ${sysError(errno, 'sendmsg').message}`)
+  }
+}

@@ -1,0 +1,384 @@
+// knet on real sockets: an endpoint with its peers, up to eight links to each, and what the kernel says of them (spec:
+// knet 5, 6 and 10). In: packets of the node, readable sockets, members and settings that change. Out: datagrams,
+// packets for the node.
+
+import { NativeMemory } from '../../../base/sys/native.js'
+import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
+import { sameAddress } from '../../../engine/config/addresses.js'
+import type { CryptoConfiguration, KnetConfiguration } from '../../../engine/config/types.js'
+import { KnetEndpoint } from '../../../engine/knet/endpoint.js'
+import type { KnetSettings, PacketCompression, PacketSecurity } from '../../../engine/knet/types.js'
+import type { DrivenNode } from '../../../engine/node/types.js'
+import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
+import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
+import type { LifeSigns } from '../../../engine/totem/types.js'
+import { createCompression } from '../../crypto/compression.js'
+import { createPacketSecurity } from '../../crypto/packet-security.js'
+import { UnavailableAlgorithmError } from '../../crypto/primitives.js'
+import { TransportError } from '../../net/driver.js'
+import { scopeOf } from '../../net/host-addresses.js'
+import { KNET_PATHS_MAX, KnetPaths, type LocalLink } from '../../net/knet-paths.js'
+import type { LinkStateName } from '../../net/link-state.js'
+import { TransportStats } from '../../net/stats.js'
+import { type KnetTransportConfig, knetSettings, type TransportMember } from '../../net/transport.js'
+import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
+import { HostEcho } from './host-echo.js'
+import { KnetErrors } from './knet-errors.js'
+import { KnetReceiver } from './knet-receive.js'
+import { type KnetSocket, KnetSockets } from './knet-sockets.js'
+import { KnetStats } from './knet-stats.js'
+import { KnetStatus } from './knet-status.js'
+import { KnetTransmitter } from './knet-transmit.js'
+import type { ListedRefusal, MeasuredLink, RingTransport, TransportHost, TransportTuning } from './transport.js'
+
+/** Calls to empty a socket after a pause: more than its buffer holds, less than a flood brings. */
+const DISCARD_ROUNDS_MAX = 512
+/**
+ * How long input waits for a configuration, in ms: longer than reading files takes, shorter than links take to go down.
+ */
+const HOLD_MAX_MS = 100
+
+export class KnetTransport implements RingTransport {
+  readonly stats = new TransportStats()
+  /** The sockets may be there or not: the node goes on alone, and finds the others when links come up. */
+  readonly linkState: LinkStateName = 'up'
+  readonly cutsAreMutual = true
+  readonly endpoint: KnetEndpoint
+  readonly signs: LifeSigns = {
+    heardAt: nodeId => this.endpoint.heardAt(nodeId),
+    ping: nodeId => this.endpoint.ping(this.#host.clock(), nodeId),
+    askHost: nodeId => this.#echo.ask(nodeId),
+    hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+    hasUnread: () => this.#sockets.hasUnread,
+  }
+  readonly noticeLinks: NoticeLinks = { ports: () => this.#ports, addressesOf: nodeId => this.addressesOf(nodeId) }
+  readonly #echo: HostEcho
+  readonly #config: KnetTransportConfig
+  readonly #host: TransportHost
+  readonly #paths: KnetPaths
+  readonly #sockets: KnetSockets
+  readonly #transmitter: KnetTransmitter
+  readonly #receiver: KnetReceiver
+  readonly #errors: KnetErrors
+  readonly #open = new Map<number, KnetSocket>()
+  /** Sockets are not read before; Infinity while they are. */
+  #heldUntil = Number.POSITIVE_INFINITY
+  #node: DrivenNode | undefined
+  #ringSequence = 0
+  #started = false
+  #discarding = false
+  #members: readonly TransportMember[]
+  #settings: KnetSettings
+  #ports: readonly number[]
+  #compression: KnetConfiguration['compression']
+  #warned: readonly string[] = []
+  #local: readonly (LocalLink | undefined)[] = []
+  #keys: KnetStats | undefined
+
+  constructor(config: KnetTransportConfig, host: TransportHost) {
+    const { nodeId, linkMode, settings, members, ports, crypto, compression, typeOfService, offload } = config
+    const { log, clock } = host
+    this.#config = config
+    this.#host = host
+    this.#echo = new HostEcho(host, nodeId, other => this.addressesOf(other))
+    this.#members = members
+    this.#settings = settings
+    this.#ports = ports
+    this.#compression = compression
+    log('notice', 'TOTEM', 'Initializing transport (Kronosnet).')
+    const sockaddrs = new NativeMemory(KNET_PATHS_MAX * SOCKADDR_SIZE)
+    this.#paths = new KnetPaths(sockaddrs.bytes)
+    this.#errors = new KnetErrors(this.#paths, fd => this.#open.get(fd)?.links ?? [])
+    this.#sockets = new KnetSockets({
+      typeOfService,
+      offload,
+      log,
+      opened: socket => this.#listen(socket),
+      closing: socket => this.#forget(socket),
+    })
+    this.#transmitter = new KnetTransmitter({
+      paths: this.#paths,
+      sockaddrs,
+      fds: this.#sockets.fds,
+      offload,
+      stats: this.stats,
+      log,
+      clock,
+      failures: {
+        takeErrors: fd => this.#errors.take(fd),
+        takeLocalMtu: () => this.#errors.takeLocalMtu(),
+        sendRetried: (path, kind) => this.endpoint.sendRetried(path, kind),
+        sendFailed: (path, errno, kind) => {
+          this.endpoint.sendFailed(path, kind)
+          this.#errors.sendFailed(path, errno)
+        },
+      },
+    })
+    this.endpoint = new KnetEndpoint({
+      nodeId,
+      linkMode,
+      settings,
+      output: this.#transmitter,
+      upper: {
+        receive: (now, buf, off, len, from) => this.#receive(now, buf, off, len, from),
+        refused: (now, other) => this.#node!.refused?.(now, other),
+      },
+      log,
+      security: this.#firstSecurity(crypto),
+      compression: this.#compressionOf(compression),
+      hostClockMs: Number(process.hrtime.bigint()) / 1e6 - clock(),
+      nanoseconds: () => performance.now() * 1e6,
+    })
+    this.#receiver = new KnetReceiver({
+      endpoint: this.endpoint,
+      errors: this.#errors,
+      stats: this.stats,
+      host,
+      deathNotice: (now, buf, off) => deliverDeathNotice(this.#node!, now, buf, off),
+      holding: () => this.#holding,
+    })
+    log('info', 'TOTEM', 'totemknet initialized')
+  }
+
+  attach(node: DrivenNode, ringSequence: number): void {
+    this.#node = node
+    this.#ringSequence = ringSequence
+  }
+
+  get arenas(): readonly NativeMemory[] {
+    return [...this.#transmitter.arenas, this.#receiver.arena]
+  }
+
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    if (!this.endpoint.unicast(this.#host.clock(), nodeId, buf, off, len)) this.stats.unsentLinkDown++
+  }
+
+  multicast(buf: Uint8Array, off: number, len: number): void {
+    this.endpoint.multicast(this.#host.clock(), buf, off, len)
+  }
+
+  /**
+   * What waits is read all the same, at the next turn, because links live by it; packets for the node are dropped.
+   * Their number is not known before.
+   */
+  discardInput(): number {
+    this.#discarding = true
+    return 0
+  }
+
+  lossReported(): void {
+    this.#transmitter.lossReported()
+  }
+
+  droppedInput(): number {
+    return this.#sockets.dropped
+  }
+
+  flush(): void {
+    this.#transmitter.flush()
+  }
+
+  expire(now: number): void {
+    if (!this.#started) this.#start(now)
+    if (this.#discarding) this.#discard()
+    if (this.#errors.hasNews) this.#errors.tell(now, this.endpoint)
+    if (now >= this.#heldUntil) this.releaseInput()
+    // The interface of a link-local address may be there by now.
+    if (now >= this.#sockets.nextTry()) this.#arrange(now)
+    this.endpoint.expire(now)
+  }
+
+  nextDeadline(): number {
+    if (!this.#started || this.#discarding || this.#errors.hasNews) return Number.NEGATIVE_INFINITY
+    return Math.min(this.endpoint.nextDeadline(), this.#sockets.nextTry(), this.#heldUntil, this.#transmitter.retryAt)
+  }
+
+  setMembers(members: readonly TransportMember[]): void {
+    this.#members = members
+    this.#arrange(this.#host.clock())
+  }
+
+  holdInput(): void {
+    this.#heldUntil = this.#host.clock() + HOLD_MAX_MS
+    for (const fd of this.#open.keys()) this.#host.removeFd(fd)
+  }
+
+  releaseInput(): void {
+    if (!this.#holding) return
+    this.#heldUntil = Number.POSITIVE_INFINITY
+    for (const fd of this.#open.keys()) this.#receiver.listen(fd)
+  }
+
+  get #holding(): boolean {
+    return this.#heldUntil !== Number.POSITIVE_INFINITY
+  }
+
+  tune({ knet, blockUnlistedIps }: TransportTuning): void {
+    if (knet === undefined) return
+    const { log, clock } = this.#host
+    for (const warning of knet.warnings) if (!this.#warned.includes(warning)) log('warning', 'TOTEM', warning)
+    this.#warned = knet.warnings
+    for (const { link, port: old, paths } of this.#paths.ends(this.#local)) {
+      const port = knet.ports[link]
+      if (port === undefined || port === old || port === this.#ports[link] || paths.length === 0) continue
+      const remedy = 'until the link is removed and added again'
+      log(
+        'warning',
+        'TOTEM',
+        `Link ${link} still uses port ${old} to the existing nodes ${remedy}; port ${port} is used for new nodes only`,
+      )
+    }
+    this.#settings = knetSettings(knet.links, knet, blockUnlistedIps)
+    this.#ports = knet.ports
+    this.endpoint.setSettings(clock(), this.#settings)
+    if (JSON.stringify(knet.compression) !== JSON.stringify(this.#compression)) {
+      this.#compression = knet.compression
+      this.endpoint.setCompression(this.#compressionOf(knet.compression))
+    }
+    this.#arrange(clock())
+  }
+
+  loadSecurity(crypto: CryptoConfiguration | undefined): void {
+    this.endpoint.loadSecurity(securityOf(crypto))
+  }
+
+  activateSecurity(): void {
+    this.endpoint.activateSecurity(this.#host.clock())
+  }
+
+  cleanUpSecurity(): void {
+    this.endpoint.cleanUpSecurity(this.#host.clock())
+  }
+
+  addressesOf(nodeId: number): readonly string[] {
+    return this.#members.find(member => member.nodeId === nodeId)?.addresses ?? []
+  }
+
+  linkStatus(): LinkStatusSource {
+    const { nodeId } = this.#config
+    return new KnetStatus({ nodeId, endpoint: this.endpoint, addressesOf: node => this.addressesOf(node) })
+  }
+
+  readings(): MeasuredLink[] {
+    const others = this.endpoint.hosts().filter(host => host.nodeId !== this.#config.nodeId)
+    return others.flatMap(({ nodeId, links: own }) =>
+      own.map(({ link, connected, down, pings, mtu, blackHoleMtu = 0, stats }) => ({
+        nodeId,
+        link,
+        connected,
+        pings,
+        pongs: stats.rx_pong_packets,
+        down,
+        loss: stats.loss_between_outages,
+        shownLoss: stats.loss,
+        latency: stats.latency_ave,
+        mtu,
+        blackHoleMtu,
+      })),
+    )
+  }
+
+  refusals(): ListedRefusal[] {
+    return this.endpoint.refusals.list.map(refusal => {
+      const has = ({ addresses }: TransportMember) => addresses.some(address => sameAddress(address, refusal.from))
+      return { ...refusal, listedAs: this.#members.find(has)?.nodeId }
+    })
+  }
+
+  foreign(now: number, from: string): void {
+    this.endpoint.refusals.note(now, 'version', from, 0)
+  }
+
+  defineStats(stats: StatsMap): void {
+    this.#keys = new KnetStats(stats, this.endpoint)
+  }
+
+  publish(): void {}
+  rings(): undefined {}
+  ringFormed(): void {}
+
+  close(): void {
+    this.#transmitter.finish()
+    this.#sockets.close()
+    this.#echo.close()
+  }
+
+  // ---- members, links, keys --------------------------------------------------------------------------------------
+
+  /** Totem does not wait for links: it begins alone and merges with the others when they can be heard. */
+  #start(now: number): void {
+    this.#started = true
+    this.#arrange(now)
+    this.#node!.start(now, this.#ringSequence)
+  }
+
+  #arrange(now: number): void {
+    // Those that are left out still get what was meant for them.
+    this.#transmitter.flush()
+    const local = this.#localLinks()
+    for (const [link, after] of local.entries()) {
+      const before = this.#local[link]
+      if (after === undefined || before?.address === after.address) continue
+      this.#host.log('info', 'TOTEM', `Configuring link ${link}`)
+      const where = `local addr: ${after.address}, port=${after.port}`
+      this.#host.log('info', 'TOTEM', `Configured link number ${link}: ${where}`)
+    }
+    this.#local = local
+    const others = this.#members.filter(member => member.nodeId !== this.#config.nodeId)
+    const peers = this.#paths.arrange(others, local)
+    this.#sockets.arrange(now, this.#paths.ends(local))
+    this.endpoint.setPeers(now, peers)
+    this.#transmitter.forget()
+    this.#keys?.linksChanged()
+  }
+
+  #localLinks(): (LocalLink | undefined)[] {
+    const own = this.addressesOf(this.#config.nodeId)
+    return this.#settings.links.map((parameters, link) => {
+      const address = own[link] ?? ''
+      if (parameters === undefined || address === '') return undefined
+      return { address, port: this.#ports[link]!, scope: scopeOf(address) }
+    })
+  }
+
+  #firstSecurity(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
+    try {
+      return securityOf(crypto)
+    } catch (error) {
+      if (!(error instanceof UnavailableAlgorithmError)) throw error
+      throw new TransportError(`cannot encrypt packets as configured: ${error.message}`)
+    }
+  }
+
+  /** Packets of peers may be compressed whether or not this node's are. */
+  #compressionOf(compression: KnetConfiguration['compression']): PacketCompression {
+    const { log } = this.#host
+    return createCompression({ model: 'none', level: 0, threshold: 0, ...compression, log })
+  }
+
+  // ---- the way in ------------------------------------------------------------------------------------------------
+
+  #listen(socket: KnetSocket): void {
+    this.#open.set(socket.fd, socket)
+    if (!this.#holding) this.#receiver.listen(socket.fd)
+  }
+
+  #forget(socket: KnetSocket): void {
+    this.#open.delete(socket.fd)
+    this.#host.removeFd(socket.fd)
+  }
+
+  #receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    if (this.#discarding) this.stats.discarded++
+    else this.#node!.receive(now, buf, off, len, from)
+  }
+
+  #discard(): void {
+    for (const fd of this.#open.keys()) this.#receiver.read(fd, DISCARD_ROUNDS_MAX)
+    this.#discarding = false
+  }
+}
+
+function securityOf(crypto: CryptoConfiguration | undefined): PacketSecurity | undefined {
+  return crypto === undefined ? undefined : createPacketSecurity(crypto)
+}

@@ -1,0 +1,312 @@
+// The way in: takes what waits in the ring's sockets, checks where it comes from, takes joined datagrams apart and
+// hands each to the node. With udp a token is acted on only after the multicasts that were sent before it (spec: totem
+// 7.2).
+
+import type { GenerationLog } from '../../../base/generation-log.js'
+import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import { ReceiveBatch } from '../../../base/sys/datagrams.js'
+import { Errno } from '../../../base/sys/errno.js'
+import { Epoll } from '../../../base/sys/layout.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
+import { sockaddrAddressOffset } from '../../../base/sys/sockaddr.js'
+import type { Refusals } from '../../../engine/knet/refusals.js'
+import type { DrivenNode } from '../../../engine/node/types.js'
+import { ADDRESS_PLACES, type AddressBook } from '../../net/members.js'
+import type { TransportStats } from '../../net/stats.js'
+import type { PlainErrors } from './plain-errors.js'
+import type { RingSockets } from './plain-sockets.js'
+import type { TransportHost } from './transport.js'
+
+/** Messages taken per system call; each may hold up to 64 datagrams. */
+const BATCH_MESSAGES = 16
+/** Tokens come one at a time; a few places more for repeated ones. */
+const TOKEN_BATCH_MESSAGES = 4
+/** Calls per readable socket and turn, so that other work gets its share. */
+const ROUNDS_PER_TURN = 4
+/**
+ * Calls to empty the multicast socket before a token, and datagrams: more than a window of messages, less than a flood.
+ */
+const DRAIN_ROUNDS_MAX = 512
+const DRAIN_DATAGRAMS_MAX = 16384
+/** When input is thrown away, this many bytes of each datagram are looked at (none). */
+const DISCARD_SLOT_BYTES = 64
+const DISCARD_MESSAGES = 64
+const DISCARD_ROUNDS_MAX = 1024
+/** So many packets of strangers are noted in this time; a flood of them costs no more than that. */
+const STRANGERS_MAX = 100
+const STRANGERS_MS = 100
+
+/** Who takes the packets that arrive: the node, or what stands between it and its rings. */
+export type DatagramTaker = Pick<DrivenNode, 'receive'>
+
+export interface ReceiverOptions {
+  readonly host: TransportHost
+  readonly book: AddressBook
+  readonly nodeId: number
+  /** Source addresses must be members' (udpu with block_unlisted_ips). */
+  readonly blockUnlisted: boolean
+  /** Addresses are learned from join messages (udp without a nodelist). */
+  readonly learn: boolean
+  readonly stats: TransportStats
+  /** Takes what explains why a node does not join. */
+  readonly refusals: Refusals
+  /** Undefined where the sockets keep no errors. */
+  readonly errors?: PlainErrors | undefined
+}
+
+export class Receiver {
+  /** Looks at packets of unlisted senders, which never reach the node. */
+  generations: GenerationLog | undefined
+  readonly #options: ReceiverOptions
+  #blockUnlisted: boolean
+  readonly #stats: TransportStats
+  readonly #main = new ReceiveBatch(BATCH_MESSAGES)
+  readonly #rejections: RateLimitedLog
+  /** When the last datagram of each member came, by its place in the book. */
+  readonly #heardAt = new Float64Array(ADDRESS_PLACES).fill(Number.NEGATIVE_INFINITY)
+  #tokens: ReceiveBatch | undefined
+  #discards: ReceiveBatch | undefined
+  #taker: DatagramTaker | undefined
+  #sockets: RingSockets | undefined
+  #own: Uint8Array | undefined
+  /** Where handing in stands, so that the rest can be discarded from inside the node. */
+  #handing: ReceiveBatch | undefined
+  #message = 0
+  #messages = 0
+  #offset = 0
+  /** Tokens read that wait for the multicast socket to be emptied. */
+  #waitingTokens = 0
+  #discardings = 0
+  #strangers = 0
+  #strangersUntil = 0
+
+  constructor(options: ReceiverOptions) {
+    this.#options = options
+    this.#blockUnlisted = options.blockUnlisted
+    this.#stats = options.stats
+    this.#rejections = new RateLimitedLog(options.host.log, 'debug', 'TOTEM')
+  }
+
+  /** Memory that the way in touches at every turn. */
+  get arenas(): readonly NativeMemory[] {
+    return this.#tokens === undefined ? [this.#main.slab] : [this.#main.slab, this.#tokens.slab]
+  }
+
+  attach(taker: DatagramTaker): void {
+    this.#taker = taker
+  }
+
+  /** The sockets to read; undefined while the link is down. `own`: the address of this node. */
+  use(sockets: RingSockets | undefined, own: Uint8Array | undefined): void {
+    const { host, errors } = this.#options
+    const before = this.#sockets
+    for (const socket of before === undefined ? [] : [before.token, before.sender, before.group]) {
+      if (socket !== undefined) host.removeFd(socket.fd)
+    }
+    this.#sockets = sockets
+    this.#own = own
+    if (sockets === undefined) return
+    host.addFd(sockets.token.fd, Epoll.IN, (_now, events) => {
+      if ((events & Epoll.ERR) !== 0) errors?.take(sockets.token.fd)
+      this.#readToken()
+    })
+    if (sockets.group === undefined) return
+    this.#tokens ??= new ReceiveBatch(TOKEN_BATCH_MESSAGES)
+    host.addFd(sockets.group.fd, Epoll.IN, () => this.#readGroup())
+    if (errors === undefined) return
+    // Errors share the receive buffer with stray datagrams. Reading also clears an error that found no room there.
+    host.addFd(sockets.sender.fd, Epoll.IN, () => {
+      errors.take(sockets.sender.fd)
+      this.#drop(sockets.sender.fd)
+    })
+  }
+
+  /** When the last datagram from the address of a node came; -Infinity if none has. */
+  heardAt(nodeId: number): number {
+    const member = this.#options.book.get(nodeId)
+    return member === undefined ? Number.NEGATIVE_INFINITY : this.#heardAt[member.place]!
+  }
+
+  blockUnlisted(block: boolean): void {
+    this.#blockUnlisted = block
+  }
+
+  /** The token socket is readable. */
+  #readToken(): void {
+    const sockets = this.#sockets
+    if (sockets === undefined) return
+    if (sockets.group === undefined) {
+      this.#read(sockets.token.fd, ROUNDS_PER_TURN)
+      return
+    }
+    const tokens = this.#tokens!
+    this.#stats.receiveCalls++
+    const count = tokens.receive(sockets.token.fd)
+    if (count <= 0) return
+    const discardings = this.#discardings
+    this.#waitingTokens = count
+    this.#read(sockets.group.fd, DRAIN_ROUNDS_MAX)
+    this.#waitingTokens = 0
+    if (discardings === this.#discardings) this.#hand(tokens, count)
+  }
+
+  /** The multicast socket is readable (udp). */
+  #readGroup(): void {
+    const group = this.#sockets?.group
+    if (group !== undefined) this.#read(group.fd, ROUNDS_PER_TURN)
+  }
+
+  /**
+   * Takes the multicasts that wait. They may have been sent before a token that came another way. With udpu other
+   * packets wait in the same socket, and come too.
+   */
+  drain(): void {
+    const sockets = this.#sockets
+    if (sockets !== undefined) this.#read((sockets.group ?? sockets.token).fd, DRAIN_ROUNDS_MAX)
+  }
+
+  /** Throws away what was read but not handed in, and what the sockets hold; the number of datagrams. */
+  discard(): number {
+    this.#discardings++
+    let count = 0
+    if (this.#handing !== undefined) {
+      const batch = this.#handing
+      count += datagramsIn(batch.length(this.#message) - this.#offset, batch.segmentOf(this.#message))
+      for (let i = this.#message + 1; i < this.#messages; i++) count += datagramsIn(batch.length(i), batch.segmentOf(i))
+    }
+    if (this.#waitingTokens > 0) count += this.#waitingTokens
+    const sockets = this.#sockets
+    if (sockets !== undefined) {
+      count += this.#drop(sockets.token.fd)
+      if (sockets.group !== undefined) count += this.#drop(sockets.group.fd)
+    }
+    this.#stats.discarded += count
+    return count
+  }
+
+  /** The datagram handed in last, which the node has not let go of yet, is a join of that node; 0: a leave message. */
+  joinReceived(nodeId: number): void {
+    const batch = this.#handing
+    if (batch === undefined || nodeId === 0) return
+    const { learn, book, nodeId: own, refusals, host } = this.#options
+    const sources = batch.sources.bytes
+    const off = batch.sourceOffset(this.#message)
+    if (learn) {
+      if (nodeId !== own) book.learn(nodeId, sources, off)
+      return
+    }
+    // A node that joins under the id of another confuses every ring. The C daemon takes its packets, and so do we, but
+    // it is noted.
+    const listed = book.bySource(sources, off)
+    if (listed === undefined || listed.nodeId === nodeId) return
+    refusals.note(host.clock(), nodeId === own ? 'own id' : 'address', listed.address.text, nodeId)
+  }
+
+  #drop(fd: number): number {
+    // Never the batch that is being handed in: the node still looks at its bytes.
+    this.#discards ??= new ReceiveBatch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
+    const batch = this.#discards
+    let dropped = 0
+    for (let round = 0; round < DISCARD_ROUNDS_MAX; round++) {
+      const count = batch.receive(fd)
+      for (let i = 0; i < count; i++) dropped += datagramsIn(batch.length(i), batch.segmentOf(i))
+      if (count === -Errno.EAGAIN || (count >= 0 && count < batch.size)) return dropped
+    }
+    return dropped
+  }
+
+  #read(fd: number, rounds: number): void {
+    const batch = this.#main
+    const discardings = this.#discardings
+    const limit = this.#stats.receivedDatagrams + DRAIN_DATAGRAMS_MAX
+    for (let round = 0; round < rounds; round++) {
+      this.#stats.receiveCalls++
+      const count = batch.receive(fd)
+      if (count === 0 || count === -Errno.EAGAIN) return
+      // An error of a datagram sent before stands in the way of those received.
+      if (count < 0) continue
+      this.#hand(batch, count)
+      if (count < batch.size || discardings !== this.#discardings || this.#sockets === undefined) return
+      if (this.#stats.receivedDatagrams > limit) return
+    }
+  }
+
+  #hand(batch: ReceiveBatch, count: number): void {
+    const now = this.#options.host.clock()
+    const taker = this.#taker!
+    const discardings = this.#discardings
+    this.#messages = count
+    for (let i = 0; i < count; i++) {
+      const from = this.#sourceText(batch, i, now)
+      if (from === undefined) continue
+      const length = batch.length(i)
+      if (batch.truncated(i)) {
+        this.#stats.truncated++
+        continue
+      }
+      if (length === 0) {
+        this.#stats.empty++
+        continue
+      }
+      const segment = batch.segmentOf(i) || length
+      const start = batch.offset(i)
+      this.#message = i
+      for (let at = 0; at < length; at += segment) {
+        const size = Math.min(length - at, segment)
+        this.#stats.receivedDatagrams++
+        this.#stats.receivedBytes += size
+        this.#offset = at + size
+        this.#handing = batch
+        taker.receive(now, batch.slab.bytes, start + at, size, from)
+        this.#handing = undefined
+        if (discardings !== this.#discardings) return
+      }
+    }
+  }
+
+  /** Text of the source of a message, or undefined when it has to be dropped. */
+  #sourceText(batch: ReceiveBatch, index: number, now: number): string | undefined {
+    const { book, refusals } = this.#options
+    const sources = batch.sources.bytes
+    const off = batch.sourceOffset(index)
+    if (this.#isOwn(sources, off)) {
+      this.#stats.rejectedOwn++
+      return undefined
+    }
+    const member = book.bySource(sources, off)
+    if (member !== undefined) {
+      this.#heardAt[member.place] = now
+      return member.address.text
+    }
+    if (this.#blockUnlisted) {
+      this.#stats.rejectedSource++
+      if (now >= this.#strangersUntil) {
+        this.#strangersUntil = now + STRANGERS_MS
+        this.#strangers = 0
+      }
+      if (this.#strangers++ < STRANGERS_MAX) {
+        const from = book.strangerText(sources, off)
+        refusals.note(now, 'unknown node', from, 0)
+        const length = batch.segmentOf(index) || batch.length(index)
+        this.generations?.unreadable(now, batch.slab.bytes, batch.offset(index), length, from)
+      }
+      if (this.#rejections.ready(now))
+        this.#rejections.write(now, `Packet rejected from ${book.strangerText(sources, off)}`)
+      return undefined
+    }
+    return book.strangerText(sources, off)
+  }
+
+  #isOwn(sources: Uint8Array, off: number): boolean {
+    const own = this.#own
+    const at = sockaddrAddressOffset(sources, off)
+    if (own === undefined || at < 0) return false
+    for (let i = 0; i < own.length; i++) if (sources[at + i] !== own[i]) return false
+    return true
+  }
+}
+
+function datagramsIn(length: number, segment: number): number {
+  if (length <= 0) return 0
+  return segment === 0 ? 1 : Math.ceil(length / segment)
+}

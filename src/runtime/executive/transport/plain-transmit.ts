@@ -1,0 +1,131 @@
+// The way out of the executive: frames wait in a slab and leave as runs, one system call per run and destination, at
+// the end of a turn and before every token. What the kernel has no room for is sent later. Failed sends are counted;
+// the protocol recovers.
+
+import { RateLimitedLog } from '../../../base/log-rate-limit.js'
+import type { LogSink } from '../../../base/log-types.js'
+import { DATAGRAM_SIZE_MAX, DatagramSender } from '../../../base/sys/datagrams.js'
+import { NativeMemory, sysError } from '../../../base/sys/native.js'
+import { type AddressBook, GROUP_PLACE } from '../../net/members.js'
+import { SendRuns } from '../../net/send-runs.js'
+import type { TransportStats } from '../../net/stats.js'
+import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
+
+/** Room for a token visit's worth of the largest frames; a fuller slab is sent at once. */
+const SLAB_BYTES = 2 * 1024 * 1024
+const RUNS_MAX = 1024
+
+export class Transmitter extends QueuedTransmitter {
+  /** Memory that the way out touches at every turn. */
+  readonly arenas: readonly NativeMemory[]
+  readonly #runs: SendRuns
+  readonly #slab: NativeMemory
+  protected readonly sender: QueuedSender
+  readonly #stats: TransportStats
+  readonly #clock: () => number
+  readonly #failures: RateLimitedLog
+  #fd = -1
+  /** Places of the receivers of a multicast: every other member, or the group. */
+  #targets: readonly number[] = []
+
+  constructor(
+    book: AddressBook,
+    sockaddrs: NativeMemory,
+    offload: boolean,
+    stats: TransportStats,
+    log: LogSink,
+    clock: () => number,
+    /** See RunSenderOptions. */
+    mayRetry: (fd: number, errno: number) => boolean = () => false,
+  ) {
+    super()
+    // Behind the runs: a place for a token that does not fit, and the sender's.
+    const slab = new NativeMemory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
+    this.arenas = [slab]
+    this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
+    this.#slab = slab
+    this.sender = new QueuedSender({
+      sender: new DatagramSender(slab, sockaddrs, book.lengths),
+      slab: slab.bytes,
+      spare: SLAB_BYTES + DATAGRAM_SIZE_MAX,
+      fdOf: () => this.#fd,
+      offload,
+      stats,
+      log,
+      clock,
+      failed: (place, errno, frames) => this.#failed(place, errno, frames),
+      mayRetry,
+    })
+    this.#stats = stats
+    this.#clock = clock
+    this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
+  }
+
+  /** The socket to send from, and to which places; -1 while the link is down. */
+  use(fd: number, targets: readonly number[]): void {
+    this.#runs.clear()
+    this.sender.forget()
+    this.#fd = fd
+    this.#targets = targets
+  }
+
+  multicast(buf: Uint8Array, off: number, len: number): void {
+    if (this.#fd < 0) {
+      this.#stats.unsentLinkDown++
+      return
+    }
+    if (!this.#runs.fits(len)) this.flush()
+    this.#runs.add(buf, off, len)
+  }
+
+  /** Everything multicast before leaves first, in the same system call where the receiver is the same. */
+  unicast(place: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#fd < 0) {
+      this.#stats.unsentLinkDown++
+      return
+    }
+    const runs = this.#runs
+    this.sender.beginBatch()
+    const at = runs.fits(len) ? runs.putBehind(buf, off, len) : this.#putAside(buf, off, len)
+    const joined = at < SLAB_BYTES && runs.extendsLast(len) && this.#targets.includes(place)
+    for (let t = 0; t < this.#targets.length; t++) {
+      // The one that gets the token comes last: by then everything has left.
+      if (!joined || this.#targets[t] !== place) this.#sendRuns(this.#targets[t]!, runs.count, 0)
+    }
+    if (joined) this.#sendRuns(place, runs.count, len)
+    else this.sender.sendRun(place, at, len, len, 1, 'data')
+    runs.clear()
+  }
+
+  flush(): void {
+    const runs = this.#runs
+    this.sender.beginBatch()
+    if (runs.empty) return
+    for (let t = 0; t < this.#targets.length; t++) this.#sendRuns(this.#targets[t]!, runs.count, 0)
+    runs.clear()
+  }
+
+  #putAside(buf: Uint8Array, off: number, len: number): number {
+    this.#slab.bytes.set(buf.subarray(off, off + len), SLAB_BYTES)
+    return SLAB_BYTES
+  }
+
+  /** `more`: length of a frame behind the last run that goes with it. */
+  #sendRuns(place: number, count: number, more: number): void {
+    const { starts, lengths, segments, frames } = this.#runs
+    for (let r = 0; r < count; r++) {
+      const extra = r === count - 1 ? more : 0
+      const datagrams = frames[r]! + (extra === 0 ? 0 : 1)
+      this.sender.sendRun(place, starts[r]!, lengths[r]! + extra, segments[r]!, datagrams, 'data')
+    }
+  }
+
+  #failed(place: number, errno: number, frames: number): void {
+    this.#stats.sendFailures += frames
+    this.#stats.continuousSendFailures++
+    const now = this.#clock()
+    if (!this.#failures.ready(now)) return
+    const kind = place === GROUP_PLACE ? 'mcast' : 'ucast'
+    this.#failures.write(now, `sendmsg(${kind}) failed (non-critical): ${sysError(errno, 'sendmsg').message}`)
+  }
+}

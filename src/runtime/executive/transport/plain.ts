@@ -1,0 +1,194 @@
+// udp and udpu of 3.x on real sockets: one link, bound to an interface that may come and go (spec: totem 7). In:
+// packets of the node, readable sockets, news of interfaces. Out: datagrams, packets for the node, its start.
+
+import { GenerationLog } from '../../../base/generation-log.js'
+import type { NativeMemory } from '../../../base/sys/native.js'
+import { isDeathNotice } from '../../../base/wire/death-notice.js'
+import { ipFromBytes } from '../../../engine/config/ip.js'
+import { Refusals } from '../../../engine/knet/refusals.js'
+import type { DrivenNode } from '../../../engine/node/types.js'
+import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
+import type { LifeSigns } from '../../../engine/totem/types.js'
+import type { LinkStateName } from '../../net/link-state.js'
+import { TransportStats } from '../../net/stats.js'
+import type { PlainTransportConfig, TransportMember } from '../../net/transport.js'
+import { deliverDeathNotice, type NoticeLinks } from '../death-notice.js'
+import { HostEcho } from './host-echo.js'
+import { InterfaceWatch } from './interface-watch.js'
+import { PlainLink } from './plain-link.js'
+import { PlainLinkStatus, type RingView } from './plain-status.js'
+import type { ListedRefusal, RingTransport, TransportHost, TransportTuning } from './transport.js'
+
+export class PlainTransport implements RingTransport {
+  readonly stats = new TransportStats()
+  readonly signs: LifeSigns = {
+    heardAt: nodeId => this.#link.receiver.heardAt(nodeId),
+    askHost: nodeId => this.#echo.ask(nodeId),
+    hostAnsweredAt: nodeId => this.#echo.answeredAt(nodeId),
+    hasUnread: () => this.#link.hasUnread,
+  }
+  readonly noticeLinks: NoticeLinks = {
+    ports: () => [this.#config.port],
+    addressesOf: nodeId => this.addressesOf(nodeId),
+  }
+  readonly #echo: HostEcho
+  readonly #config: PlainTransportConfig
+  readonly #host: TransportHost
+  readonly #interfaces: InterfaceWatch
+  readonly #link: PlainLink
+  readonly #refusals = new Refusals()
+  #node: DrivenNode | undefined
+  #ringSequence = 0
+
+  constructor(config: PlainTransportConfig, host: TransportHost) {
+    this.#config = config
+    this.#host = host
+    this.#echo = new HostEcho(host, config.nodeId, nodeId => this.addressesOf(nodeId))
+    this.#link = new PlainLink({
+      config,
+      host,
+      stats: this.stats,
+      refusals: this.#refusals,
+      mayStartDown: config.transport === 'udp',
+      learn: config.transport === 'udp' && config.members.length === 0,
+      keepsErrors: true,
+      started: now => this.#node!.start(now, this.#ringSequence),
+      changed: now => this.#node!.interfaceChanged(now),
+    })
+    this.#link.receiver.generations = new GenerationLog(host.log, '3')
+    this.#interfaces = new InterfaceWatch(host)
+  }
+
+  attach(node: DrivenNode, ringSequence: number): void {
+    this.#node = node
+    this.#ringSequence = ringSequence
+    this.#link.attach({
+      receive: (now, buf, off, len, from) => {
+        if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
+        else node.receive(now, buf, off, len, from)
+      },
+    })
+  }
+
+  get linkState(): LinkStateName {
+    return this.#link.state.state
+  }
+
+  get arenas(): readonly NativeMemory[] {
+    return this.#link.arenas
+  }
+
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    const member = this.#link.book.get(nodeId)
+    if (member !== undefined) this.#link.transmitter.unicast(member.place, buf, off, len)
+    else this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId}, token not sent`)
+  }
+
+  multicast(buf: Uint8Array, off: number, len: number): void {
+    this.#link.transmitter.multicast(buf, off, len)
+  }
+
+  discardInput(): number {
+    return this.#link.receiver.discard()
+  }
+
+  receiveRoom(): number {
+    return this.#link.receiveRoom
+  }
+
+  lossReported(): void {
+    this.#link.transmitter.lossReported()
+  }
+
+  droppedInput(): number {
+    return this.#link.dropped
+  }
+
+  joinReceived(nodeId: number): void {
+    this.#link.receiver.joinReceived(nodeId)
+  }
+
+  flush(): void {
+    this.#link.transmitter.flush()
+  }
+
+  expire(now: number): void {
+    for (const nodeId of this.#link.errors.takeRefusing()) this.#node!.refused?.(now, nodeId)
+    if (this.#nextCheck() <= now) this.#link.update(now, this.#interfaces.list())
+  }
+
+  nextDeadline(): number {
+    if (this.#link.errors.hasNews) return Number.NEGATIVE_INFINITY
+    return Math.min(this.#nextCheck(), this.#link.transmitter.retryAt)
+  }
+
+  #nextCheck(): number {
+    return this.#interfaces.changed ? Number.NEGATIVE_INFINITY : this.#link.state.nextCheck()
+  }
+
+  setMembers(members: readonly TransportMember[]): void {
+    this.#link.setMembers(members)
+  }
+
+  tune({ blockUnlistedIps, totem }: TransportTuning): void {
+    this.#link.receiver.blockUnlisted(this.#config.transport === 'udpu' && blockUnlistedIps)
+    this.#link.state.setDowncheck(totem.downcheckMs)
+  }
+
+  addressesOf(nodeId: number): string[] {
+    const { members, nodeId: own, bindAddress } = this.#config
+    const member = this.#link.book.get(nodeId)
+    if (member !== undefined) return [member.address.text]
+    if (nodeId !== own) return []
+    const { current } = this.#link.state
+    if (current !== undefined) return [ipFromBytes(current.address).text]
+    return [members.find(other => other.nodeId === nodeId)?.addresses[0] ?? bindAddress]
+  }
+
+  holdInput(): void {}
+  releaseInput(): void {}
+  loadSecurity(): void {}
+  activateSecurity(): void {}
+  cleanUpSecurity(): void {}
+
+  linkStatus(ring: () => RingView): LinkStatusSource {
+    const { state } = this.#link
+    const view = {
+      get linkUp() {
+        return state.state === 'up'
+      },
+      addressesOf: (nodeId: number) => this.addressesOf(nodeId),
+    }
+    return new PlainLinkStatus(this.#config.nodeId, view, ring)
+  }
+
+  readings(): [] {
+    return []
+  }
+
+  rings(): undefined {}
+  ringFormed(): void {}
+
+  refusals(): ListedRefusal[] {
+    const members = [...this.#link.book.members()]
+    return this.#refusals.list.map(refusal => ({
+      ...refusal,
+      listedAs: members.find(member => member.address.text === refusal.from)?.nodeId,
+      ...(refusal.cause === 'own id' || refusal.cause === 'address' ? { accepted: true } : {}),
+    }))
+  }
+
+  foreign(now: number, from: string): void {
+    this.#refusals.note(now, 'version', from, 0)
+  }
+
+  /** None besides those that the node counts. */
+  defineStats(): void {}
+  publish(): void {}
+
+  close(): void {
+    this.#link.close()
+    this.#interfaces.close()
+    this.#echo.close()
+  }
+}

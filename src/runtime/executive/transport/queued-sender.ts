@@ -1,0 +1,189 @@
+// Sends runs of datagrams with back-pressure: what the kernel has no room for waits in a backlog
+// (runtime/net/send-backlog.ts), and the loop never blocks for it. In: places of a slab, paths. Out: datagrams in the
+// order in which they were given, except that knet's heartbeats and probes overtake waiting data.
+
+import type { LogSink } from '../../../base/log-types.js'
+import type { DatagramSender } from '../../../base/sys/datagrams.js'
+import { Errno } from '../../../base/sys/errno.js'
+import type { SentKind } from '../../../engine/knet/types.js'
+import { SEND_RETRY_MS, SendBacklog, type WaitingRun } from '../../net/send-backlog.js'
+import type { TransportStats } from '../../net/stats.js'
+import { isFull, RunSender } from './run-sender.js'
+
+/**
+ * How long datagrams are sent one by one after the transmit queue was full, and after a retransmit request. A traffic
+ * shaper that splits a run drops the part that does not fit and reports success; a single datagram is always reported.
+ */
+export const SINGLY_AFTER_FULL_MS = 10_000
+export const SINGLY_AFTER_LOSS_MS = 1000
+/** How long a node that stops waits for its backlog, which ends with the leave message. */
+const FINISH_MS = 2000
+
+interface Run extends WaitingRun {
+  readonly kind: SentKind
+}
+
+export interface QueuedSenderOptions {
+  readonly sender: Pick<DatagramSender, 'send'>
+  /** The memory that `sender` sends from. */
+  readonly slab: Uint8Array
+  /** A place of DATAGRAM_SIZE_MAX bytes in the slab that is reserved for this class. */
+  readonly spare: number
+  /** The socket of a path; -1 while it has none. */
+  readonly fdOf: (path: number) => number
+  readonly offload: boolean
+  readonly stats: TransportStats
+  readonly log: LogSink
+  readonly clock: () => number
+  /** See RunSenderOptions. */
+  readonly mayRetry: (fd: number, errno: number) => boolean
+  readonly failed: (path: number, errno: number, datagrams: number, kind: SentKind) => void
+  /** The kernel had no room, and the datagram waits. */
+  readonly delayed?: (path: number, kind: SentKind) => void
+}
+
+export class QueuedSender {
+  readonly #options: QueuedSenderOptions
+  readonly #sender: RunSender
+  readonly #backlog: SendBacklog<Run>
+  /** The kind of the run that is being sent. */
+  #kind: SentKind = 'data'
+  /** The run of this batch that went to the backlog last, and its place in the slab. Its paths share the copy. */
+  #copy = new Uint8Array(0)
+  #copyStart = -1
+  #singlyUntil = 0
+  /** Why the kernel last had no room. */
+  #fullErrno: number = Errno.ENOBUFS
+
+  constructor(options: QueuedSenderOptions) {
+    const { sender, slab, spare, offload, stats, log, mayRetry, failed } = options
+    this.#options = options
+    this.#backlog = new SendBacklog({
+      send: ({ path, bytes, segment, kind }) => {
+        slab.set(bytes, spare)
+        return this.#sendNow(path, spare, bytes.length, segment, Math.ceil(bytes.length / segment), kind)
+      },
+      dropped: ({ path, bytes, segment, kind }) =>
+        failed(path, this.#fullErrno, Math.ceil(bytes.length / segment), kind),
+    })
+    this.#sender = new RunSender({
+      sender,
+      offload,
+      stats,
+      log,
+      mayRetry,
+      sent: (path, size) => this.#backlog.noteSent(path, size),
+      failed: (path, errno, datagrams) => failed(path, errno, datagrams, this.#kind),
+      waits: (path, errno, size) => this.#waits(path, errno, size),
+    })
+  }
+
+  /** When `beginBatch` has to be called for the backlog; Infinity while that is empty. */
+  get retryAt(): number {
+    return this.#backlog.retryAt
+  }
+
+  /** Paths or sockets changed. */
+  forget(): void {
+    this.#sender.forget()
+  }
+
+  /** A member of the ring requests lost messages. */
+  lossReported(): void {
+    this.#sendSinglyFor(SINGLY_AFTER_LOSS_MS)
+  }
+
+  /** Sends from the backlog if that is due. Must be called between a change of the slab and the next `sendRun`. */
+  beginBatch(): void {
+    this.#copyStart = -1
+    if (!this.#sender.singly && this.retryAt === Number.POSITIVE_INFINITY) return
+    const now = this.#options.clock()
+    this.#sender.singly = now < this.#singlyUntil
+    this.#backlog.retry(now)
+  }
+
+  /** `length` bytes at `start` of the slab, in datagrams of `segment` bytes, the last perhaps shorter. */
+  sendRun(path: number, start: number, length: number, segment: number, datagrams: number, kind: SentKind): void {
+    const isBehind = kind === 'data' && this.#backlog.hasOrdered
+    const taken = isBehind ? 0 : this.#sendNow(path, start, length, segment, datagrams, kind)
+    if (taken === length) return
+    const { slab, clock } = this.#options
+    if (this.#copyStart !== start || this.#copy.length !== length) {
+      this.#copy = new Uint8Array(slab.subarray(start, start + length))
+      this.#copyStart = start
+    }
+    const run = { path, bytes: this.#copy.subarray(taken), segment, kind }
+    if (kind === 'data') this.#backlog.addOrdered(clock(), run)
+    else this.#backlog.addUrgent(clock(), run)
+  }
+
+  /**
+   * Sends an MTU probe; 0, or the number of the error. It waits if there is no room: if probes were lost while pings
+   * get through, a busy link would look like one with a small MTU.
+   */
+  probe(fd: number, path: number, start: number, length: number): number {
+    const errno = this.#sender.send(fd, path, start, length, 0)
+    if (!isFull(errno)) return errno
+    const { slab, clock } = this.#options
+    const bytes = new Uint8Array(slab.subarray(start, start + length))
+    this.#backlog.addUrgent(clock(), { path, bytes, segment: length, kind: 'pmtu' })
+    return 0
+  }
+
+  /** Before the sockets are closed for good: blocks while the backlog drains, for FINISH_MS at most. */
+  finish(): void {
+    const sleeper = new Int32Array(new SharedArrayBuffer(4))
+    const until = this.#options.clock() + FINISH_MS
+    while (this.#backlog.hasOrdered && this.#options.clock() < until) {
+      Atomics.wait(sleeper, 0, 0, SEND_RETRY_MS)
+      this.beginBatch()
+    }
+  }
+
+  /** Returns the bytes that were sent or have failed. */
+  #sendNow(path: number, start: number, length: number, segment: number, datagrams: number, kind: SentKind): number {
+    const { fdOf, stats } = this.#options
+    const fd = fdOf(path)
+    this.#kind = kind
+    if (fd >= 0) return this.#sender.sendRun(fd, path, start, length, segment, datagrams)
+    stats.unsentLinkDown += datagrams
+    return length
+  }
+
+  #waits(path: number, errno: number, size: number): boolean {
+    this.#fullErrno = errno
+    if (this.#backlog.isBlocked(path, size)) return false
+    if (errno === Errno.ENOBUFS && this.#kind === 'data') this.#sendSinglyFor(SINGLY_AFTER_FULL_MS)
+    this.#options.delayed?.(path, this.#kind)
+    return true
+  }
+
+  #sendSinglyFor(ms: number): void {
+    this.#sender.singly = true
+    this.#singlyUntil = Math.max(this.#singlyUntil, this.#options.clock() + ms)
+  }
+}
+
+/** The methods through which a transport drives the backlog of its transmitter. */
+export abstract class QueuedTransmitter {
+  protected abstract readonly sender: QueuedSender
+
+  /** Sends what was collected, and from the backlog if that is due. */
+  abstract flush(): void
+
+  /** When `flush` has to be called for datagrams that wait; Infinity while none does. */
+  get retryAt(): number {
+    return this.sender.retryAt
+  }
+
+  /** A member of the ring requests lost messages. */
+  lossReported(): void {
+    this.sender.lossReported()
+  }
+
+  /** The last flush; it blocks for a short time while datagrams wait. */
+  finish(): void {
+    this.flush()
+    this.sender.finish()
+  }
+}

@@ -1,0 +1,54 @@
+// What programs are told about redundant rings (spec: legacy 13.8). In: the state of the rings, the members. Out: texts
+// as 1.4 and 2.4 give them, and the requests of 3.x answered for the same rings.
+
+import type { NodeLinkStatus, NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
+import { parseIp } from '../../../engine/config/ip.js'
+import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
+import type { RingReading } from '../../observe/snapshot.js'
+import type { RingView } from './plain-status.js'
+
+export interface RingsStatusOptions {
+  readonly rings: () => readonly RingReading[]
+  /** Numeric addresses of a node by ring, '' where none is known. */
+  readonly addressesOf: (nodeId: number) => readonly string[]
+  /** Asked for when it is needed: it may not have been made yet. */
+  readonly ring: () => RingView
+  readonly reenable: () => void
+}
+
+export class RingsStatus implements LinkStatusSource {
+  readonly reenable: () => void
+  readonly #options: RingsStatusOptions
+
+  constructor(options: RingsStatusOptions) {
+    this.#options = options
+    this.reenable = options.reenable
+  }
+
+  ringStatus(): RingStatusText[] {
+    return this.#options.rings().map(({ address, status }) => ({ name: address, status }))
+  }
+
+  /** Single nodes are not measured: a member is connected on each ring that is not FAULTY. */
+  nodeStatus(nodeId: number): NodeStatus {
+    const { rings, addressesOf, ring } = this.#options
+    const { members, frameRoom } = ring()
+    const reachable = members.includes(nodeId)
+    const theirs = addressesOf(nodeId)
+    const links = rings().map(
+      ({ number, address, faulty }): NodeLinkStatus => ({
+        enabled: true,
+        connected: reachable && !faulty,
+        dynamicallyConnected: false,
+        mtu: frameRoom,
+        source: address,
+        destination: theirs[number] ?? '',
+      }),
+    )
+    return { reachable, remote: false, external: false, onwireMin: 0, onwireMax: 0, onwire: 0, links }
+  }
+
+  nodeAddresses(nodeId: number): Uint8Array[] {
+    return this.#options.addressesOf(nodeId).flatMap(text => parseIp(text)?.bytes ?? [])
+  }
+}

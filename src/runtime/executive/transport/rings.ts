@@ -1,0 +1,323 @@
+// The generations 1.4 and 2.4 on real sockets: one ring, or two that carry the same messages (spec: legacy 13 and 14).
+// In: packets of the node, datagrams, news of interfaces. Out: sealed datagrams on the rings that the redundant ring
+// protocol chooses, opened packets for the node. The node starts when each ring is up or known to be down.
+
+import type { NativeMemory } from '../../../base/sys/native.js'
+import { ipFromBytes } from '../../../engine/config/ip.js'
+import { Refusals } from '../../../engine/knet/refusals.js'
+import type { DrivenNode } from '../../../engine/node/types.js'
+import { ringPacketKind } from '../../../engine/rrp/packets.js'
+import { RedundantRings } from '../../../engine/rrp/redundant-rings.js'
+import type { RedundantRingsApi, RingsOutput, RrpEvent } from '../../../engine/rrp/types.js'
+import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
+import type { LiveMap } from '../../../engine/services/cmap/live-map.js'
+import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
+import type { DatagramSecurity } from '../../crypto/datagram-security.js'
+import type { LinkStateName } from '../../net/link-state.js'
+import { TransportStats } from '../../net/stats.js'
+import type { RingsTransportConfig, TransportMember } from '../../net/transport.js'
+import type { RingReading } from '../../observe/snapshot.js'
+import { InterfaceWatch } from './interface-watch.js'
+import { PlainLink } from './plain-link.js'
+import type { RingView } from './plain-status.js'
+import { RingEnvelope } from './ring-envelope.js'
+import { RingsReport } from './rings-report.js'
+import { RingsStatus } from './rings-status.js'
+import type { ListedRefusal, RingTransport, TransportHost, TransportTuning } from './transport.js'
+
+/** What this transport needs besides plain data. */
+export interface RingsParts {
+  /** Packet security of the generation; undefined where packets travel as they are. */
+  readonly security: DatagramSecurity | undefined
+  /**
+   * The address of a node on a ring, in network order, as its messages say; undefined while it is unknown. The bytes
+   * stay as they are.
+   */
+  readonly addressOf: (nodeId: number, ring: number) => Uint8Array | undefined
+}
+
+export class RingsTransport implements RingTransport, RingsOutput {
+  readonly stats = new TransportStats()
+  readonly #config: RingsTransportConfig
+  readonly #parts: RingsParts
+  readonly #host: TransportHost
+  readonly #interfaces: InterfaceWatch
+  readonly #links: readonly PlainLink[]
+  readonly #rings: RedundantRingsApi
+  readonly #envelope: RingEnvelope
+  readonly #report: RingsReport
+  readonly #refusals = new Refusals()
+  #node: DrivenNode | undefined
+  #ringSequence = 0
+  /** The other rings are being emptied before a token. */
+  #draining = false
+  #discardings = 0
+
+  constructor(config: RingsTransportConfig, parts: RingsParts, host: TransportHost) {
+    const { wire, rings, nodeId, redundancy } = config
+    this.#config = config
+    this.#parts = parts
+    this.#host = host
+    this.#envelope = new RingEnvelope({ wire, security: parts.security, refusals: this.#refusals, log: host.log })
+    this.#rings = new RedundantRings({
+      mode: redundancy.mode,
+      rings: rings.length,
+      parameters: redundancy.parameters,
+      activatorId: nodeId,
+      tellsEveryRecovery: wire === '1.4',
+      output: this,
+    })
+    this.#report = new RingsReport({ config, statusOf: ring => this.#rings.status(ring), log: host.log })
+    this.#links = rings.map((ring, number) => {
+      const link = new PlainLink({
+        config: ring,
+        host,
+        stats: this.stats,
+        refusals: this.#refusals,
+        mayStartDown: true,
+        learn: false,
+        keepsErrors: false,
+        started: now => this.#ringStarted(now),
+        changed: now => this.#ringChanged(now, number),
+      })
+      link.attach({ receive: (now, buf, off, len, from) => this.#receive(now, number, buf, off, len, from) })
+      return link
+    })
+    this.#interfaces = new InterfaceWatch(host)
+  }
+
+  attach(node: DrivenNode, ringSequence: number): void {
+    this.#node = node
+    this.#ringSequence = ringSequence
+  }
+
+  /** One ring is enough to be heard. */
+  get linkState(): LinkStateName {
+    const states = this.#links.map(link => link.state.state)
+    return states.find(state => state === 'up') ?? states[0]!
+  }
+
+  get arenas(): readonly NativeMemory[] {
+    return this.#links.flatMap(link => link.arenas)
+  }
+
+  // ---- the way out -----------------------------------------------------------------------------------------------
+
+  multicast(buf: Uint8Array, off: number, len: number): void {
+    const rings = this.#usable(this.#rings.multicastRings())
+    const envelope = this.#envelope
+    envelope.seal(buf, off, len)
+    for (let ring = 0; ring < this.#links.length; ring++) {
+      if ((rings & (1 << ring)) === 0) continue
+      this.#links[ring]!.transmitter.multicast(envelope.bytes, envelope.off, envelope.length)
+    }
+  }
+
+  /** Everything multicast before leaves first, on whichever ring. */
+  unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    const rings = this.#usable(this.#rings.tokenRings(nodeId))
+    for (let ring = 0; ring < this.#links.length; ring++) {
+      if ((rings & (1 << ring)) === 0) this.#links[ring]!.transmitter.flush()
+    }
+    this.#envelope.seal(buf, off, len)
+    for (let ring = 0; ring < this.#links.length; ring++) {
+      if ((rings & (1 << ring)) !== 0) this.#sendTo(ring, nodeId)
+    }
+  }
+
+  sendTest(ring: number, nodeId: number, buf: Uint8Array, off: number, len: number): void {
+    this.#envelope.seal(buf, off, len)
+    this.#sendTo(ring, nodeId)
+  }
+
+  flush(): void {
+    for (let ring = 0; ring < this.#links.length; ring++) this.#links[ring]!.transmitter.flush()
+  }
+
+  /** The packet that was sealed last. */
+  #sendTo(ring: number, nodeId: number): void {
+    const address = this.#parts.addressOf(nodeId, ring)
+    if (address === undefined) {
+      this.#host.log('debug', 'TOTEM', `No address known of node ${nodeId} on ring ${ring}, token not sent`)
+      return
+    }
+    const { book, transmitter } = this.#links[ring]!
+    transmitter.unicast(book.placeOf(address), this.#envelope.bytes, this.#envelope.off, this.#envelope.length)
+  }
+
+  /** A ring whose interface is down here loses everything; another one takes its place. */
+  #usable(rings: number): number {
+    let up = 0
+    for (let ring = 0; ring < this.#links.length; ring++) if (this.#links[ring]!.state.state === 'up') up |= 1 << ring
+    const usable = rings & up
+    if (usable !== 0) return usable
+    return up === 0 ? rings : up
+  }
+
+  // ---- the way in ------------------------------------------------------------------------------------------------
+
+  #receive(now: number, ring: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    const { opened } = this.#envelope
+    if (!this.#envelope.open(now, buf, off, len, from)) return
+    const at = opened.off
+    const length = opened.length
+    if (this.#links.length > 1 && !this.#draining && ringPacketKind(buf, at, length) === 'token') {
+      const discardings = this.#discardings
+      this.#drain(ring)
+      if (discardings !== this.#discardings) return
+    }
+    this.#rings.receive(now, ring, buf, at, length, from)
+  }
+
+  /** Before a token: what was sent earlier may wait on the other ring. `except`: the ring that is being read. */
+  #drain(except = -1): void {
+    this.#draining = true
+    for (let ring = 0; ring < this.#links.length; ring++) {
+      if (ring !== except) this.#links[ring]!.receiver.drain()
+    }
+    this.#draining = false
+  }
+
+  deliver(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
+    this.#node!.receive(now, buf, off, len, from)
+  }
+
+  discardInput(): number {
+    this.#discardings++
+    let count = 0
+    for (const link of this.#links) count += link.receiver.discard()
+    return count
+  }
+
+  lossReported(): void {
+    for (const link of this.#links) link.transmitter.lossReported()
+  }
+
+  receiveRoom(): number {
+    return Math.min(...this.#links.map(link => link.receiveRoom))
+  }
+
+  droppedInput(): number {
+    return this.#links.reduce((sum, link) => sum + link.dropped, 0)
+  }
+
+  // ---- interfaces and timers -------------------------------------------------------------------------------------
+
+  expire(now: number): void {
+    if (this.#interfaces.changed || this.#nextCheck() <= now) {
+      const interfaces = this.#interfaces.list()
+      for (const link of this.#links) link.update(now, interfaces)
+    }
+    if (this.#rings.nextDeadline() > now) return
+    // What expires may be a token.
+    this.#drain()
+    this.#rings.expire(now)
+  }
+
+  nextDeadline(): number {
+    if (this.#interfaces.changed) return Number.NEGATIVE_INFINITY
+    let next = Math.min(this.#nextCheck(), this.#rings.nextDeadline())
+    for (const link of this.#links) next = Math.min(next, link.transmitter.retryAt)
+    return next
+  }
+
+  #nextCheck(): number {
+    let next = Number.POSITIVE_INFINITY
+    for (const link of this.#links) next = Math.min(next, link.state.nextCheck())
+    return next
+  }
+
+  #ringStarted(now: number): void {
+    if (this.#links.every(link => link.state.state !== 'starting')) this.#node!.start(now, this.#ringSequence)
+  }
+
+  /** The node forms its ring anew only where no other ring has carried it meanwhile. */
+  #ringChanged(now: number, ring: number): void {
+    const others = this.#links.filter((_, number) => number !== ring)
+    if (others.every(link => link.state.state !== 'up')) this.#node!.interfaceChanged(now)
+  }
+
+  ringFormed(members: number): void {
+    if (members === 1) this.#rings.alone()
+  }
+
+  event(_now: number, event: RrpEvent): void {
+    this.#report.event(event)
+  }
+
+  // ---- configuration and administrators --------------------------------------------------------------------------
+
+  /** The members of 1.4 are those that the node started with. */
+  setMembers(members: readonly TransportMember[]): void {
+    const { wire, nodeId: own } = this.#config
+    if (wire === '1.4') return
+    const others = members.filter(({ nodeId }) => nodeId !== own)
+    for (const [ring, link] of this.#links.entries()) {
+      link.setMembers(others.map(({ nodeId, addresses }) => ({ nodeId, addresses: [addresses[ring] ?? ''] })))
+    }
+  }
+
+  tune({ blockUnlistedIps, totem }: TransportTuning): void {
+    const { wire, rings } = this.#config
+    for (const [ring, link] of this.#links.entries()) {
+      link.receiver.blockUnlisted(wire !== '1.4' && rings[ring]!.transport === 'udpu' && blockUnlistedIps)
+      link.state.setDowncheck(totem.downcheckMs)
+    }
+  }
+
+  holdInput(): void {}
+  releaseInput(): void {}
+  loadSecurity(): void {}
+  activateSecurity(): void {}
+  cleanUpSecurity(): void {}
+
+  addressesOf(nodeId: number): string[] {
+    const { nodeId: own, members, rings } = this.#config
+    if (nodeId === own) return rings.map(ring => ring.bindAddress)
+    const listed = members.find(member => member.nodeId === nodeId)?.addresses ?? []
+    const known = rings.map((_, ring) => {
+      const address = this.#parts.addressOf(nodeId, ring)
+      return address === undefined ? (listed[ring] ?? '') : ipFromBytes(address).text
+    })
+    return known.some(text => text !== '') ? known : []
+  }
+
+  linkStatus(ring: () => RingView): LinkStatusSource {
+    const addressesOf = (nodeId: number) => this.addressesOf(nodeId)
+    const reenable = () => this.#rings.enableAll(this.#host.clock())
+    return new RingsStatus({ rings: () => this.rings(), addressesOf, ring, reenable })
+  }
+
+  rings(): RingReading[] {
+    return this.#report.readings()
+  }
+
+  readings(): [] {
+    return []
+  }
+
+  refusals(): ListedRefusal[] {
+    const { members } = this.#config
+    return this.#refusals.list.map(refusal => ({
+      ...refusal,
+      listedAs: members.find(member => member.addresses.includes(refusal.from))?.nodeId,
+    }))
+  }
+
+  foreign(now: number, from: string): void {
+    this.#refusals.note(now, 'version', from, 0)
+  }
+
+  defineStats(stats: StatsMap): void {
+    this.#envelope.defineStats(stats)
+  }
+
+  publish(map: LiveMap): void {
+    this.#report.publish(map)
+  }
+
+  close(): void {
+    for (const link of this.#links) link.close()
+    this.#interfaces.close()
+  }
+}

@@ -1,0 +1,113 @@
+// Sends runs of equal-sized datagrams, one system call each where the kernel can cut them apart, one by one where it
+// cannot. In: places of a slab, places of an address table. Out: datagrams, counters; failures to whoever knows what
+// they mean.
+
+import type { LogSink } from '../../../base/log-types.js'
+import type { DatagramSender } from '../../../base/sys/datagrams.js'
+import { Errno } from '../../../base/sys/errno.js'
+import { SegmentationMemory } from '../../net/send-runs.js'
+import type { TransportStats } from '../../net/stats.js'
+
+export interface RunSenderOptions {
+  readonly sender: Pick<DatagramSender, 'send'>
+  /** The kernel may cut runs apart. */
+  readonly offload: boolean
+  readonly stats: TransportStats
+  readonly log: LogSink
+  /** Datagrams that the kernel did not take. */
+  readonly failed: (place: number, errno: number, datagrams: number) => void
+  /** The kernel has taken datagrams of this size. */
+  readonly sent: (place: number, size: number) => void
+  /** Whether a failure was about a datagram sent earlier, and this one can be tried again. */
+  readonly mayRetry: (fd: number, errno: number) => boolean
+  /** The kernel has no room for a datagram of this size. True: it will be sent later. False: it has failed. */
+  readonly waits: (place: number, errno: number, size: number) => boolean
+}
+
+/** Each failure may hide another about an earlier datagram; beyond this many the datagram is given up. */
+const TRIES_MAX = 3
+
+/** The transmit queue of the interface is full (ENOBUFS), or the buffer of the socket is (EAGAIN). */
+export function isFull(errno: number): boolean {
+  return errno === Errno.ENOBUFS || errno === Errno.EAGAIN
+}
+
+export class RunSender {
+  /** Send datagrams one by one for now, even where the kernel can cut runs apart. */
+  singly = false
+  readonly #options: RunSenderOptions
+  readonly #segmentation = new SegmentationMemory()
+
+  constructor(options: RunSenderOptions) {
+    this.#options = options
+  }
+
+  /** The routes or interfaces changed: what could not be cut apart may be now. */
+  forget(): void {
+    this.#segmentation.forget()
+  }
+
+  /**
+   * `length` bytes at `start` of the slab, in datagrams of `segment` bytes, the last perhaps shorter. Returns how many
+   * bytes were sent or have failed: all of them, unless one waits.
+   */
+  sendRun(fd: number, place: number, start: number, length: number, segment: number, datagrams: number): number {
+    const { offload, stats, log, failed } = this.#options
+    if (datagrams > 1 && offload && !this.singly && this.#segmentation.allows(place, segment)) {
+      const errno = this.send(fd, place, start, length, segment)
+      if (errno === 0) {
+        this.#sent(place, datagrams, length, segment)
+        return length
+      }
+      if (this.#waits(place, errno, segment)) return 0
+      if (errno !== Errno.EMSGSIZE && errno !== Errno.EINVAL && errno !== Errno.EIO) {
+        failed(place, errno, datagrams)
+        return length
+      }
+      // Datagrams that do not fit one packet of the interface, or an interface that cannot: singly from now on.
+      this.#segmentation.refuse(place, segment)
+      stats.segmentationRefused++
+      log(
+        'debug',
+        'TOTEM',
+        `The kernel refused a segmented send; packets are sent one by one. errno=${errno} size=${segment}`,
+      )
+    }
+    for (let at = start; at < start + length; at += segment) {
+      if (!this.#sendOne(fd, place, at, Math.min(segment, start + length - at))) return at - start
+    }
+    return length
+  }
+
+  /** False if the datagram waits. */
+  #sendOne(fd: number, place: number, offset: number, length: number): boolean {
+    const errno = this.send(fd, place, offset, length, 0)
+    if (errno === 0) this.#sent(place, 1, length, length)
+    else if (this.#waits(place, errno, length)) return false
+    else this.#options.failed(place, errno, 1)
+    return true
+  }
+
+  /** One system call, or a few where the first report failures of earlier datagrams; 0, or the number of the error. */
+  send(fd: number, place: number, offset: number, length: number, segment: number): number {
+    const { sender, stats, mayRetry } = this.#options
+    for (let tries = 1; ; tries++) {
+      stats.sendCalls++
+      const errno = -sender.send(fd, place, offset, length, segment)
+      if (errno === 0) return 0
+      if (tries === TRIES_MAX || !mayRetry(fd, errno)) return errno
+    }
+  }
+
+  #waits(place: number, errno: number, size: number): boolean {
+    return isFull(errno) && this.#options.waits(place, errno, size)
+  }
+
+  #sent(place: number, datagrams: number, bytes: number, size: number): void {
+    const { stats, sent } = this.#options
+    sent(place, size)
+    stats.sentDatagrams += datagrams
+    stats.sentBytes += bytes
+    stats.continuousSendFailures = 0
+  }
+}

@@ -1,0 +1,42 @@
+// The worker thread of the executive: takes its setup, runs the executive on it, and says how it ended. In: workerData.
+// Out: messages to the main thread. The ways it ends: docs/architecture.md.
+
+import { parentPort, workerData } from 'node:worker_threads'
+import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'
+import { LogFilter } from '../log/filter.js'
+import { RemoteLog } from '../log/remote.js'
+import { Executive } from './executive.js'
+import { MainThreadPort } from './main-thread-port.js'
+import type { FromExecutive, WorkerData } from './protocol.js'
+import { applyScheduling, moveToRootCgroup } from './scheduling.js'
+
+/** Fifteen bytes at most: what ps -L and top -H show. */
+const THREAD_NAME = 'corosync-ring'
+
+const data = workerData as WorkerData
+const main = new MainThreadPort(parentPort!, data.shared, data.wakerFd)
+const remoteLog = new RemoteLog(new LogFilter(data.setup.logFilter), main.linesWaiting, Date.now, record =>
+  main.tell({ type: 'log', record }),
+)
+
+async function run(): Promise<FromExecutive> {
+  setThreadName(THREAD_NAME)
+  const { scheduling } = data.setup
+  if (scheduling !== undefined) {
+    const calls = { setRoundRobin, setNice, moveToRootCgroup: () => moveToRootCgroup(process.pid) }
+    applyScheduling(scheduling, calls, remoteLog.log)
+  }
+  return new Executive(data, main, remoteLog).run()
+}
+
+function fatal(error: unknown): FromExecutive {
+  const code = (error as { exitCode?: unknown }).exitCode
+  if (!(error instanceof Error) || typeof code !== 'number') throw error
+  return { type: 'fatal', code, message: error.message }
+}
+
+// Whatever the outcome, a main thread that is waiting for this one is let go.
+run()
+  .catch(fatal)
+  .then(last => main.tell(last))
+  .finally(() => main.close())

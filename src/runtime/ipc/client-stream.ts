@@ -1,0 +1,143 @@
+// The stream socket of a program's connection (spec: ipc 4, 9): it carries the handshake, then one byte per event, and
+// it closes when the server stops. In: the location of the server. Out: the handshake response; calls of the owner.
+
+import { Socket, type SocketConstructorOpts } from 'node:net'
+import { Errno } from '../../base/sys/errno.js'
+import { connectUnix, isRetry, peerPid, sendNotifications } from '../../base/sys/unix-socket.js'
+import {
+  type Connected,
+  ConnectionResponse,
+  decodeConnectionResponse,
+  encodeConnectionRequest,
+} from '../../base/wire/ipc-transport.js'
+import { asIpcError, IpcError } from './errors.js'
+import type { LoopHold } from './loop-hold.js'
+import { serviceAddress } from './names.js'
+
+/** The message size that corosync's own libraries request. */
+const MAX_MESSAGE = 1 << 20
+/** The largest message size that a server may grant. */
+const MAX_MESSAGE_LIMIT = 16 << 20
+
+export interface StreamOwner {
+  /** Bytes have arrived; their number has no meaning. */
+  bytes(): void
+  /** The other side has gone. */
+  closed(error: IpcError): void
+}
+
+export class ClientStream {
+  readonly #socket: Socket
+  readonly #fd: number
+  /** 0 if the process is not visible from here. */
+  readonly serverPid: number
+  readonly #received = Buffer.alloc(ConnectionResponse.bytes)
+  #receivedBytes = 0
+  #owner: StreamOwner | undefined
+  #settle: (response: Connected | IpcError) => void = () => {}
+  #failure: Error | undefined
+
+  /** Throws IpcError if no server is listening. `directory`: of sockets in the file system; otherwise abstract. */
+  constructor(service: string, prefix: string, directory: string | undefined, hold?: LoopHold) {
+    const address = serviceAddress(service, prefix, directory)
+    try {
+      this.#fd = connectUnix(address)
+      this.serverPid = peerPid(this.#fd)
+    } catch (error) {
+      throw asIpcError(error, `cannot connect to '${address.name}'`)
+    }
+    const buffer = Buffer.alloc(ConnectionResponse.bytes)
+    // The types of node know this option only for sockets that node connects itself.
+    const options: SocketConstructorOpts & { onread: unknown } = {
+      fd: this.#fd,
+      onread: { buffer, callback: (count: number) => this.#read(buffer, count) },
+    }
+    this.#socket = new Socket(options)
+    hold?.add(this.#socket)
+    this.#socket.on('error', error => {
+      this.#failure = error
+    })
+    this.#socket.on('close', () => this.#closed())
+    this.#socket.resume()
+  }
+
+  /** Requests a connection. On failure it closes, and rejects with IpcError: the server's error, or ETIMEDOUT. */
+  async shakeHands(timeoutMs: number): Promise<Connected> {
+    this.#socket.write(encodeConnectionRequest(MAX_MESSAGE))
+    const response = await new Promise<Connected | IpcError>(resolve => {
+      const timer = setTimeout(() => resolve(new IpcError(Errno.ETIMEDOUT, 'the daemon does not answer')), timeoutMs)
+      this.#settle = outcome => {
+        clearTimeout(timer)
+        resolve(outcome)
+      }
+    })
+    if (!(response instanceof IpcError)) return response
+    this.close()
+    throw response
+  }
+
+  /** From now on, reports bytes and the end to the owner. */
+  handOver(owner: StreamOwner): void {
+    this.#owner = owner
+    if (this.#socket.destroyed) this.#closed()
+  }
+
+  /** Sends one byte, now or when there is room. Returns false if the server has gone. */
+  knock(): boolean {
+    if (this.#socket.destroyed) return false
+    if (this.#socket.writableLength === 0) {
+      const sent = sendNotifications(this.#fd, 1)
+      if (sent === 1) return true
+      if (!isRetry(sent)) return false
+    }
+    this.#socket.write('.')
+    return true
+  }
+
+  close(): void {
+    this.#owner = undefined
+    this.#socket.destroy()
+  }
+
+  #read(buffer: Buffer, count: number): boolean {
+    if (this.#owner !== undefined) this.#owner.bytes()
+    else if (this.#receivedBytes + count > ConnectionResponse.bytes) {
+      this.#settle(new IpcError(Errno.EBADMSG, 'the daemon sent more than a connection response'))
+    } else {
+      this.#receivedBytes += buffer.copy(this.#received, this.#receivedBytes, 0, count)
+      if (this.#receivedBytes === ConnectionResponse.bytes) this.#settle(offered(this.#received))
+    }
+    return true
+  }
+
+  /** Whether the end comes in order or by a reset says nothing: unread bytes make the difference (spec: ipc 10.2). */
+  #closed(): void {
+    const error = new IpcError(Errno.ENOTCONN, 'the daemon closed the connection', { cause: this.#failure })
+    if (this.#owner === undefined) this.#settle(error)
+    else this.#owner.closed(error)
+  }
+}
+
+function offered(bytes: Uint8Array): Connected | IpcError {
+  const response = decodeConnectionResponse(bytes)
+  if (response === undefined) return new IpcError(Errno.EBADMSG, 'the daemon sent an invalid connection response')
+  if ('error' in response) return refusal(-response.error)
+  const { maxMessage } = response
+  if (maxMessage < MAX_MESSAGE || maxMessage > MAX_MESSAGE_LIMIT) {
+    return new IpcError(Errno.EBADMSG, `the daemon offered an invalid message size of ${maxMessage} bytes`)
+  }
+  return response
+}
+
+function refusal(errno: number): IpcError {
+  switch (errno) {
+    case Errno.EAGAIN:
+      return new IpcError(errno, 'the daemon is not ready yet')
+    case Errno.EACCES:
+      return new IpcError(errno, 'the daemon does not allow this user to connect')
+    case Errno.EMFILE:
+      return new IpcError(errno, 'the daemon has as many connections as it may open files, its limit (LimitNOFILE)')
+    default:
+      return new IpcError(errno, `the daemon refused the connection (error ${errno})`)
+  }
+}

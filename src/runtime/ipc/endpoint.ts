@@ -1,0 +1,69 @@
+// The interface of a connection's transport: requests one at a time, responses, events, the flow-control level. There
+// are two transports, shared memory and datagram sockets; a server uses one of them for all its connections.
+
+import { Errno, type SysError } from '../../base/sys/errno.js'
+import type { Connected } from '../../base/wire/ipc-transport.js'
+import type { PrivateDirectory } from './private-directory.js'
+import type { Credentials } from './types.js'
+
+/** `full`: nothing was sent, try again later. `failed`: the connection is broken. */
+export type SendResult = 'sent' | 'full' | 'failed'
+
+export interface ChannelOptions {
+  /** The directory of this connection. The channel creates its files there, and removes it when it is closed. */
+  readonly directory: PrivateDirectory
+  readonly service: string
+  readonly program: Credentials
+  /** Agreed size of messages, in each direction. */
+  readonly maxMessage: number
+  /** Flow-control level at the start. */
+  readonly level: number
+  readonly serial: number
+}
+
+export interface Channel {
+  /** The handshake response, with which the program finds the channel. */
+  readonly connected: Connected
+  /** The request that `next` showed; valid until `reclaim` or `unread`. */
+  readonly bytes: Uint8Array
+  readonly off: number
+  readonly len: number
+  /** A descriptor that becomes readable for requests, besides the stream; -1 if there is none. */
+  readonly requestFd: number
+  /** The descriptor that events leave by, writable when there is room for more; -1 if they do not need one. */
+  readonly eventFd: number
+  /** Whether each event is announced by a byte on the stream. */
+  readonly notifiesByStream: boolean
+  /** Whether `next` seems to have a request, as shared memory says: no system call. */
+  readonly hasRequest: boolean
+  /** True: there is a request. False: there is none, or the channel is broken (see `fault`). */
+  next(): boolean
+  reclaim(): void
+  /** Instead of `reclaim`: makes `next` show the same request again. */
+  unread(): void
+  /** What the program did to break the channel; undefined while it is intact. */
+  readonly fault: string | undefined
+  respond(buf: Uint8Array, off: number, len: number): SendResult
+  notify(
+    head: Uint8Array,
+    headOff: number,
+    headLen: number,
+    body: Uint8Array,
+    bodyOff: number,
+    bodyLen: number,
+  ): SendResult
+  setLevel(level: number): void
+  /** Releases memory and descriptors, and removes the files that still exist. */
+  close(): void
+}
+
+/**
+ * The error number, negated, of a call of node:fs or of base/sys/ that failed, or ENOMEM if JavaScript has no memory
+ * for a buffer. Any other error is thrown on.
+ */
+export function negativeErrno(error: unknown): number {
+  if (error instanceof RangeError) return -Errno.ENOMEM
+  const { errno } = error as Partial<SysError>
+  if (!(error instanceof Error) || errno === undefined) throw error
+  return -Math.abs(errno)
+}

@@ -1,0 +1,489 @@
+// The IPC server for programs that use libqb (spec: ipc): listens for each service, accepts programs, and gives every
+// connection its turn. In: readiness of descriptors, turns with the time. Out: calls of the owner, from `work` and from
+// handlers of descriptors. It never blocks. Must not know: what requests mean.
+
+import { chmodSync, rmSync } from 'node:fs'
+import { totalmem } from 'node:os'
+import type { LogLevel } from '../../base/log-types.js'
+import { Errno } from '../../base/sys/errno.js'
+import { Epoll } from '../../base/sys/layout.js'
+import { sysError } from '../../base/sys/native.js'
+import { closeFd } from '../../base/sys/thread-fd.js'
+import { acceptUnix, descriptorLimit, listenUnix } from '../../base/sys/unix-socket.js'
+import { ConnectionResponse } from '../../base/wire/ipc-transport.js'
+import { Connection, type ConnectionHost } from './connection.js'
+import { type Channel, negativeErrno } from './endpoint.js'
+import { answerHandshake, Handshakes } from './handshake.js'
+import { LogBudget } from './log-budget.js'
+import { connectionDirectory, serviceAddress } from './names.js'
+import { NextRequests } from './next-requests.js'
+import { PrivateDirectory } from './private-directory.js'
+import { ServiceState } from './service-state.js'
+import { ShmChannel } from './shm-endpoint.js'
+import { SocketChannel } from './socket-endpoint.js'
+import { removeStaleDirectories } from './stale.js'
+import { clearStatistics, processName } from './statistics.js'
+import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcRate, IpcTransport } from './types.js'
+
+/**
+ * Largest size of messages that a program is granted; libraries ask for 1 MiB. Three rings of it are allocated at once.
+ */
+export const MAX_IPC_MESSAGE_BYTES = 16 * 2 ** 20
+/** Bytes of events that may wait for any connection whose program does not read, unless told otherwise. */
+const WAITING_EVENT_BYTES_MIN = 512 * 2 ** 20
+/**
+ * Part of the host's memory that waiting events may take together, before connections with more than that end. Programs
+ * may send for a long time before they look for events: the C engine keeps what it has memory for.
+ */
+const WAITING_EVENTS_MEMORY = 1 / 4
+/**
+ * Bytes of shared and waiting events that are written for programs per turn of the loop. They take some milliseconds: a
+ * group of a thousand processes must not keep the token.
+ */
+export const WRITTEN_BYTES_PER_TURN = 8 * 2 ** 20
+/** Descriptors that the daemon keeps for itself (spec: ipc 13.2). */
+const RESERVED_DESCRIPTORS = 50
+/** Programs let in per wake-up; more are let in at the next. */
+const ACCEPTS_PER_WAKE = 16
+/** Ended connections whose files and memory are released per turn: 1 to 2 ms each. */
+const RELEASES_PER_TURN = 16
+/** Without a free descriptor, accepting new connections pauses for this time. */
+const ACCEPT_PAUSE_MS = 100
+/** Programs can connect this way; modes say nothing, credentials do (spec: ipc 3.3). */
+const SOCKET_MODE = 0o777
+/** What `accept` says while the system lacks something; the program waits in the queue of the socket. */
+const RESOURCE_ERRORS: ReadonlySet<number> = new Set([Errno.EMFILE, Errno.ENFILE, Errno.ENOMEM, Errno.ENOBUFS])
+/** The process id of no program. */
+const NO_PROGRAM = -1
+const DEFAULT_DIRECTORY = '/dev/shm'
+
+export interface IpcServerOptions {
+  readonly loop: IpcLoop
+  readonly owner: IpcOwner
+  readonly transport: IpcTransport
+  /** Prefix of the service names. */
+  readonly prefix?: string
+  /** Where the files of connections are; programs of this host have to see the same. */
+  readonly directory?: string
+  /** Where the sockets of services are; undefined: the abstract name space. See `hostSocketDirectory`. */
+  readonly socketDirectory?: string | undefined
+  /** Of events that may wait for any connection, and for all together if that is more. */
+  readonly waitingEventBytes?: { readonly each: number; readonly all: number }
+  readonly writtenBytesPerTurn?: number
+  readonly log: (level: LogLevel, message: string) => void
+}
+
+export class IpcServer implements ConnectionHost {
+  readonly loop: IpcLoop
+  readonly owner: IpcOwner
+  readonly #waitingEventBytes: { readonly each: number; readonly all: number }
+  readonly #options: IpcServerOptions
+  readonly #writtenBytesPerTurn: number
+  readonly #services = new Map<string, ServiceState>()
+  readonly #handshakes: Handshakes
+  readonly #descriptorLimit = descriptorLimit() - RESERVED_DESCRIPTORS
+  #ready: Connection[] = []
+  #owing: Connection[] = []
+  /** Emptied lists, to be used again. */
+  #spareReady: Connection[] = []
+  #spareOwing: Connection[] = []
+  /** Those with events that wait for room. */
+  readonly #waiting = new Set<Connection>()
+  /** Those with a request that the owner could not take. */
+  readonly #held = new Set<Connection>()
+  #ended: Connection[] = []
+  #working = false
+  /** What may still be written in this turn. */
+  #mayWriteBytes: number
+  #lastSerial = 0
+  #closedCount = 0
+  /** Bytes of all events that wait. */
+  #waitingBytes = 0
+  #refusing = false
+  #acceptAt = Number.POSITIVE_INFINITY
+  readonly #next = new NextRequests<Connection>()
+  readonly #seen = (connection: Connection): void => connection.requestSeen()
+  readonly #serve = (now: number): void => {
+    this.work(now)
+  }
+  readonly #log: LogBudget
+  /** Of the last call that told the time. */
+  #now = 0
+
+  constructor(options: IpcServerOptions) {
+    this.#options = options
+    this.loop = options.loop
+    this.owner = options.owner
+    this.#waitingEventBytes = options.waitingEventBytes ?? {
+      each: WAITING_EVENT_BYTES_MIN,
+      all: availableMemory() * WAITING_EVENTS_MEMORY,
+    }
+    this.#writtenBytesPerTurn = options.writtenBytesPerTurn ?? WRITTEN_BYTES_PER_TURN
+    this.#mayWriteBytes = this.#writtenBytesPerTurn
+    this.#log = new LogBudget(options.log)
+    this.#handshakes = new Handshakes(options.loop, (state, fd, program, wish) => this.#admit(state, fd, program, wish))
+    const removed = removeStaleDirectories(this.#directory)
+    if (removed > 0)
+      options.log(
+        'notice',
+        `Removed stale connection files of an earlier daemon from ${this.#directory}, connections=${removed}`,
+      )
+  }
+
+  get #directory(): string {
+    return this.#options.directory ?? DEFAULT_DIRECTORY
+  }
+
+  /** Starts listening for a service. Throws SysError (EADDRINUSE) or an error of node:fs. */
+  open(service: string, serviceId: number): void {
+    if (this.#services.has(service)) throw new RangeError(`service ${service} is already open`)
+    const address = serviceAddress(service, this.#options.prefix ?? '', this.#options.socketDirectory)
+    const path = address.abstract ? undefined : address.name
+    if (path !== undefined) rmSync(path, { force: true })
+    const listener = listenUnix(address)
+    if (path !== undefined) chmodSync(path, SOCKET_MODE)
+    const state = new ServiceState(service, serviceId, listener, path)
+    this.#services.set(service, state)
+    this.#listen(state)
+  }
+
+  /** Ends every connection of a service; what was written for programs can still be read by them. */
+  close(service: string): void {
+    const state = this.#services.get(service)
+    if (state === undefined) return
+    this.#services.delete(service)
+    this.loop.removeFd(state.listener)
+    closeFd(state.listener)
+    if (state.socketPath !== undefined) rmSync(state.socketPath, { force: true })
+    this.#handshakes.closeAll(state)
+    for (const connection of state.connections) {
+      this.#mayWriteBytes = Number.POSITIVE_INFINITY
+      connection.sendWaiting(this.#now)
+      connection.announce()
+      connection.shutDown()
+    }
+    if (!this.#working) this.#reap(this.#ended.length)
+  }
+
+  closeAll(): void {
+    for (const service of [...this.#services.keys()]) this.close(service)
+  }
+
+  setRate(service: string, rate: IpcRate): void {
+    this.#services.get(service)?.setRate(rate)
+  }
+
+  /** Offers refused requests to the owner again. */
+  resume(): void {
+    for (const connection of this.#held) connection.resume()
+    this.#held.clear()
+  }
+
+  /** Does a limited amount of work. Returns true if it did something; more may be left (see `nextDeadline`). */
+  work(now: number): boolean {
+    this.#working = true
+    this.#now = now
+    this.#handshakes.expire(now)
+    if (now >= this.#acceptAt) this.#resumeAccepting()
+    this.#next.collect(this.#seen)
+    const worked = this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0
+    this.#takeRequests()
+    this.#sendOutput(now)
+    // Once all services are closed there may be no further turn.
+    this.#reap(this.#services.size === 0 ? this.#ended.length : RELEASES_PER_TURN)
+    this.#working = false
+    this.#mayWriteBytes = this.#writtenBytesPerTurn
+    return worked
+  }
+
+  /**
+   * Before the loop sleeps: waits some microseconds for the next requests of programs that have just got an answer, and
+   * serves them. Returns true if there were any.
+   */
+  linger(clock: () => number): boolean {
+    return this.#next.await(clock, this.#serve)
+  }
+
+  /** Tells programs of the events that they have, as the end of `work` would. */
+  announceEvents(): void {
+    this.announce(NO_PROGRAM)
+  }
+
+  /** Programs wait: for events to be announced, or with a request that the loop may not have reported yet. */
+  get isWanted(): boolean {
+    return this.#owing.length > 0 || this.#next.areThere
+  }
+
+  /** The time at which `work` is due even without events; -Infinity if it is due now. */
+  nextDeadline(): number {
+    if (this.#ready.length > 0 || this.#owing.length > 0 || this.#ended.length > 0) return Number.NEGATIVE_INFINITY
+    let deadline = Math.min(this.#handshakes.nextDeadline(), this.#acceptAt)
+    for (const connection of this.#waiting) if (connection.retryAt < deadline) deadline = connection.retryAt
+    return deadline
+  }
+
+  *connections(): IterableIterator<IpcConnection> {
+    for (const state of this.#services.values()) yield* state.connections
+  }
+
+  /** Open connections, and those ended since the start or the last `clearStatistics`. */
+  get activeCount(): number {
+    let count = 0
+    for (const state of this.#services.values()) count += state.connections.size
+    return count
+  }
+
+  get closedCount(): number {
+    return this.#closedCount
+  }
+
+  clearStatistics(): void {
+    this.#closedCount = 0
+    for (const { statistics } of this.connections()) clearStatistics(statistics)
+  }
+
+  /** For connections. */
+  ready(connection: Connection): void {
+    if (connection.isReady) return
+    connection.isReady = true
+    this.#ready.push(connection)
+  }
+
+  /** For connections. */
+  answered(connection: Connection): void {
+    this.#next.expectAfterAnswer(connection)
+  }
+
+  /** For connections. */
+  announced(connection: Connection): void {
+    this.#next.expect(connection)
+  }
+
+  /** For connections. */
+  owing(connection: Connection): void {
+    if (connection.isOwing) return
+    connection.isOwing = true
+    this.#owing.push(connection)
+  }
+
+  /** For connections. */
+  get mayWrite(): boolean {
+    return this.#mayWriteBytes > 0
+  }
+
+  /** For connections. */
+  written(bytes: number): void {
+    this.#mayWriteBytes -= bytes
+  }
+
+  /** For connections. */
+  eventAllowance(waitingBytes: number): number {
+    const { each, all } = this.#waitingEventBytes
+    return Math.max(each, all - (this.#waitingBytes - waitingBytes))
+  }
+
+  /** For connections. */
+  countWaiting(bytes: number): void {
+    this.#waitingBytes += bytes
+  }
+
+  /** For connections. */
+  refusing({ pid, service, statistics }: Connection, bytes: number): void {
+    const message =
+      `Process ${pid} (${statistics.processName}) has left ${Math.round(bytes / 2 ** 20)} MiB of events of ${service} unread: ` +
+      'its own multicasts are refused until it reads'
+    this.#log.write(this.#now, 'warning', message)
+  }
+
+  /** For connections. */
+  waiting(connection: Connection): void {
+    this.#waiting.add(connection)
+  }
+
+  /** For connections. `pid`: the program that is about to get an answer. It may have made room for events. */
+  announce(pid: number): void {
+    for (const connection of this.#waiting) if (connection.pid === pid) connection.sendWaiting(this.#now)
+    const turn = this.#owing
+    if (turn.length === 0) return
+    this.#owing = this.#spareOwing
+    this.#spareOwing = turn
+    for (let i = 0; i < turn.length; i++) {
+      const connection = turn[i]!
+      connection.isOwing = false
+      connection.announce()
+    }
+    turn.length = 0
+  }
+
+  /** For connections. */
+  refusedFile({ pid, service }: Connection, reason: string): void {
+    this.#log.write(this.#now, 'warning', `Cannot share memory with process ${pid} (${service}): ${reason}`)
+  }
+
+  /** For connections. */
+  ended(connection: Connection, reason: string | undefined): void {
+    connection.state.connections.delete(connection)
+    this.#waiting.delete(connection)
+    this.#held.delete(connection)
+    this.#ended.push(connection)
+    if (reason === undefined) return
+    const { pid, service, statistics } = connection
+    this.#log.write(
+      this.#now,
+      'warning',
+      `Connection of process ${pid} (${statistics.processName}) to ${service} ended: it ${reason}`,
+    )
+  }
+
+  #takeRequests(): void {
+    const turn = this.#ready
+    this.#ready = this.#spareReady
+    this.#spareReady = turn
+    for (let i = 0; i < turn.length; i++) {
+      const connection = turn[i]!
+      connection.isReady = false
+      if (connection.takeRequests()) this.ready(connection)
+      else if (connection.held) this.#held.add(connection)
+    }
+    turn.length = 0
+  }
+
+  #sendOutput(now: number): void {
+    for (const connection of this.#waiting) {
+      if (now >= connection.retryAt) connection.sendWaiting(now)
+      if (connection.retryAt === Number.POSITIVE_INFINITY) this.#waiting.delete(connection)
+    }
+    this.announce(NO_PROGRAM)
+  }
+
+  #reap(limit: number): void {
+    for (const connection of this.#ended.splice(0, limit)) {
+      this.#closedCount++
+      this.owner.disconnected(connection)
+      connection.release()
+    }
+  }
+
+  #listen(state: ServiceState): void {
+    this.loop.addFd(state.listener, Epoll.IN, now => this.#accept(state, now))
+  }
+
+  #accept(state: ServiceState, now: number): void {
+    this.#now = now
+    for (let i = 0; i < ACCEPTS_PER_WAKE; i++) {
+      const fd = acceptUnix(state.listener)
+      if (fd < 0) {
+        // Without a descriptor to give, the listener would stay readable and the loop would spin.
+        if (RESOURCE_ERRORS.has(-fd)) this.#pauseAccepting(now, -fd)
+        return
+      }
+      try {
+        this.#handshakes.add(state, fd, now)
+      } catch (error) {
+        closeFd(fd)
+        this.#pauseAccepting(now, -negativeErrno(error))
+        return
+      }
+    }
+  }
+
+  #pauseAccepting(now: number, errno: number): void {
+    if (this.#acceptAt !== Number.POSITIVE_INFINITY) return
+    const message =
+      errno === Errno.EMFILE || errno === Errno.ENFILE
+        ? 'No file descriptor is left for new connections of programs'
+        : `Cannot accept new connections of programs: ${sysError(errno, 'accept').message}`
+    this.#log.write(now, 'error', message)
+    for (const { listener } of this.#services.values()) this.loop.removeFd(listener)
+    this.#acceptAt = now + ACCEPT_PAUSE_MS
+  }
+
+  #resumeAccepting(): void {
+    this.#acceptAt = Number.POSITIVE_INFINITY
+    try {
+      for (const state of this.#services.values()) this.#listen(state)
+    } catch (error) {
+      this.#pauseAccepting(this.#now, -negativeErrno(error))
+    }
+  }
+
+  #admit(state: ServiceState, fd: number, program: Credentials, wish: number): void {
+    let error = this.owner.admit(state.name, program)
+    if (error === 0 && this.#lacksDescriptors(fd)) error = -Errno.EMFILE
+    if (error === 0 && wish > MAX_IPC_MESSAGE_BYTES) error = -Errno.EINVAL
+    if (error !== 0) {
+      answerHandshake(fd, { error })
+      closeFd(fd)
+      return
+    }
+    const serial = ++this.#lastSerial
+    const channel = this.#createChannel(state, fd, program, Math.max(wish, ConnectionResponse.bytes), serial)
+    if (typeof channel === 'number') {
+      answerHandshake(fd, { error: channel })
+      closeFd(fd)
+      return
+    }
+    let connection: Connection
+    try {
+      connection = new Connection(this, state, serial, program, fd, channel, processName(program.pid))
+    } catch (error) {
+      answerHandshake(fd, { error: this.#refused(program, state, error) })
+      closeFd(fd)
+      channel.close()
+      return
+    }
+    if (!answerHandshake(fd, channel.connected)) {
+      connection.abandon()
+      return
+    }
+    state.connections.add(connection)
+    this.owner.connected(connection)
+  }
+
+  /** Descriptors are numbered densely, so the newest one says how many are in use. */
+  #lacksDescriptors(newest: number): boolean {
+    const left = this.#descriptorLimit - newest
+    const refusing = this.#refusing ? left <= 2 : left <= 1
+    if (refusing && !this.#refusing)
+      this.#log.write(this.#now, 'error', 'Few file descriptors are left: refusing new connections of programs')
+    this.#refusing = refusing
+    return refusing
+  }
+
+  /** Returns the negated error number on failure. */
+  #createChannel(
+    state: ServiceState,
+    fd: number,
+    program: Credentials,
+    maxMessage: number,
+    serial: number,
+  ): Channel | number {
+    let directory: PrivateDirectory | undefined
+    try {
+      directory = new PrivateDirectory(connectionDirectory(this.#directory, process.pid, program.pid, fd))
+      const { name: service, level } = state
+      const options = { directory, service, program, maxMessage, level, serial }
+      const channel = this.#options.transport === 'shm' ? new ShmChannel(options) : new SocketChannel(options)
+      directory.handOver(program)
+      return channel
+    } catch (error) {
+      directory?.remove()
+      return this.#refused(program, state, error)
+    }
+  }
+
+  /** Logs why a program cannot connect. Returns the negated error number. */
+  #refused(program: Credentials, state: ServiceState, error: unknown): number {
+    const reason = negativeErrno(error)
+    const { message } = error as Error
+    this.#log.write(this.#now, 'error', `Cannot connect process ${program.pid} to ${state.name}: ${message}`)
+    return reason
+  }
+}
+
+/** Of the host, or of the container that this runs in. */
+function availableMemory(): number {
+  // 0 or a huge number where there is no limit.
+  const limit = process.constrainedMemory()
+  return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
+}

@@ -1,0 +1,72 @@
+// Finds the file, line and function that wrote a log line, for `logging.fileline` and `logging.function_name`. The
+// thread that logs only takes the top of its stack. The main thread maps that to a module, because it may have to read
+// a source map from the disk. Lines are those of the compiled modules in dist/src/, as in stack traces.
+
+import { readFileSync } from 'node:fs'
+import { SourceMap, type SourceMapping } from 'node:module'
+import { basename, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { CallSite } from './record.js'
+
+/** Enough to get past the functions that only pass a line on. */
+const FRAMES_MAX = 5
+/** The modules whose functions pass lines on. */
+const FORWARDERS: readonly string[] = ['rate-limit.js', 'log-budget.js']
+
+/** By the name of a program in dist/programs/; undefined where it has no readable map. */
+const sourceMaps = new Map<string, SourceMap | undefined>()
+
+/** The stack below `sink`, innermost first. */
+export function captureCallers(sink: (...args: never[]) => void): CallSite[] {
+  const { prepareStackTrace, stackTraceLimit } = Error
+  const holder: { stack?: CallSite[] } = {}
+  Error.stackTraceLimit = FRAMES_MAX
+  Error.prepareStackTrace = (_error, frames): CallSite[] =>
+    frames.map(frame => ({
+      file: frame.getFileName() ?? '',
+      line: frame.getLineNumber() ?? 0,
+      column: frame.getColumnNumber() ?? 0,
+      name: frame.getFunctionName() ?? '',
+    }))
+  try {
+    Error.captureStackTrace(holder, sink)
+    return holder.stack ?? []
+  } finally {
+    Error.prepareStackTrace = prepareStackTrace
+    Error.stackTraceLimit = stackTraceLimit
+  }
+}
+
+/** The caller that made the line, with the file name of its module. */
+export function originOf(callers: readonly CallSite[]): CallSite | undefined {
+  const sites = callers.map(inModule)
+  const site = sites.find((candidate, i) => !passesOn(candidate, sites[i + 1])) ?? sites[0]
+  return site?.name === '' ? { ...site, name: 'anonymous' } : site
+}
+
+/** Adapters that add a level or a subsystem are named `log`, or are nameless and called by their own module. */
+function passesOn({ file, name }: CallSite, caller: CallSite | undefined): boolean {
+  if (FORWARDERS.includes(file) || name === 'log') return true
+  return name === '' && caller !== undefined && (caller.file === file || FORWARDERS.includes(caller.file))
+}
+
+/** A program whose modules are joined into one file appears in stacks without a folder. */
+function inModule(site: CallSite): CallSite {
+  const file = basename(site.file)
+  const entry = file === site.file ? sourceMapOf(file)?.findEntry(site.line - 1, site.column - 1) : undefined
+  const { originalSource, originalLine = 0, originalColumn = 0 }: Partial<SourceMapping> = entry ?? {}
+  if (originalSource === undefined) return { ...site, file }
+  return { ...site, file: basename(originalSource), line: originalLine + 1, column: originalColumn + 1 }
+}
+
+function sourceMapOf(program: string): SourceMap | undefined {
+  if (!sourceMaps.has(program)) {
+    try {
+      const path = join(fileURLToPath(import.meta.url), '../../../../programs', `${program}.map`)
+      sourceMaps.set(program, new SourceMap(JSON.parse(readFileSync(path, 'utf8'))))
+    } catch {
+      sourceMaps.set(program, undefined)
+    }
+  }
+  return sourceMaps.get(program)
+}

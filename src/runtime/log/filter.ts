@@ -1,0 +1,58 @@
+// Decides which records are needed: per subsystem, the most verbose level that any destination accepts, and whether the
+// flight recorder keeps the rest. The executive has a copy, so that it does not send unneeded lines to the main thread.
+// In: the logging settings. Out: yes or no. Knows no destinations' details.
+
+import type { LogLevel } from '../../base/log-types.js'
+import type { LoggingConfiguration, SubsystemLogging } from '../../engine/config/types.js'
+import { levelRank } from './settings.js'
+
+/** The filter as a plain value, for the way to a worker thread. Ranks are places in LOG_LEVELS; -1 passes nothing. */
+export interface LogFilterState {
+  readonly otherwise: number
+  readonly ranks: Readonly<Record<string, number>>
+  /** The flight recorder keeps what no destination takes. */
+  readonly recorded?: boolean
+  /** Lines show the file or the function that wrote them. */
+  readonly showsOrigin?: boolean
+}
+
+export class LogFilter {
+  readonly state: LogFilterState
+
+  constructor(state: LogFilterState) {
+    this.state = state
+  }
+
+  static of(settings: LoggingConfiguration): LogFilter {
+    const ranks: Record<string, number> = {}
+    for (const [name, rule] of settings.subsystems) ranks[name] = mostVerbose(settings, rule)
+    return new LogFilter({
+      otherwise: mostVerbose(settings, settings.global),
+      ranks,
+      recorded: settings.blackbox,
+      ...(settings.fileLine || settings.functionName ? { showsOrigin: true } : {}),
+    })
+  }
+
+  get recorded(): boolean {
+    return this.state.recorded === true
+  }
+
+  /** Whether the line needs its callers, which are expensive to find. */
+  needsCallers(level: LogLevel, subsystem: string): boolean {
+    return this.state.showsOrigin === true && this.enabled(level, subsystem)
+  }
+
+  /** Whether a destination takes it. */
+  enabled(level: LogLevel, subsystem: string): boolean {
+    return levelRank(level) <= (this.state.ranks[subsystem] ?? this.state.otherwise)
+  }
+}
+
+function mostVerbose(settings: LoggingConfiguration, rule: SubsystemLogging): number {
+  const toFile = rule.toFile && rule.logFile !== undefined
+  return Math.max(
+    settings.toStderr || toFile ? levelRank(rule.fileLevel) : -1,
+    settings.toSyslog ? levelRank(rule.syslogLevel) : -1,
+  )
+}

@@ -1,0 +1,22 @@
+// One log record, as it is sent from the executive to the main thread and formatted by the targets.
+
+import type { LogLevel, Subsystem } from '../../base/log-types.js'
+
+/** One frame of a stack. Lines and columns count from 1. */
+export interface CallSite {
+  readonly file: string
+  readonly line: number
+  readonly column: number
+  /** The name of the function; '' if it has none. */
+  readonly name: string
+}
+
+export interface LogRecord {
+  /** Wall clock, milliseconds since 1970. */
+  readonly timeMs: number
+  readonly level: LogLevel
+  readonly subsystem: Subsystem
+  readonly message: string
+  /** The top of the stack that wrote it; only with `logging.fileline` or `logging.function_name`. */
+  readonly callers?: readonly CallSite[]
+}

@@ -1,0 +1,35 @@
+// The numbers that subsystems have in flight data: those of corosync 3.1.7, whose own files are read with the same
+// table.
+
+import type { Subsystem } from '../../base/log-types.js'
+
+const TAGS: Readonly<Record<Subsystem, number>> = {
+  YKD: 0,
+  QUORUM: 1,
+  SYNC: 2,
+  CFG: 3,
+  CMAP: 4,
+  CPG: 5,
+  PLOAD: 6,
+  VOTEQ: 7,
+  MAIN: 8,
+  QB: 9,
+  STATS: 11,
+  SERV: 12,
+  MON: 13,
+  WD: 14,
+  TOTEM: 15,
+  KNET: 16,
+}
+/** libqb marks its own records with this bit. */
+const LIBQB = 0x80000000
+
+export function subsystemTag(subsystem: Subsystem): number {
+  return TAGS[subsystem]
+}
+
+/** Undefined for a number that is not known. */
+export function taggedSubsystem(tag: number): Subsystem | undefined {
+  if (tag === LIBQB) return 'QB'
+  return (Object.keys(TAGS) as Subsystem[]).find(name => TAGS[name] === tag)
+}

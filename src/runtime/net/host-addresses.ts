@@ -1,0 +1,34 @@
+// The addresses of this host, for everyone who needs the list once. The kernel gives it, because node:os leaves out
+// interfaces without a cable. Where the native binding does not work, the list of node:os has to do.
+
+import { networkInterfaces } from 'node:os'
+import { type InterfaceAddress, listAddresses } from '../../base/sys/netlink.js'
+import { isLinkLocal, parseIp, sameIp } from '../../engine/config/ip.js'
+
+export function hostAddresses(): InterfaceAddress[] {
+  try {
+    return listAddresses()
+  } catch {
+    return addressesOfNode()
+  }
+}
+
+/** As far as Node.js shows them: only interfaces that are up and have a carrier. */
+function addressesOfNode(): InterfaceAddress[] {
+  return Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
+    entries.flatMap(entry => {
+      const address = parseIp(entry.address)
+      if (address === undefined || entry.cidr === null) return []
+      const prefixLength = Number(entry.cidr.split('/')[1])
+      const index = entry.family === 'IPv6' ? entry.scopeid : 0
+      return [{ name, index, up: true, family: address.family, address: address.bytes, prefixLength }]
+    }),
+  )
+}
+
+/** The interface that a link-local address belongs to; 0 for other addresses. */
+export function scopeOf(address: string): number {
+  const parsed = parseIp(address)
+  if (parsed === undefined || !isLinkLocal(parsed.bytes)) return 0
+  return hostAddresses().find(own => sameIp(own.address, parsed.bytes))?.index ?? 0
+}

@@ -1,0 +1,98 @@
+// What a driver needs to know to put a node on a network with each of the transports, and the numbers of these
+// transports (spec: totem 7). Addresses are numeric text: names are resolved before.
+
+import type {
+  CryptoConfiguration,
+  KnetConfiguration,
+  KnetLinkConfiguration,
+  LegacyRings,
+} from '../../engine/config/types.js'
+import type { KnetSettings, LinkMode } from '../../engine/knet/types.js'
+
+export interface TransportMember {
+  readonly nodeId: number
+  /**
+   * Numeric text per link, at the index of the link's number; '' where the node has none. udp and udpu use the first.
+   */
+  readonly addresses: readonly string[]
+}
+
+export interface PlainTransportConfig {
+  readonly transport: 'udp' | 'udpu'
+  readonly nodeId: number
+  /**
+   * Own address (nodelist), or the address or network of the interface to use (bindnetaddr). A network is matched under
+   * the netmask of each interface.
+   */
+  readonly bindAddress: string
+  /** Only the very address will do. True with a nodelist: the peers send to what it says. */
+  readonly bindExact: boolean
+  /** Every configured node, this one included or not; empty when membership is open (udp without a nodelist). */
+  readonly members: readonly TransportMember[]
+  /** totem.interface.mcastport, 5405 by default. */
+  readonly port: number
+  /** udp: the multicast group; '255.255.255.255' is broadcast. */
+  readonly group?: string
+  /** udp: how far multicasts go. */
+  readonly ttl: number
+  /** udpu: datagrams from addresses that no member has are dropped. */
+  readonly blockUnlistedIps: boolean
+  /** totem.ip_dscp times four. */
+  readonly typeOfService: number
+  /** Segmented sends and coalesced receives (system.udp_offload). */
+  readonly offload: boolean
+  /** How often an interface that is down is looked at again. */
+  readonly downcheckMs: number
+}
+
+/** knet: up to eight links to every node. */
+export interface KnetTransportConfig {
+  readonly transport: 'knet'
+  readonly nodeId: number
+  /** Every configured node, this one with its own addresses among them. */
+  readonly members: readonly TransportMember[]
+  /** UDP port of each link, on all nodes alike. */
+  readonly ports: readonly number[]
+  readonly linkMode: LinkMode
+  readonly settings: KnetSettings
+  /** Left out: packets are sent as they are. */
+  readonly compression?: KnetConfiguration['compression']
+  /** Left out: packets travel in the clear. */
+  readonly crypto?: CryptoConfiguration
+  /** As for udp; 0: low delay, as the C engine. */
+  readonly typeOfService: number
+  readonly offload: boolean
+}
+
+/** The generations 1.4 and 2.4: one ring, or two that carry the same messages (spec: legacy 13 and 14). */
+export interface RingsTransportConfig {
+  readonly transport: 'rings'
+  readonly wire: '1.4' | '2.4'
+  readonly nodeId: number
+  /** Every configured node with its addresses by ring; empty when membership is open. */
+  readonly members: readonly TransportMember[]
+  /**
+   * What each ring would need if it were the only one. `bindAddress` is the own address, without which a ring is down;
+   * `members` are the other nodes, whose ids here only tell them apart.
+   */
+  readonly rings: readonly PlainTransportConfig[]
+  readonly redundancy: LegacyRings
+}
+
+export type TransportConfig = PlainTransportConfig | KnetTransportConfig | RingsTransportConfig
+
+/** What the configuration says, as an endpoint wants it. `links`: by link number. */
+export function knetSettings(
+  links: readonly (KnetLinkConfiguration | undefined)[],
+  { pmtudIntervalMs, mtu }: KnetConfiguration,
+  blockUnlistedIps: boolean,
+): KnetSettings {
+  return { links, pmtudIntervalMs, manualMtu: mtu, blockUnlistedIps }
+}
+
+/** What a receiver of the C engine takes in one datagram; ours takes what UDP can carry. */
+export const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024
+/** As the C engine: room for sixteen datagrams of its largest size. */
+export const SEND_BUFFER_BYTES = 16 * 136192
+/** SO_PRIORITY of the socket that carries tokens. */
+export const TOKEN_PRIORITY = 6

@@ -1,0 +1,259 @@
+// Explains a membership change: one sentence that says what happened and why, then the evidence. In: a record. Out:
+// text. It covers only what this node can observe; the records of the other nodes may say more.
+
+import { ringText } from '../../engine/totem/types.js'
+import {
+  type Departure,
+  departureOf,
+  doubleOf,
+  lossOf,
+  orderOf,
+  pausedTooLong,
+  refusalOf,
+  tokenLost,
+} from './departure.js'
+import type { FormingRing, Ground, LinkFacts, MembershipRecord } from './membership-record.js'
+import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
+
+/** From this share of lost pings, in thousandths, a link is reported. */
+export const LOSS_WORTH_TELLING = 50
+/** The sentence names this many pairs of nodes that are cut; the evidence has all. */
+const CUTS_NAMED = 3
+
+/**
+ * What follows the name of one node, and the names of several. `departed` has the sentences about this node itself, and
+ * those that name another node.
+ */
+const WORDS: Readonly<
+  Record<
+    Exclude<
+      Departure,
+      'killed' | 'doubled' | 'dismissed' | 'pause' | 'ownLoss' | 'lossy' | 'refused' | 'unreceived' | 'barred'
+    >,
+    readonly [string, string]
+  >
+> = {
+  left: ['left cleanly', 'left cleanly'],
+  removed: ['was removed from the nodelist', 'were removed from the nodelist'],
+  ended: [
+    'stopped without leaving the ring: its host reports that the daemon is no longer running',
+    'stopped without leaving the ring: their hosts report that the daemons are no longer running',
+  ],
+  frozen: [
+    'stopped sending, but its host answers: its daemon is frozen, or the network drops its packets',
+    'stopped sending, but their hosts answer: their daemons are frozen, or the network drops their packets',
+  ],
+  silent: [
+    'is unreachable, and its host does not answer: the host is down, the network is cut, or a firewall blocks it',
+    'are unreachable, and their hosts do not answer: the hosts are down, the network is cut (perhaps at this node), or a firewall blocks them',
+  ],
+  deaf: [
+    'still sends, but receives nothing from this node: the network is cut in that direction',
+    'still send, but receive nothing from this node: the network is cut in the outgoing direction',
+  ],
+  stuck: [
+    'answers pings, but took no part in forming the ring: its daemon hangs or is overloaded',
+    'answer pings, but took no part in forming the ring: their daemons hang or are overloaded',
+  ],
+  parted: ['was lost to a cut in the network', 'were lost to a cut in the network'],
+  turned: ['declared this node failed', 'declared this node failed'],
+  gone: [
+    'stopped answering, but its host answers: its daemon has stopped, is frozen, or is cut off',
+    'stopped answering, but their hosts answer: their daemons have stopped, are frozen, or are cut off',
+  ],
+}
+
+/** One sentence, without a full stop; for the log. */
+export function membershipSentence(record: MembershipRecord): string {
+  const { joined, left, before, after, localNodeId } = record
+  if (before === undefined) {
+    const others = after.members.filter(nodeId => nodeId !== localNodeId)
+    return `${nodes([localNodeId])} has started and ${others.length === 0 ? 'forms a ring of its own' : `joined ${nodes(others)}`}`
+  }
+  const parts: string[] = []
+  const alike = new Map<string, { how: Departure; who: number[] }>()
+  for (const nodeId of left) {
+    const how = departureOf(record, nodeId)
+    const key =
+      how === 'barred'
+        ? barredWords(record, [nodeId])
+        : how === 'killed'
+          ? `killed by ${killerOf(record, nodeId)}`
+          : how
+    const others = alike.get(key)
+    if (others === undefined) alike.set(key, { how, who: [nodeId] })
+    else others.who.push(nodeId)
+  }
+  for (const { how, who } of alike.values()) parts.push(departed(record, how, who))
+  const back = joined.filter(nodeId => left.includes(nodeId))
+  const fresh = joined.filter(nodeId => !left.includes(nodeId))
+  if (back.length > 0) parts.push(`${nodes(back)} ${back.length === 1 ? 'is' : 'are'} back in the ring`)
+  if (fresh.length > 0) parts.push(`${nodes(fresh)} ${fresh.length === 1 ? 'has' : 'have'} joined`)
+  const cuts = cutLines(record)
+  if (parts.length === 0) {
+    parts.push(`the ring was formed again with the same members${cuts.length === 0 ? `: ${noChange(record)}` : ''}`)
+  }
+  parts.push(...cuts.slice(0, CUTS_NAMED))
+  if (cuts.length > CUTS_NAMED) parts.push(`${cuts.length - CUTS_NAMED} more pairs of nodes are cut`)
+  return parts.join('; ')
+}
+
+/** One for each pair of nodes. */
+export function cutLines({ brokenWays = [] }: MembershipRecord): string[] {
+  return brokenWays.flatMap(({ from, to }) => {
+    if (!brokenWays.some(back => back.from === to && back.to === from)) {
+      return [`packets of node ${from} do not reach node ${to}`]
+    }
+    return from < to ? [`nodes ${from} and ${to} do not reach each other`] : []
+  })
+}
+
+function departed(record: MembershipRecord, how: Departure, who: readonly number[]): string {
+  switch (how) {
+    case 'killed':
+      return `${nodes(who)} ${wereOf(who)} killed by an administrator on node ${killerOf(record, who[0]!)}`
+    case 'dismissed':
+      return `this node lost ${nodes(who)}, because its own configuration file no longer lists this node`
+    case 'doubled': {
+      const double = doubleOf(record, who[0]!)
+      return `${nodes(who)} was lost: node ${double?.listedAs} (${double?.from}) uses the same nodeid, and every node needs its own`
+    }
+    case 'pause':
+      return `this node was paused for ${seconds(record.standstillMs)} and lost ${nodes(who)}`
+    case 'unreceived':
+      return `this node left ${nodes(who)}: it received the token, but not their messages; ${LARGE_PACKETS}`
+    case 'ownLoss':
+    case 'lossy':
+      return `${nodes(who)} ${wereOf(who)} lost: ${lossWords(record)}`
+    case 'refused': {
+      const by = refusalOf(record, who[0]!)
+      return `${nodes(who)} ${wereOf(who)} declared failed by node ${by}, but can reach this node: the network between them is cut`
+    }
+    case 'barred':
+      return `${nodes(who)} ${barredWords(record, who)}`
+    case 'silent':
+      // At first it is unknown whether the hosts answer.
+      if (record.hostsAnswering === undefined) return `${nodes(who)} ${who.length === 1 ? 'is' : 'are'} unreachable`
+      break
+  }
+  return `${nodes(who)} ${WORDS[how][who.length === 1 ? 0 : 1]}`
+}
+
+function killerOf(record: MembershipRecord, nodeId: number): number | undefined {
+  const order = orderOf(record, nodeId)
+  return order?.kind === 'killed' ? order.by : undefined
+}
+
+function wereOf(who: readonly number[]): string {
+  return who.length === 1 ? 'was' : 'were'
+}
+
+/** For nodes whose packets are rejected for the same reason. */
+function barredWords({ refusals }: MembershipRecord, who: readonly number[]): string {
+  return refusalReason(who[0]!, refusalsOf(who[0]!, refusals), who.length > 1) ?? ''
+}
+
+const LARGE_PACKETS = 'the network drops large packets (compare its MTU with totem.netmtu), or very many packets'
+
+/** How many packets the network loses, and where. */
+function lossWords(record: MembershipRecord): string {
+  const { own, nodes: who, most } = lossOf(record)
+  const share = `${Math.round(most / 10)} % of pings`
+  return own ? `the network of this node loses ${share} to every node` : `the network to ${nodes(who)} loses ${share}`
+}
+
+/** Describes a ring that has not formed yet, without a full stop. */
+export function formingSentence({ members, lastingMs, state, attempts }: FormingRing): string {
+  const tries = `${attempts} ${attempts === 1 ? 'attempt' : 'attempts'}`
+  const what = `a new ring has been forming for ${seconds(lastingMs)} (${tries}); the last one had ${nodes(members)}`
+  if (state !== 'recovery') return what
+  return `${what}: its members agree, but some still lack messages of the last ring`
+}
+
+/** Why a new ring with the same members was formed. */
+function noChange(record: MembershipRecord): string {
+  if (pausedTooLong(record)) return `this node was paused for ${seconds(record.standstillMs)}`
+  if (lossOf(record).nodes.length > 0) return lossWords(record)
+  // The texts of the other kinds need node names after them.
+  const first = record.grounds.find(ground => ground.nodes === undefined)
+  return first === undefined || tokenLost(record) ? 'the token was lost in the network' : GROUNDS[first.kind]
+}
+
+/** The evidence, one line each. */
+export function membershipEvidence(record: MembershipRecord): string[] {
+  const { after, before, tookMs, token, standstillMs, earlierStandstillMs, retransmitsAsked, grounds } = record
+  const lines = [
+    `members ${after.members.join(' ')}${before === undefined ? '' : `, before ${before.members.join(' ')}`}`,
+    `no ring for ${seconds(tookMs)}, until ring ${ringText(after)} was formed`,
+    `the last token arrived ${token.ageMs} ms before the first sign of trouble; the token timeout is ${token.timeoutMs} ms`,
+  ]
+  if (standstillMs > 0) lines.push(`this node was paused for ${seconds(standstillMs)} when the change began`)
+  if (earlierStandstillMs > 0) {
+    lines.push(`this node had been paused for up to ${seconds(earlierStandstillMs)} in the minute before`)
+  }
+  if (retransmitsAsked > 0) lines.push(`${retransmitsAsked} retransmissions were requested in the minute before`)
+  // Whether a link works shows only after some pings.
+  const watched = tookMs >= token.timeoutMs / 2
+  lines.push(...grounds.map(groundLine), ...cutLines(record), ...record.links.map(link => linkLine(link, watched)))
+  for (const nodeId of record.hostsAnswering ?? []) lines.push(`the host of node ${nodeId} answers`)
+  for (const refusal of record.refusals) lines.push(refusalLine(refusal))
+  return lines
+}
+
+export function groundLine({ afterMs, kind, nodes: who = [], by, ms }: Ground): string {
+  if (kind === 'heldForFailed' && by !== undefined && who.includes(by))
+    return `+${afterMs} ms ${nodes([by])} declared this node failed`
+  const about = who.length === 0 ? '' : ` ${nodes(who)}`
+  return `+${afterMs} ms ${GROUNDS[kind]}${about}${by === undefined ? '' : ` (according to node ${by})`}${ms === undefined ? '' : ` (${ms} ms)`}`
+}
+
+const GROUNDS: Readonly<Record<MembershipRecord['grounds'][number]['kind'], string>> = {
+  consensusTimeout: 'no consensus in time',
+  tokenLostInOperational: 'the token was lost',
+  consensusTimeoutExpired: 'no consensus in time',
+  tokenLostInCommit: 'the commit token was lost',
+  tokenLostInRecovery: 'the token was lost during recovery',
+  failedToReceive: 'messages did not reach this node',
+  foreignMessageInOperational: 'a message of another ring arrived',
+  foreignMessageInGather: 'a message of another ring arrived',
+  mergeInOperational: 'another ring was found',
+  mergeInGather: 'another ring was found',
+  mergeDuringJoin: 'a node asks for a new ring',
+  joinInOperational: 'a node asks for a new ring',
+  joinInCommit: 'a node asks for a new ring',
+  joinInRecovery: 'a node asks for a new ring',
+  interfaceChange: 'the network interface came up or changed',
+  daemonDied: 'a daemon has died',
+  daemonExited: 'this node asks for a new ring after a death notice',
+  deathNotice: 'a death notice came from the host of',
+  hostSilent: 'a host does not answer',
+  hostRefuses: 'packets are refused by the host of',
+  hostUnanswering: 'no answer for a second from the host of',
+  yielded: 'this node left the ring to the others, because it does not hear',
+  waitedAfterPause: 'this node waited longer, because it had been paused',
+  waitedAfterOverflow: 'this node waited longer, because its socket had overflowed',
+  tokenLost: 'the token did not come back',
+  silent: 'no answer from',
+  heldForFailed: 'declared failed:',
+  leaves: 'leaving:',
+  pause: 'this node was paused',
+}
+
+function linkLine(
+  { nodeId, link, connected, heard, answered, down, loss, latency }: LinkFacts,
+  watched: boolean,
+): string {
+  const facts = [connected ? 'up' : `down${down === undefined ? '' : ` (${down})`}`]
+  if (watched) facts.push(heard ? 'sent pings' : 'sent no pings', answered ? 'answered pings' : 'answered no pings')
+  if (loss >= LOSS_WORTH_TELLING) facts.push(`lost ${Math.round(loss / 10)} % of pings`)
+  if (latency > 0) facts.push(`latency ${latency} us`)
+  return `link ${link} to node ${nodeId} was ${facts.join(', ')}`
+}
+
+function nodes(ids: readonly number[]): string {
+  return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
+}
+
+function seconds(ms: number): string {
+  return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`
+}

@@ -1,0 +1,180 @@
+// The facts about one membership change, as plain data. membership-journal.ts writes them, explain-membership.ts makes
+// sentences of them, and programs read them as JSON (docs/observing.md). Fields may be added, but never change their
+// meaning.
+
+import type { GatherReason } from '../../engine/totem/events.js'
+import { refusalsOf } from './refused-packets.js'
+
+export const MEMBERSHIP_SCHEMA = 'corosync-membership/1'
+
+export interface RingMembers {
+  readonly nodeId: number
+  readonly seq: number
+  readonly members: readonly number[]
+}
+
+/** One step on the way from the old ring to the new one. */
+export interface Ground {
+  /** Time since the ring stopped working, ms. */
+  readonly afterMs: number
+  readonly kind:
+    | GatherReason
+    /** The token was lost. */
+    | 'tokenLost'
+    /** These nodes sent no join within the consensus timeout. */
+    | 'silent'
+    /** `by` declared these nodes failed, or these nodes declared this node failed. */
+    | 'heldForFailed'
+    /** This node, or node `by`, has received the death notices of these nodes. */
+    | 'deathNotice'
+    /** Node `by` has seen that the hosts of these nodes refuse packets: their daemons have died. */
+    | 'hostRefuses'
+    /** Node `by` has seen that the hosts of these nodes answer nothing. */
+    | 'hostUnanswering'
+    /** This node left the ring to the others, because it does not hear these nodes. */
+    | 'yielded'
+    /** This node waited `ms` longer for consensus, because it had been paused, or its socket had overflowed. */
+    | 'waitedAfterPause'
+    | 'waitedAfterOverflow'
+    /** These nodes announced that they leave. */
+    | 'leaves'
+    /** This node was paused. */
+    | 'pause'
+  readonly nodes?: readonly number[]
+  readonly by?: number
+  readonly ms?: number
+}
+
+/** The state of a link to another node. Only knet measures links. */
+export interface LinkFacts {
+  readonly nodeId: number
+  readonly link: number
+  readonly connected: boolean
+  /** Pings of that node arrived while the membership changed. */
+  readonly heard: boolean
+  /** That node answered pings while the membership changed. */
+  readonly answered: boolean
+  /** Why the link is down: the port is closed, no answers arrive, or there is no route. */
+  readonly down?: 'unreachable' | 'no-answer' | 'no-route'
+  /** Share of pings that were never answered, in thousandths; outages do not count. */
+  readonly loss: number
+  /** Microseconds. */
+  readonly latency: number
+}
+
+/** Datagrams of one sender that were rejected while the membership changed. */
+export interface Refusal {
+  readonly cause: RefusalCause
+  /** Numeric address. */
+  readonly from: string
+  /** The node id in the packets, if it is readable. */
+  readonly nodeId?: number
+  /** The node that has this address in the nodelist. */
+  readonly listedAs?: number
+  readonly count: number
+  /** The packets were accepted, because the transport cannot reject them. */
+  readonly accepted?: boolean
+  /** ms since 1970. */
+  readonly last: number
+}
+
+export type RefusalCause =
+  /** Encrypted with another key, or damaged in transit. */
+  | 'key'
+  /** Not encrypted, although this node encrypts its packets. */
+  | 'unsealed'
+  /** Another protocol or version. */
+  | 'version'
+  /** From an address that the nodelist does not have for that node. */
+  | 'address'
+  /** From a node that is not in the nodelist. */
+  | 'unknown node'
+  /** From another node with the id of this node. */
+  | 'own id'
+
+/** What an administrator did to a node before it left. */
+export type Order =
+  /** `by`: the node on which the command was given. */
+  | { readonly kind: 'killed'; readonly nodeId: number; readonly by: number }
+  /** A reload removed it from the nodelist. */
+  | { readonly kind: 'removed'; readonly nodeId: number }
+
+/** Packets of node `from` do not reach node `to`. */
+export interface CutWay {
+  readonly from: number
+  readonly to: number
+}
+
+/** A new ring that has not formed yet. */
+export interface FormingRing {
+  /** Members of the last ring. */
+  readonly members: readonly number[]
+  readonly lastingMs: number
+  /** The state of the ring protocol: finding members, agreeing on them, exchanging messages of the last ring. */
+  readonly state: 'gather' | 'commit' | 'recovery'
+  /** Number of attempts to form a ring since then. */
+  readonly attempts: number
+  /** The first steps. */
+  readonly grounds: readonly Ground[]
+}
+
+export interface MembershipRecord {
+  readonly schema: typeof MEMBERSHIP_SCHEMA
+  /** Counted from 1 since the start of the node. */
+  readonly number: number
+  /** When the new ring was formed: ms since 1970. */
+  readonly time: number
+  readonly localNodeId: number
+  /** Undefined for the first ring. */
+  readonly before: RingMembers | undefined
+  readonly after: RingMembers
+  readonly joined: readonly number[]
+  readonly left: readonly number[]
+  /** The nodes of `left` that did not announce it. */
+  readonly unannounced: readonly number[]
+  /** Time without a working ring, ms: from the last token, or the first sign of trouble, until this ring formed. */
+  readonly tookMs: number
+  readonly grounds: readonly Ground[]
+  readonly token: {
+    readonly timeoutMs: number
+    /** Age of the last token visit when the change began. */
+    readonly ageMs: number
+  }
+  /** The longest pause of this node when the change began, ms; 0 if none is worth reporting. */
+  readonly standstillMs: number
+  /** The longest pause in the minute before that, ms. */
+  readonly earlierStandstillMs: number
+  /** Retransmissions that were requested in the minute before. */
+  readonly retransmitsAsked: number
+  /** Links to nodes that joined or left, or that have links in trouble. */
+  readonly links: readonly LinkFacts[]
+  readonly refusals: readonly Refusal[]
+  /** The ring lacks a running node because of these; absent if none is known. */
+  readonly brokenWays?: readonly CutWay[]
+  /** Orders about the nodes of `left`; absent if there are none. */
+  readonly orders?: readonly Order[]
+  /** In the minute before, a reload did not find this host in its own nodelist. The old nodelist remains in use. */
+  readonly unlisted?: true
+  /**
+   * The nodes of `unannounced` whose host answered a moment later; undefined if the hosts were not asked.
+   */
+  readonly hostsAnswering?: readonly number[]
+}
+
+/** Maximum length of a record as text: it is a value of the map and an entry of the flight recorder. */
+const TEXT_MAX = 16_000
+
+/** In a large cluster, leaves out the evidence that takes up most room. */
+export function shortenedRecord(record: MembershipRecord): MembershipRecord {
+  const fits = (shorter: MembershipRecord) => JSON.stringify(shorter).length <= TEXT_MAX
+  if (fits(record)) return record
+  // The links to lost nodes show why they were lost.
+  const links = record.links.filter(({ nodeId }) => record.unannounced.includes(nodeId))
+  const refusals = record.unannounced.flatMap(nodeId => refusalsOf(nodeId, record.refusals))
+  const grounds = record.grounds.filter(
+    ({ kind }, place) => place < 4 || kind === 'deathNotice' || kind === 'hostRefuses' || kind === 'hostUnanswering',
+  )
+  const ways = record.brokenWays === undefined ? {} : { brokenWays: record.brokenWays.slice(0, 48) }
+  const shorter = { ...record, links, refusals, grounds, ...ways }
+  return fits(shorter) ? shorter : { ...shorter, links: links.slice(0, 48), refusals: refusals.slice(0, 48) }
+}

@@ -1,0 +1,205 @@
+// A random cluster of the availability manager's: programs crash, hang, refuse and start slowly, agents say what is not
+// true, nodes are cut off and come back, alone or all at once, and administrators interfere. In: a seed. Throws when
+// two units do work at once that one should do, work is left undone although a unit could do it, or something is
+// started without end.
+
+import assert from 'node:assert/strict'
+import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
+import { Catalog } from '../../../src/library/availability/manager/catalog.js'
+import type { AmfOrder } from '../../../src/library/availability/manager/manager.js'
+import { Prng } from '../../../src/sim/prng.js'
+import { type RandomModel, randomAmfModel } from './amf-random-model.js'
+import { AmfWorld, type Outcome } from './amf-world.js'
+
+const FAULTS = 60
+/** By then everything has come to rest. */
+const REST_MS = 60_000
+
+/** Some component that never works: it does not start, or ends when it gets work. */
+type Curse = { readonly component: string; readonly kind: AmfOrder['kind'] } | undefined
+
+export class AmfHistory {
+  readonly world: AmfWorld
+  readonly counts: Record<string, number> = {}
+  readonly #prng: Prng
+  readonly #site: RandomModel
+  readonly #catalog: Catalog
+  readonly #curse: Curse
+
+  constructor(seed: number, tell: (line: string) => void = () => {}) {
+    const prng = new Prng(seed, 'amf')
+    this.#prng = prng
+    this.#site = randomAmfModel(prng)
+    const { model, redundancy, units, work } = this.#site
+    this.#catalog = new Catalog(model)
+    this.world = new AmfWorld(model)
+    this.world.isWatched = prng.chance(0.5)
+    this.world.tell = line => tell(`${(this.world.now / 1000).toFixed(3).padStart(8)} s  ${line}`)
+    const { recovery, capability } = this.#catalog.components.values().next().value!.component
+    tell(`${redundancy}, units ${units.join(' ')}, work ${work.join(' ')}, ${capability}, ${recovery}`)
+    const components = [...this.#catalog.components.keys()]
+    const kind = prng.pick(['instantiate', 'assign'] as const)
+    this.#curse = prng.chance(0.2) ? { component: prng.pick(components), kind } : undefined
+    if (this.#curse !== undefined) tell(`${this.#curse.component} never does what it should: ${kind}`)
+  }
+
+  /** `look`: called after each fault. */
+  run(look: (world: AmfWorld) => void = () => {}): void {
+    const { world } = this
+    this.#setFaults()
+    world.join(...world.nodes.filter(() => this.#prng.chance(0.9)))
+    const pauseMs = this.#prng.pick([100, 1000, 5000])
+    for (let i = 0; i < FAULTS; i++) {
+      this.#disturb()
+      world.run(this.#prng.int(pauseMs))
+      look(world)
+    }
+    this.#repair()
+    this.#judgeRest()
+  }
+
+  #setFaults(): void {
+    const prng = this.#prng
+    const badness = prng.pick([0, 0.02, 0.1])
+    const slowness = prng.pick([20, 200, 2000])
+    const delayMs = prng.pick([0, 5, 100])
+    const isSticky = prng.chance(0.2)
+    this.world.outcomeOf = order => {
+      if (this.#isCursed(order)) return 'fails'
+      if (order.kind === 'cleanup' && !isSticky) return undefined
+      return prng.chance(badness) ? prng.pick<Outcome>(['fails', 'hangs']) : undefined
+    }
+    this.world.durationOf = () => prng.int(slowness)
+    this.world.delayOf = () => prng.int(delayMs)
+    this.world.slowness = prng.float
+  }
+
+  #isCursed({ component, kind }: AmfOrder): boolean {
+    return this.#curse?.component === component && this.#curse.kind === kind
+  }
+
+  #count(what: string): void {
+    this.counts[what] = (this.counts[what] ?? 0) + 1
+  }
+
+  #disturb(): void {
+    const { world } = this
+    const prng = this.#prng
+    const roll = prng.float()
+    if (roll < 0.1) {
+      this.#count('snapshots')
+      world.handOver()
+    } else if (roll < 0.35) {
+      if (world.running.length === 0) return
+      this.#count('crashes')
+      world.crash(prng.pick(world.running), prng.chance(0.2) ? 'component_failover' : 'no_recommendation')
+    } else if (roll < 0.65) this.#moveNode(prng.pick(world.nodes))
+    else if (roll < 0.7) {
+      this.#count('majorities lost')
+      world.cutOff(...world.nodes)
+    } else if (roll < 0.88) this.#administer()
+    else if (roll < 0.9) this.#replaceModel()
+    else this.#lie()
+  }
+
+  #moveNode(node: string): void {
+    if (!this.world.isThere(node)) {
+      this.#count('returns')
+      this.world.join(node)
+    } else if (this.world.isWatched && this.#prng.chance(0.3)) {
+      this.#count('freezes')
+      this.world.freeze(node)
+    } else if (this.#prng.chance(0.3)) {
+      this.#count('agents killed')
+      this.world.killAgent(node)
+    } else {
+      this.#count('cuts')
+      this.world.cutOff(node)
+    }
+  }
+
+  #administer(): void {
+    const { lockable, components } = this.#catalog
+    const operation = this.#prng.pick(AMF_OPERATIONS)
+    const name = this.#prng.pick([...lockable, ...components.keys()])
+    const answer = this.world.submit({ do: 'administer', operation, name })
+    this.world.tell(`${operation} ${name}: ${answer.refusal ?? 'done'}`)
+    if (answer.isDone) this.#count(operation)
+  }
+
+  /** By one whose components differ in nothing that matters here, and are others all the same. */
+  #replaceModel(): void {
+    this.#count('other models')
+    const { model } = this.#site
+    const environment = { MODEL: this.#prng.pick(['one', 'other']) }
+    const applications = model.applications.map(application => ({
+      ...application,
+      groups: application.groups.map(group => ({
+        ...group,
+        units: group.units.map(unit => ({
+          ...unit,
+          components: unit.components.map(component => ({ ...component, environment })),
+        })),
+      })),
+    }))
+    assert.ok(this.world.submit({ do: 'replace', model: { ...model, applications } }).isDone)
+    this.world.tell('another model')
+  }
+
+  /** Commands that nothing has led to, or that are out of date. */
+  #lie(): void {
+    this.#count('lies')
+    const prng = this.#prng
+    const number = prng.int(this.world.manager.state!.lastNumber + 2)
+    const component = prng.pick([...this.#catalog.components.keys(), 'safComp=c9'])
+    const isOpen = [...this.world.manager.state!.components.values()].some(({ order }) => order?.number === number)
+    const isPart = [...this.world.manager.state!.parts.values()].some(({ order }) => order?.number === number)
+    this.world.tell(`lies: ${number}, ${component}`)
+    if (prng.chance(0.5)) this.world.submit({ do: 'error', component, recovery: 'no_recommendation' })
+    // Nobody else can know the number of an order that is being carried out.
+    else if (!isOpen && !isPart) this.world.submit({ do: 'answer', number, isDone: prng.chance(0.5) })
+  }
+
+  /** All nodes are there, nothing is locked, and what was disabled is declared repaired. */
+  #repair(): void {
+    const { world } = this
+    world.tell('everything is repaired')
+    world.outcomeOf = order => (this.#isCursed(order) ? 'fails' : undefined)
+    // Limits are for what happens within a time.
+    world.durationOf = () => this.#prng.int(100)
+    for (const node of world.nodes) if (!world.isThere(node)) world.join(node)
+    for (const name of this.#catalog.lockable) {
+      for (const operation of ['unlock-instantiation', 'unlock'] as const)
+        world.submit({ do: 'administer', operation, name })
+    }
+    world.run(REST_MS)
+    for (const name of [...this.#catalog.nodes.keys(), ...this.#catalog.units.keys()])
+      world.submit({ do: 'administer', operation: 'repaired', name })
+    world.run(REST_MS)
+    world.run(REST_MS)
+  }
+
+  #judgeRest(): void {
+    const { world } = this
+    world.log.length = 0
+    world.run(REST_MS)
+    assert.deepEqual(world.log.slice(0, 10), [], 'it does not come to rest')
+    world.compare()
+    world.judgeRest()
+    const { units, activeWith, standbyWith, work } = this.#site
+    const cursed = this.#unitsLostBy(this.#curse)
+    const active = work.filter(name => world.activeUnits(name) !== '')
+    const standby = work.filter(name => world.standbyUnits(name) !== '')
+    const able = units.length - cursed
+    assert.ok(active.length >= activeWith(able), `only ${active.join(' ') || 'nothing'} is done by ${able} units`)
+    assert.ok(standby.length >= standbyWith(able), `only ${standby.join(' ') || 'nothing'} has a standby`)
+  }
+
+  /** The others of its node are lost, too, if an administrator has to repair that. */
+  #unitsLostBy(curse: Curse): number {
+    if (curse === undefined) return 0
+    const { units, nodes, components } = this.#catalog
+    const { nodeDn } = units.get(components.get(curse.component)!.unitDn)!
+    return nodes.get(nodeDn)!.isRepaired ? 1 : [...units.values()].filter(unit => unit.nodeDn === nodeDn).length
+  }
+}

@@ -1,0 +1,102 @@
+// The availability manager on nodes of the fake ring, with real programs as components. Each writes what happens to it
+// into one file, a line for each event.
+
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { AmfAgent } from '../../../src/library/availability/agent/agent.js'
+import type { Cluster } from '../../../src/library/cluster.js'
+import { fakeCluster, turn } from '../library/fake-cluster.js'
+import { FakeCpg } from '../library/fake-cpg.js'
+import { amfModel, readModel, type ShortModel } from './amf-models.js'
+
+/** `program`: of test/support. It gets the file to write to. `component`: further lines of its configuration. */
+export interface StagedModel extends Partial<Omit<ShortModel, 'component'>> {
+  readonly program: string
+  readonly component?: string
+}
+
+export class AmfStage {
+  readonly cpg = new FakeCpg()
+  readonly agents: readonly AmfAgent[]
+  readonly #clusters: readonly Cluster[]
+  readonly #folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
+
+  /**
+   * One unit on each of so many nodes: u1 on n1, and so on. Or the text of any `amf.conf`: the function gets one that
+   * gives the lines to start a program.
+   */
+  constructor(nodes: number, model: StagedModel | ((commandOf: (program: string) => string) => string)) {
+    const ids = Array.from({ length: nodes }, (_, i) => i + 1)
+    this.#clusters = ids.map(id => fakeCluster(this.cpg, id, { configured: ids }).cluster)
+    this.cpg.reconfigure([ids])
+    this.agents = this.#clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, this.socketOf(i + 1)))
+    const configured =
+      typeof model === 'function'
+        ? readModel(model(program => this.#commandOf(program)))
+        : amfModel({
+            group: 'saAmfSGRedundancyModel=2n',
+            units: ids.map(id => `n${id}`),
+            work: ['w'],
+            ...model,
+            component: `${this.#commandOf(model.program)}\n${model.component ?? ''}`,
+          })
+    for (const agent of this.agents) agent.load(configured).catch(() => {})
+  }
+
+  #commandOf(program: string): string {
+    const script = fileURLToPath(new URL(`${program}.js`, import.meta.url))
+    return `saAmfCompInstantiateCmd=${process.execPath}\nsaAmfCompInstantiateCmdArgv=${script} ${this.#file}`
+  }
+
+  /** Of the agent on that node. */
+  socketOf(nodeId: number): string {
+    return join(this.#folder, `n${nodeId}.sock`)
+  }
+
+  get #file(): string {
+    return join(this.#folder, 'log')
+  }
+
+  get lines(): readonly string[] {
+    return existsSync(this.#file) ? readFileSync(this.#file, 'latin1').trim().split('\n') : []
+  }
+
+  /** What the pattern has found: the first of those lines that come after so many. */
+  async until(pattern: RegExp, after = 0): Promise<RegExpExecArray> {
+    for (;;) {
+      for (const line of this.lines.slice(after)) {
+        const found = pattern.exec(line)
+        if (found !== null) return found
+      }
+      await turn(this.cpg)
+    }
+  }
+
+  /** The manager has nothing more to order. */
+  async idle(): Promise<void> {
+    const isBusy = () => {
+      const { components, parts } = this.agents[0]!.manager.state!
+      return [...components.values(), ...parts.values()].some(({ order }) => order !== undefined)
+    }
+    do await turn(this.cpg)
+    while (isBusy())
+  }
+
+  /** The ring works meanwhile. */
+  async settled<Result>(promise: Promise<Result>): Promise<Result> {
+    let isSettled = false
+    const settle = () => {
+      isSettled = true
+    }
+    promise.then(settle, settle)
+    while (!isSettled) await turn(this.cpg)
+    return promise
+  }
+
+  async close(): Promise<void> {
+    await this.settled(Promise.all(this.#clusters.map(cluster => cluster.close())))
+    rmSync(this.#folder, { recursive: true })
+  }
+}

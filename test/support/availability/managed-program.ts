@@ -1,0 +1,23 @@
+// A component that writes what it is told into a file: `u1 active p`, with the values of its work.
+// SIGUSR2 makes it fail, SIGHUP makes it hang.
+
+import { appendFileSync } from 'node:fs'
+import { managedComponent } from '../../../src/index.js'
+
+const [file = ''] = process.argv.slice(2)
+const component = managedComponent()
+const unit = /safSu=([^,]+)/.exec(component.name)?.[1]
+const tell = (line: string) => appendFileSync(file, `${unit} ${line}\n`)
+
+component.on('active', ({ part, attributes }) => tell(`active ${part} ${attributes.port}`))
+component.on('standby', ({ part, attributes }) => tell(`standby ${part} ${attributes.port}`))
+component.on('quiesce', ({ part, mayFinish }) => tell(`quiesce ${part}${mayFinish ? ' gracefully' : ''}`))
+component.on('remove', ({ part }) => tell(`remove ${part}`))
+component.on('terminate', () => tell('terminate'))
+component.signal.addEventListener('abort', () => tell('lost'))
+process.on('SIGUSR2', () => component.fail('the test says so', 'component_failover'))
+process.on('SIGHUP', () => {
+  for (;;);
+})
+await component.ready()
+tell(`started ${process.pid}`)

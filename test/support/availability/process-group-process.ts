@@ -1,0 +1,28 @@
+// A program that starts another one, names its guard, and waits to be killed. By variables: LEASE_MS, for how long the
+// other one may run after SIGUSR2; AWAKE_MS, after which this one is then taken to hang; LAST_COMMAND, a script for the
+// end.
+
+import { hostClock } from '../../../src/library/availability/agent/host-clock.js'
+import { ProcessGroup } from '../../../src/library/availability/agent/process-group.js'
+import {
+  GUARD_NAME,
+  guardCommand,
+  guardUntil,
+  killUnlessAwake,
+} from '../../../src/library/availability/agent/process-guard.js'
+
+const [path = '', ...words] = process.argv.slice(2)
+const { LEASE_MS, AWAKE_MS, LAST_COMMAND, PATH = '' } = process.env
+const group = new ProcessGroup({ path, arguments: words, environment: { PATH } })
+group.ended.then(outcome => console.log(`ended: ${outcome}`))
+process.on('SIGUSR2', () => {
+  if (LEASE_MS !== undefined) guardUntil('test', hostClock() + Number(LEASE_MS))
+  if (AWAKE_MS !== undefined) killUnlessAwake(hostClock() + Number(AWAKE_MS))
+  console.log('the time runs')
+})
+if (LAST_COMMAND !== undefined) {
+  guardCommand('test', { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH } }, 5000)
+}
+process.stdin.resume()
+setInterval(() => {}, 1000)
+console.log(`started; guard ${GUARD_NAME}`)

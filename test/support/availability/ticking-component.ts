@@ -1,0 +1,23 @@
+// A component that writes a line into a file every few milliseconds while it is active: the time, its node and process.
+
+import { appendFileSync } from 'node:fs'
+import { managedComponent } from '../../../src/index.js'
+
+const TICK_MS = 5
+
+const [file = '', node] = process.argv.slice(2)
+const component = managedComponent()
+let timer: NodeJS.Timeout | undefined
+
+/** The clock of the machine, which all its processes have. */
+const tick = () => appendFileSync(file, `${process.hrtime.bigint() / 1_000_000n} ${node} ${process.pid}\n`)
+
+component.on('active', () => {
+  tick()
+  timer = setInterval(tick, TICK_MS)
+})
+component.on('quiesce', () => {
+  clearInterval(timer)
+  tick()
+})
+await component.ready()

@@ -1,0 +1,44 @@
+// Three nodes on a fake ring, for what programs share.
+
+import type { Cluster } from '../../../src/library/cluster.js'
+import { usedService } from '../../../src/library/coordination/backend/service-replica.js'
+import { saServiceOf } from '../../../src/library/lazy-services.js'
+import { fakeCluster, settled } from '../library/fake-cluster.js'
+import { FakeCpg } from '../library/fake-cpg.js'
+
+export interface Programs {
+  readonly cpg: FakeCpg
+  readonly a: Cluster
+  readonly b: Cluster
+  readonly c: Cluster
+  /** Waits for a promise while the ring works. */
+  run<T>(promise: Promise<T>): Promise<T>
+  /** The same, and one node hears nothing meanwhile. */
+  runWithout<T>(nodeId: number, promise: Promise<T>): Promise<T>
+}
+
+/** Keeps the state of a service of the SA Forum there, and resolves when there is one. */
+export async function hosted(cluster: Cluster, service: string): Promise<void> {
+  const state = await saServiceOf(cluster, service)
+  state!.host()
+  await usedService(cluster, service)!.sync()
+}
+
+/** `use`: begins with a service on each of them. */
+export async function threePrograms(use: (cluster: Cluster) => Promise<unknown>): Promise<Programs> {
+  const cpg = new FakeCpg()
+  const [a, b, c] = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster, Cluster]
+  cpg.reconfigure([[1, 2, 3]])
+  const run = <T>(promise: Promise<T>) => settled(cpg, promise)
+  await run(Promise.all([a, b, c].map(use)))
+  const runWithout = async <T>(nodeId: number, promise: Promise<T>) => {
+    const slow = cpg.nodes.get(nodeId)
+    cpg.deliver = node => node !== slow && FakeCpg.prototype.deliver.call(cpg, node)
+    try {
+      return await run(promise)
+    } finally {
+      cpg.deliver = FakeCpg.prototype.deliver
+    }
+  }
+  return { cpg, a, b, c, run, runWithout }
+}

@@ -1,0 +1,74 @@
+// A host of shared services on each of three fake nodes, and programs that have no replica themselves.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import type { Cluster } from '../../../src/library/cluster.js'
+import { keepHostSocket } from '../../../src/library/coordination/backend/service-backend.js'
+import { usedService } from '../../../src/library/coordination/backend/service-replica.js'
+import { SharingHost, type SharingHostOptions } from '../../../src/library/coordination/server.js'
+import { Applications } from '../../../src/library/services.js'
+import { fakeCluster, settled } from '../library/fake-cluster.js'
+import { FakeCpg } from '../library/fake-cpg.js'
+
+export class SharedHosts {
+  readonly cpg: FakeCpg
+  readonly log: string[] = []
+  /** Of the hosts, by node. */
+  readonly options: readonly SharingHostOptions[]
+  readonly hosts: readonly SharingHost[]
+  readonly #folder = mkdtempSync(join(tmpdir(), 'corosync-services-'))
+
+  /** The nodes are in no ring yet. */
+  constructor(cpg: FakeCpg) {
+    this.cpg = cpg
+    this.options = [1, 2, 3].map(node => this.#optionsOf(node))
+    this.hosts = this.options.map(options => new SharingHost(options))
+  }
+
+  /** On one ring, until the test ends. `run`: waits for a promise while the ring works. */
+  static async start(t: TestContext) {
+    const cpg = new FakeCpg()
+    const shared = new SharedHosts(cpg)
+    cpg.reconfigure([[1, 2, 3]])
+    await shared.listen()
+    t.after(() => shared.close())
+    return { cpg, shared, run: <T>(promise: Promise<T>) => settled(cpg, promise) }
+  }
+
+  #optionsOf(node: number): SharingHostOptions {
+    const { cluster } = fakeCluster(this.cpg, node)
+    const applications = new Applications(cluster)
+    return {
+      path: this.pathOf(node),
+      mode: 0o600,
+      replicaOf: async service => {
+        await applications.host(service)
+        return usedService(cluster, service)
+      },
+      log: line => this.log.push(line),
+    }
+  }
+
+  pathOf(node: number): string {
+    return join(this.#folder, `${node}`)
+  }
+
+  async listen(): Promise<void> {
+    await Promise.all(this.hosts.map(host => host.listen()))
+  }
+
+  program(node: number): Cluster {
+    const own = new FakeCpg()
+    const { cluster } = fakeCluster(own, node)
+    own.reconfigure([[node]])
+    keepHostSocket(cluster, this.pathOf(node))
+    return cluster
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.hosts.map(host => host.close()))
+    rmSync(this.#folder, { recursive: true })
+  }
+}

@@ -1,0 +1,41 @@
+// A program that wants the lock 'printer' all the time. It says `has FENCE COUNT` and `lost`; COUNT is how often
+// anybody had the lock. A program that hangs loses it after some seconds. For test/interop/sharing.test.ts.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { connect, NoQuorumError } from '../../../src/index.js'
+
+interface Count {
+  readonly count: number
+  readonly fence: number
+}
+
+const TTL_MS = 3000
+const RENEW_MS = 300
+
+const cluster = await connect()
+const counts = cluster.map<Count>('counts')
+console.log('ready')
+// The first start of a service needs all nodes.
+await counts.entries()
+for (;;) {
+  const lock = await cluster.lock('printer', { ttlMs: TTL_MS }).catch(error => {
+    // The node is cut off.
+    if (error instanceof NoQuorumError) return undefined
+    throw error
+  })
+  if (lock === undefined) continue
+  const { fence, signal } = lock
+  try {
+    const had = await counts.update('printer', (before = { count: 0, fence: 0 }) =>
+      before.fence > fence ? before : { count: before.count + 1, fence },
+    )
+    if (had?.fence === fence) console.log(`has ${fence} ${had.count}`)
+    while (!signal.aborted) {
+      await lock.renew()
+      await pause(RENEW_MS, undefined, { signal })
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
+  }
+  console.log('lost')
+}

@@ -1,0 +1,88 @@
+// Our daemon as node 7, alone on this machine's loopback, in a folder of its own; programs find it by a prefix. For
+// tests that run as an ordinary user, too.
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Child } from '../processes/child.js'
+import { freeUdpPort } from '../processes/free-port.js'
+
+const COROSYNC = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
+export const READY = /Completed service synchronization, ready to provide service\./
+
+export class SingleDaemon {
+  readonly folder: string
+  readonly child: Child
+  readonly #prefix: string
+
+  private constructor(folder: string, child: Child, prefix: string) {
+    this.folder = folder
+    this.child = child
+    this.#prefix = prefix
+  }
+
+  /** Of programs that use this daemon, and a host of shared services beside it. */
+  get environment(): NodeJS.ProcessEnv {
+    return {
+      PATH: process.env.PATH,
+      COROSYNC_IPC_PREFIX: this.#prefix,
+      COROSYNC_SERVICES_SOCKET: join(this.folder, 'services.sock'),
+    }
+  }
+
+  /** A tool of the package, until it ends. */
+  async run(tool: string, ...args: readonly string[]) {
+    const child = new Child(process.execPath, [tool, ...args], { env: this.environment })
+    const { code } = await child.ended
+    return { code, stdout: child.stdout, stderr: child.stderr }
+  }
+
+  /** Started, not yet ready. `totem`, `node`: further lines of these sections, `more`: further sections. */
+  static async start(prefix: string, { totem = '', node = '', more = '', env = {} } = {}): Promise<SingleDaemon> {
+    const folder = mkdtempSync(join(tmpdir(), prefix))
+    mkdirSync(join(folder, 'state'))
+    const file = join(folder, 'corosync.conf')
+    writeFileSync(
+      file,
+      `totem {
+version: 2
+transport: udpu
+${totem}
+interface {
+ringnumber: 0
+bindnetaddr: 127.0.0.1
+mcastport: ${await freeUdpPort()}
+}
+}
+nodelist {
+node {
+nodeid: 7
+ring0_addr: 127.0.0.1
+${node}
+}
+}
+uidgid {
+uid: ${process.getuid?.()}
+}
+system {
+state_dir: ${join(folder, 'state')}
+sched_rr: no
+}
+logging {
+to_syslog: no
+}
+${more}`,
+    )
+    const child = new Child(process.execPath, [COROSYNC, '-f', '-c', file, '-l', join(folder, 'pid')], {
+      env: { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: prefix, ...env },
+    })
+    return new SingleDaemon(folder, child, prefix)
+  }
+
+  async end(): Promise<void> {
+    this.child.kill('SIGKILL')
+    await this.child.ended
+    rmSync(this.folder, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,48 @@
+// A process that runs random histories with a mutant of a rule: told one mutation, it says what is found in the
+// histories up to a seed.
+
+import { AssertionError } from 'node:assert/strict'
+import { register } from 'node:module'
+import type { Replacement } from './mutant-hooks.js'
+
+interface History {
+  run(): Promise<void> | void
+}
+
+/** Loaded when the mutation is made. */
+const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<new (seed: number) => History>>> = {
+  amf: async () => (await import('../availability/amf-history.js')).AmfHistory,
+  sharing: async () => (await import('../coordination/sharing-history.js')).SharingHistory,
+}
+
+export interface HistoryMutantTask {
+  readonly histories: keyof typeof HISTORIES
+  readonly mutation: Replacement
+  readonly seeds: number
+}
+
+/** No fault: nothing was found. */
+export interface HistoryMutantAnswer {
+  readonly fault?: string
+}
+
+async function run({ histories, mutation, seeds }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
+  register('./mutant-hooks.js', import.meta.url, { data: mutation })
+  const History = await HISTORIES[histories]()
+  for (let seed = 1; seed <= seeds; seed++) {
+    try {
+      await new History(seed).run()
+    } catch (error) {
+      // Any other error would only say that the mutant is broken code.
+      if (error instanceof AssertionError) return { fault: `seed ${seed}: ${error.message}` }
+      throw error
+    }
+  }
+  return {}
+}
+
+process.once('message', async (task: HistoryMutantTask) => {
+  // A replacement that cannot be made shows when its module is loaded.
+  const answer = await run(task).catch((error: unknown) => ({ error: String(error) }))
+  process.send?.(answer, () => process.exit())
+})

@@ -1,0 +1,17 @@
+// A replicated machine for tests: it keeps a text, to which each command adds.
+
+import type { StateMachine } from '../../../src/library/replication/machine/types.js'
+
+export class Diary implements StateMachine<number> {
+  text = ''
+  apply(command: Uint8Array): number {
+    this.text += new TextDecoder().decode(command)
+    return this.text.length
+  }
+  snapshot(): Uint8Array {
+    return new TextEncoder().encode(this.text)
+  }
+  restore(state: Uint8Array): void {
+    this.text = new TextDecoder().decode(state)
+  }
+}

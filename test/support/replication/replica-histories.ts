@@ -1,0 +1,315 @@
+// Histories in which a careless choice loses an answered command. Each is played on a stage and says what must come
+// out.
+
+import assert from 'node:assert/strict'
+import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { ReplicaStage } from './replica-stage.js'
+import { WITNESS_HISTORIES } from './witness-histories.js'
+
+/** In each message: the sender, and its term. */
+const INCARNATION_AT = 4
+const ERA_AT = 8
+
+function durable(nodes: number): ReplicaStage {
+  return new ReplicaStage(nodes, nodes, true, true)
+}
+
+/** 2 is busy when 1 opens a term, and wants to do the same later. Of the replicas, only 3 has not heard 1. */
+function openTwice(stage: ReplicaStage, era: number): ReplicaStage {
+  let opening: Uint8Array = new Uint8Array()
+  const [first, second] = [stage.program(1), stage.program(2)]
+  const { take } = first
+  first.take = () => {
+    const bytes = take.call(first)
+    if (bytes?.[3] === GroupMessage.OPEN) opening = bytes.slice()
+    return bytes
+  }
+  stage.rings([1, 2, 3]).submit(1, 'b').listen(3, 1).stop(3, false)
+  stage.until(() => stage.program(3).core.nodes.length > 0)
+  const fields = new DataView(opening.buffer)
+  fields.setUint32(INCARNATION_AT, second.core.options.self.incarnation, true)
+  fields.setUint32(ERA_AT, era, true)
+  second.take = () => {
+    second.take = take
+    return opening
+  }
+  return stage.settle()
+}
+
+export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
+  'five nodes, three have a command, all fall apart, and the other two meet one of the three': () => {
+    const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5]).submit(1, 'b')
+    assert.deepEqual(stage.shown, ['1 2 3: a b', '4 5: a, waits for voters 1 2 3'])
+    stage.rings([1], [2], [3], [4], [5]).rings([3, 4, 5])
+    assert.deepEqual(stage.shown, [
+      '1: a b, waits for voters 2 3 4 5',
+      '2: a b, waits for voters 1 3 4 5',
+      '3 4 5: a b',
+    ])
+  },
+
+  'a lone node that goes from ring to ring': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3])
+    for (let i = 0; i < 5; i++) stage.rings([1])
+    stage.submit(1, 'x').submit(2, 'b')
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a b'])
+    // Its command was never sent, so it is now.
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a b x'])
+  },
+
+  'a replica that restarts empty, and the one that remembers': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').rings([1, 2], [3]).submit(1, 'b')
+    // 3 was away, so it cannot know what 1 and 2 have done.
+    stage.rings([1], [2]).restart(2).rings([2, 3])
+    assert.deepEqual(stage.shown, [
+      '1: a b, waits for voters 2 3',
+      '2: nothing, waits for memory 1 2',
+      '3: a, waits for memory 1 2',
+    ])
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+    // 3 has been there all the time: nothing was committed without it.
+    stage.rings([1], [2, 3]).restart(2).submit(2, 'c')
+    assert.deepEqual(stage.shown, ['1: a b, waits for voters 2 3', '2 3: a b c'])
+  },
+
+  'two that restart empty while the third is cut off': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b').restart(2).restart(3)
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a b'])
+    stage.kill(2).kill(3).settle().start(2).start(3)
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: nothing, waits for nodes 1'])
+    // 1 cannot know what the others had. An administrator has to decide.
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1: a, waits for memory 2 3', '2 3: nothing, waits for memory 2 3'])
+    assert.ok(stage.order(3).submit(3, 'c').shown.includes('1 2 3: a c'))
+  },
+
+  'an order to continue, and those that come back': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b', 'c', 'd').order(1).submit(1, 'e')
+    // The order counts, though the others are a majority and have a longer log.
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a e'])
+  },
+
+  'three voters that become five': () => {
+    const stage = new ReplicaStage(5, 3).submit(1, 'a').voters(1, 1, 2, 3, 4).voters(1, 1, 2, 3, 4, 5)
+    // 1 and 2 were a majority.
+    stage.rings([1, 2], [3, 4, 5]).submit(3, 'b').submit(1, 'x')
+    assert.deepEqual(stage.shown, ['1 2: a, waits for voters 3 4 5', '3 4 5: a b'])
+    assert.throws(() => stage.voters(3, 3, 4), /cannot change/)
+  },
+
+  'a change of voters that only one node knows of': () => {
+    const stage = new ReplicaStage(2).submit(1, 'a').reach(2).voters(2, 2).rings([1], [2]).submit(2, 'b')
+    // If 2 went on alone, and died, 1 would not know.
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2', '2: a, waits for voters 1'])
+    stage.rings([1, 2])
+    assert.deepEqual(stage.shown, ['1 2: a b'])
+  },
+
+  'a replica that dies while it gives its state to the others': () => {
+    const stage = new ReplicaStage(4, 3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3], [4])
+    // 1 has the best log, for 'b' is in it. Nobody else has that, and it was not answered.
+    stage.reform([1, 2, 3]).until(() => stage.program(2).core.isReceiving && stage.program(3).core.isReceiving)
+    stage.kill(1).settle()
+    assert.deepEqual(stage.shown, ['2 3: a', '4: a, waits for voters 1 2 3'])
+  },
+
+  'two replicas on a node, of which one has what was committed': () => {
+    const stage = new ReplicaStage(3)
+      .kill(3)
+      .settle()
+      .start(3, { backlogBytes: 0 })
+      .start(2, { pid: 2, backlogBytes: 0 })
+    stage.submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3])
+    // The state is on its way to three, and commands come meanwhile. Only one can keep so many.
+    let count = 0
+    stage.reform([1, 2, 3]).until(
+      () => stage.program(2).content.index > 8,
+      () => stage.program(1).submit(`${count++}`),
+    )
+    assert.ok(!stage.program(2, 2).core.follows && !stage.program(3).core.follows)
+    stage.kill(2).rings([1], [2, 3])
+    const [, others] = stage.shown
+    assert.equal(others, '2/2 3: a, waits for memory 1 2')
+  },
+
+  'messages behind a gap': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a')
+    const { log } = stage.program(1).core.memory
+    const { length } = log.point
+    stage.reach(3).submit(3, 'lost').reach(1, 2).skip(1, 2).submit(1, 'b')
+    stage.reform([1], [2], [3]).settle()
+    assert.equal(log.point.length, length)
+    stage.rings([1, 2, 3])
+    assert.equal(stage.shown.length, 1)
+  },
+
+  'a command that reaches only its sender': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2, 3]).submit(2, 'c')
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a c'])
+    // The others have declared 1 gone since. What it wanted may be out of date, such as a lock, so it is told.
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a c'])
+    assert.equal(stage.program(1).core.pending.count, 0)
+    stage.submit(1, 'd').reach(1).submit(1, 'e').rings([1], [2], [3]).rings([1, 2, 3])
+    // Nobody has gone on without it this time.
+    assert.deepEqual(stage.shown, ['1 2 3: a c d e'])
+  },
+
+  'a replica that alone has the best log': () => {
+    const stage = new ReplicaStage(3)
+    for (const node of [2, 3]) stage.kill(node).settle().start(node, { backlogBytes: 0 })
+    stage.submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3])
+    // Commands come all the time, and 2 and 3 cannot keep them until they have the state.
+    let count = 0
+    stage.reform([1, 2, 3]).until(
+      () => count === 20,
+      () => stage.program(1).submit(`${count++}`),
+    )
+    assert.ok(stage.program(1).core.follows)
+    assert.deepEqual(stage.shown, ['1: a', '2 3: a, waits'])
+    stage.settle()
+    assert.equal(stage.shown.length, 1)
+  },
+
+  'a log that is longer, and one of a later term': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b', 'c', 'd', 'e').rings([1], [2, 3])
+    stage.submit(2, 'f').rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a f'])
+  },
+
+  'a new state of which only its founder knows': () => {
+    const stage = new ReplicaStage(3, 3, false)
+    stage.until(() => stage.isSending(1, GroupMessage.OPEN))
+    stage.reach(1).settle().rings([1], [2, 3])
+    // The others have to know when it begins again, for the founder may be cut off once more.
+    stage.reform([1, 2, 3]).until(() => stage.isSending(1, GroupMessage.CHUNK))
+    stage.rings([1], [2, 3]).rings([1, 2, 3]).submit(2, 'a')
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+  },
+
+  'a new state whose founder is cut off before others have it': () => {
+    const stage = new ReplicaStage(3, 3, false)
+    stage.until(() => stage.isSending(1, GroupMessage.CHUNK)).rings([1], [2, 3])
+    assert.deepEqual(stage.shown, ['1: nothing, waits for voters 2 3', '2 3: nothing, waits for nodes 1'])
+    stage.rings([1, 2, 3]).submit(2, 'a')
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+  },
+
+  'a new state that its founder has given to nobody': () => {
+    const stage = new ReplicaStage(3, 3, false).kill(3)
+    stage.until(() => stage.program(1).core.follows).rings([1], [2, 3])
+    // No replica of the others has seen the beginning any more.
+    stage.restart(2).start(3).rings([1, 2, 3]).submit(2, 'a')
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+  },
+
+  'a new state, and replicas that come later': () => {
+    const stage = new ReplicaStage(5, 5, false).kill(3).kill(4).kill(5).settle()
+    assert.deepEqual(stage.shown, ['1 2: nothing, waits for voters 3 4 5'])
+    // The later ones could not tell whether their nodes had committed something with 1.
+    stage.restart(1).start(3).submit(3, 'a').start(4).start(5)
+    assert.deepEqual(stage.shown, ['1 2 3 4 5: a'])
+  },
+
+  'a replica that is cut off, and wants to know what is committed': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b')
+    const { core } = stage.program(1)
+    assert.equal(core.sync(), core.sync(), 'one serves both')
+    stage.settle()
+    assert.equal(core.pending.count, 1)
+    stage.rings([1, 2, 3])
+    assert.equal(core.pending.count, 0)
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'rings that count from the beginning again': () => {
+    const stage = new ReplicaStage(3).rings([1, 2, 3]).submit(1, 'a').rings([1], [2, 3]).forgetRings()
+    stage.rings([2, 3]).submit(2, 'b').rings([2], [3])
+    // The term of 2 and 3 has a lower number than that of 1, and is later.
+    stage.rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'a power cut, and disks that are slow': () => {
+    const stage = durable(3).submit(1, 'a').stopDisks(2, 3).submit(1, 'b')
+    // All have it, but only one on disk.
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+    stage.stopDisks(3).settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+    stage.submit(1, 'c').cutPower(1, 2, 3).stopDisks().rings([2, 3])
+    assert.deepEqual(stage.shown, ['1: a b, waits', '2 3: a b c'])
+  },
+
+  'a state that is given to replicas whose disks are slow': () => {
+    const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b').start(2).start(3)
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+  },
+
+  'a replica that comes back with the very log with which the term opened': () => {
+    const stage = durable(3).submit(1, 'a').kill(3).rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2: a'])
+    stage.start(3).submit(1, 'b')
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'a replica that comes when a term is open, and hears a second opening of it': () => {
+    // 3 has the log of before, without 'b'.
+    const stage = durable(3).submit(1, 'a').cutPower(3).kill(3)
+    assert.deepEqual(openTwice(stage, 0).submit(1, 'c').shown, ['1 2 3: a b c'])
+  },
+
+  'a replica that comes when a term is open, and hears an opening of another era': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').kill(3)
+    assert.deepEqual(openTwice(stage, 1).submit(1, 'c').shown, ['1 2 3: a b c'])
+  },
+
+  'a majority that restarts while the last one gives its state': () => {
+    const stage = new ReplicaStage(4, 3, true, true).submit(1, 'a').kill(4).settle()
+    stage.program(1).finishSnapshot = () => {}
+    stage.start(4).kill(2).kill(3).settle().start(2).start(3)
+    // They have opened a term of their own, for 1 has nothing for them yet.
+    assert.deepEqual(stage.submit(2, 'b').submit(1, 'c').shown, ['1 2 3 4: a b c'])
+  },
+
+  'a voter that starts in an empty directory, and in its old one again': () => {
+    const stage = durable(3).submit(1, 'a').stopDisks(3).kill(2).settle().start(2, { isEmpty: true }).submit(1, 'b')
+    // If 2 counted, 3 would have to know, for it may meet the old directory of 2.
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+    stage.stopDisks().settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+    stage.kill(2).findOldDirectory(2).rings([1], [2, 3]).start(2)
+    assert.ok(stage.shown.includes('3: a b, waits for memory 1 2'))
+  },
+
+  'a ring whose number is given again, for a disk was too slow': () => {
+    const stage = durable(3).submit(1, 'a').stopDisks(3).rings([1], [2, 3]).rings([2, 3]).rings([2, 3])
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a, waits for disk 1 3'])
+    // 3 does not know any more in which rings it was. A term of 2 would be later than that of 1 and 3.
+    stage.cutPower(3).stopDisks().forgetRings(3).rings([1, 3]).submit(1, 'b').rings([1, 2, 3])
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'a voter that is added while its directory does not count yet': () => {
+    const stage = new ReplicaStage(2, 1, true, true).submit(1, 'a').kill(2).findOldDirectory(2).settle()
+    const { core } = stage.listen(2, 1).stop(2, false).program(1)
+    stage.until(
+      () => core.memory.log.voters.length === 2,
+      () => core.changeVoters([1, 2]),
+    )
+    // Two voters could not agree on another directory of one of them.
+    assert.deepEqual(stage.submit(1, 'b').shown, ['1 2: a b'])
+  },
+
+  'two voters, of which one has lost its disk': () => {
+    const stage = durable(2).submit(1, 'a').kill(2).settle().start(2, { isEmpty: true }).submit(2, 'b')
+    assert.deepEqual(stage.shown, ['1 2: a'])
+    assert.equal(stage.program(1).core.obstacle?.kind, 'disk')
+    // The ring stays, and the term is open.
+    assert.deepEqual(stage.order(1).submit(2, 'c').shown, ['1 2: a b c'])
+  },
+
+  ...WITNESS_HISTORIES,
+}

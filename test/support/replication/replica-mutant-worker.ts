@@ -1,0 +1,54 @@
+// A process that runs replicas on a mutant of their core: told one mutation and where it shows, it says what is found.
+// That is a history by hand, by name, or the simulator's up to a seed. One process per mutant, for modules are loaded
+// once.
+
+import { AssertionError } from 'node:assert/strict'
+import { register } from 'node:module'
+import type { SimDelivery } from '../../../src/sim/replicas/replica.js'
+import type { Replacement } from '../mutants/mutant-hooks.js'
+
+export interface ReplicaMutantTask {
+  readonly mutation: Replacement
+  readonly shown: string | number
+  /** Of the programs in the simulator's histories, and in those by hand; without them, what these choose. */
+  readonly deliveries?: readonly SimDelivery[] | undefined
+}
+
+/** No fault: nothing was found. */
+export interface ReplicaMutantAnswer {
+  readonly fault?: string
+}
+
+async function run({ mutation, shown, deliveries }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
+  register('../mutants/mutant-hooks.js', import.meta.url, { data: mutation })
+  if (typeof shown === 'string') {
+    const { REPLICA_HISTORIES } = await import('./replica-histories.js')
+    const { CommitViolation } = await import('../../../src/sim/replicas/judge.js')
+    const { ReplicaStage } = await import('./replica-stage.js')
+    if (deliveries !== undefined) ReplicaStage.delivery = deliveries[0]!
+    const { VIEW_HISTORIES } = await import('./view-histories.js')
+    const play = REPLICA_HISTORIES[shown] ?? VIEW_HISTORIES[shown]
+    if (play === undefined) throw new Error(`no history '${shown}'`)
+    try {
+      play()
+    } catch (error) {
+      // Any other error would only say that the mutant is broken code.
+      if (error instanceof AssertionError || error instanceof CommitViolation) return { fault: String(error) }
+      throw error
+    }
+    return {}
+  }
+  const { runReplicaHistory } = await import('../../../src/sim/replicas/run.js')
+  for (let seed = 1; seed <= shown; seed++) {
+    const { fault } = runReplicaHistory(seed, undefined, deliveries)
+    if (fault !== undefined) return { fault }
+  }
+  return {}
+}
+
+process.once('message', async (task: ReplicaMutantTask) => {
+  // A replacement that cannot be made shows when its module is loaded.
+  const answer = await run(task).catch((error: unknown) => ({ error: String(error) }))
+  process.send?.(answer)
+  process.disconnect()
+})

@@ -1,0 +1,197 @@
+// Replicated state machines on the fake ring, driven step by step: no promises, no clocks. The state is the list of the
+// commands applied, so that every difference in number or order shows.
+
+import { CsError } from '../../../src/base/cs-errors.js'
+import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../../src/engine/services/cpg/types.js'
+import type { RingIdentity } from '../../../src/engine/totem/types.js'
+import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/library/core/events.js'
+import type { Discarded, ReplicatedCore, StateMachine } from '../../../src/library/replication/machine/types.js'
+import { ReplicaCore, type ReplicaCoreOptions } from '../../../src/library/replication/optimistic/replica.js'
+import { UpgradingCore } from '../../../src/library/replication/upgrade/replica.js'
+import type { FakeCpg, FakeNode } from '../library/fake-cpg.js'
+
+const GROUP = new TextEncoder().encode('replicas')
+
+export interface Outcome {
+  readonly id: string
+  state: 'pending' | 'applied' | 'rejected'
+  /** Answered by a core that commits. */
+  isCommitted?: boolean
+  error?: Error
+}
+
+class ListMachine implements StateMachine<number> {
+  list: string[] = []
+  apply(command: Uint8Array): number {
+    return this.list.push(new TextDecoder().decode(command))
+  }
+  snapshot(): Uint8Array {
+    return new TextEncoder().encode(JSON.stringify(this.list))
+  }
+  restore(snapshot: Uint8Array): void {
+    this.list = JSON.parse(new TextDecoder().decode(snapshot)) as string[]
+  }
+}
+
+export interface SimReplicaOptions {
+  readonly pid: number
+  readonly incarnation: number
+  readonly quorum: number
+  readonly chunkBytes: number
+  /** Nodes of the cluster, for a replica that answers when commands are committed. */
+  readonly configured?: readonly number[]
+  /** Its node has a C daemon, which does not deliver safely. */
+  readonly isAgreed?: boolean
+}
+
+export class SimReplica implements CpgListener {
+  readonly node: FakeNode
+  readonly connection: CpgConnection
+  readonly core: ReplicatedCore<number>
+  readonly machine = new ListMachine()
+  readonly discarded: Discarded[] = []
+  readonly outcomes: Outcome[] = []
+  /** Nodes of older replicas that it has reported, and whether those wait. */
+  readonly outdated: string[] = []
+  readonly pid: number
+  failure: unknown
+  open = true
+  #joined = false
+  #isMember = false
+  #unsent: Uint8Array | undefined
+
+  constructor(node: FakeNode, options: SimReplicaOptions) {
+    this.node = node
+    this.pid = options.pid
+    const core = {
+      ...options,
+      self: { nodeId: node.id, pid: options.pid },
+      machine: this.machine,
+      output: {
+        wake: () => {},
+        changed: () => {},
+        discarded: (lost: Discarded) => this.discarded.push(lost),
+        failed: (error: unknown) => {
+          this.failure = error
+        },
+        outdated: ({ nodeId }: Member, isWaiting: boolean) =>
+          this.outdated.push(`${nodeId}${isWaiting ? ' waits' : ''}`),
+      },
+    }
+    this.connection = node.connect(this)
+    this.core = this.#createCore(core, options)
+  }
+
+  #createCore(core: ReplicaCoreOptions<number>, { configured, isAgreed }: SimReplicaOptions): ReplicatedCore<number> {
+    if (configured === undefined) return new ReplicaCore(core)
+    const upgrading = new UpgradingCore({ ...core, configured, quorum: 0, oldQuorum: core.quorum })
+    if (isAgreed) upgrading.confirmByMessage()
+    else this.connection.deliverSafely()
+    return upgrading
+  }
+
+  get current(): boolean {
+    return this.open && this.node.alive && (this.core.state === 'active' || this.core.state === 'readonly')
+  }
+
+  /** Older replicas do not wait for a quorum. */
+  get commits(): boolean {
+    return this.core.quorumOverdue !== undefined
+  }
+
+  get list(): readonly string[] {
+    return this.machine.list
+  }
+
+  submit(id: string): Outcome {
+    const outcome: Outcome = { id, state: 'pending' }
+    this.outcomes.push(outcome)
+    this.core.submit(
+      new TextEncoder().encode(id),
+      () => {
+        outcome.state = 'applied'
+        outcome.isCommitted = this.commits
+      },
+      error => {
+        outcome.state = 'rejected'
+        outcome.error = error as Error
+      },
+    )
+    return outcome
+  }
+
+  /** Sends what the core has to send, as far as the node takes it. */
+  pump(): boolean {
+    let sent = false
+    if (!this.#joined && this.open && this.node.alive) {
+      this.#joined = this.connection.join(GROUP, this.pid, 0) === CsError.OK
+      sent = this.#joined
+    }
+    while (this.open && this.node.alive) {
+      this.#unsent ??= this.core.take()
+      if (this.#unsent === undefined) break
+      if (this.connection.mcast(this.#unsent, 0, this.#unsent.length) !== CsError.OK) break
+      this.#unsent = undefined
+      sent = true
+    }
+    return sent
+  }
+
+  leave(): void {
+    this.connection.leave(GROUP, this.pid)
+  }
+
+  /** The process dies. */
+  kill(): void {
+    this.open = false
+    this.connection.close()
+    this.core.close(new Error('killed'))
+  }
+
+  deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.open) this.core.messageDelivered({ nodeId, pid }, buf.slice(off, off + len))
+  }
+
+  deliverPartial(): void {
+    throw new Error('replicas here send short messages only')
+  }
+
+  membershipChanged(change: CpgMembershipChange): void {
+    if (!this.open) return
+    const left: MemberChange[] = change.left.map(toMemberChange)
+    this.core.membershipChanged(change.members.map(toMember), left, change.joined.map(toMemberChange))
+    if (!this.#isMember) {
+      this.#isMember = true
+      this.ringChanged(this.node.ring, this.node.ringMembers)
+    }
+    if (left.some(member => member.nodeId === this.node.id && member.pid === this.pid)) {
+      this.open = false
+      this.core.close(new Error('left'))
+      this.connection.close()
+    }
+  }
+
+  ringChanged(ring: RingIdentity, members: readonly number[]): void {
+    if (this.open && this.#isMember) this.core.ringChanged?.(ring, members)
+  }
+
+  uncertain(nodes: readonly number[]): void {
+    if (this.open) this.core.uncertain?.(nodes, false)
+  }
+
+  torn(): void {
+    if (this.open) this.core.uncertain?.([], true)
+  }
+}
+
+/** Runs the ring and the replicas until nothing happens any more. False when that does not come about. */
+export function settle(cpg: FakeCpg, replicas: readonly SimReplica[], limit = 20_000): boolean {
+  for (let i = 0; i < limit; i++) {
+    let worked = false
+    for (const replica of replicas) if (replica.pump()) worked = true
+    for (const node of cpg.alive) if (cpg.number(node)) worked = true
+    for (const node of cpg.alive) if (cpg.deliver(node)) worked = true
+    if (!worked) return true
+  }
+  return false
+}

@@ -1,0 +1,96 @@
+// Histories in which careless confirmations by message lose an answered command, for replicas with agreed delivery.
+
+import assert from 'node:assert/strict'
+import { ViewMessage } from '../../../src/library/replication/consensus/confirmed/messages.js'
+import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { ReplicaStage } from './replica-stage.js'
+import { ViewModel } from './view-model.js'
+
+/** As many as it takes to show each rule of views. */
+const MODELS = 500
+/** In calls for the next message. A replica that says nothing for so long is left out. */
+const DELAY = 200
+/** Time for a slow replica to be left out and come back, with more patience each time. */
+const ROUNDS = 20
+
+export const VIEW_HISTORIES: Readonly<Record<string, () => void>> = {
+  'members that come, go and stop in any order': () => {
+    for (let seed = 1; seed <= MODELS; seed++) new ViewModel(seed).run()
+  },
+
+  'a view that a replica misses': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').kill(3).settle()
+    const program = stage.program(2)
+    const { handleNext } = program
+    let hasMissed = false
+    program.handleNext = () => {
+      const [next] = program.inbox
+      if (!hasMissed && next?.kind === 'message' && next.bytes[3] === ViewMessage.VIEW) {
+        hasMissed = true
+        program.inbox.shift()
+      }
+      handleNext.call(program)
+    }
+    stage.listen(3, 1).stop(3, false).submit(3, 'b').settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'messages of a replica that take long': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a')
+    const program = stage.program(3)
+    const { take } = program
+    const onTheirWay: (Uint8Array | undefined)[] = Array.from({ length: DELAY })
+    program.take = () => {
+      onTheirWay.push(take.call(program))
+      return onTheirWay.shift()
+    }
+    stage.submit(3, 'b')
+    for (let round = 0; round < ROUNDS; round++) stage.settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  },
+
+  'a command that all have, and only one knows': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a')
+    stage.program(1).submit('b')
+    stage.until(() => stage.isSending(2, ViewMessage.CONFIRM) && stage.isSending(3, ViewMessage.CONFIRM))
+    stage.reach(1).settle()
+    assert.deepEqual(stage.shown, ['1: a b', '2 3: a'])
+    stage.rings([1], [2, 3])
+    assert.deepEqual(stage.shown, ['1: a b, waits for voters 2 3', '2 3: a b'])
+  },
+
+  'a command that only one has when its node is cut off': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').reach(1)
+    stage.program(1).submit('b')
+    stage.until(() => stage.isSending(1, GroupMessage.COMMAND)).until(() => !stage.isSending(1, GroupMessage.COMMAND))
+    stage.rings([1], [2, 3])
+    assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a'])
+  },
+
+  'a command that a stopped program lacks': () => {
+    const stage = new ReplicaStage(5).submit(1, 'a').rings([1, 2, 3], [4, 5])
+    // 1 and 2 go on without 3, and are too few.
+    stage.reach(1, 2).submit(1, 'b').settle()
+    assert.deepEqual(stage.shown, ['1 2: a, waits for voters 3 4 5', '3: a', '4 5: a, waits for voters 1 2 3'])
+    stage.rings([1, 2], [3, 4, 5]).submit(3, 'c')
+    assert.deepEqual(stage.shown, ['1 2: a, waits for voters 3 4 5', '3 4 5: a c'])
+  },
+
+  'a stopped program that remembers, and others that restart empty': () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle().submit(1, 'c')
+    assert.deepEqual(stage.shown, ['1 2: a b c', '3: a'])
+    stage.kill(1).kill(2).settle().start(1).start(2).settle()
+    assert.deepEqual(stage.shown, ['1 2: nothing, waits for nodes 3', '3: a'])
+    // It cannot know what the others have done without it.
+    stage.stop(3, false).settle()
+    assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a b, waits for memory 1 2'])
+  },
+
+  'a stopped program, and another one of its node that has what was committed': () => {
+    const stage = new ReplicaStage(3).start(2, { pid: 2 }).submit(1, 'a').stop(2).rings([1, 2], [3]).settle()
+    assert.deepEqual(stage.submit(1, 'b').shown, ['1 2/2: a b', '2: a', '3: a, waits for voters 1 2'])
+    stage.kill(2, 2).restart(1).stop(2, false).rings([1, 2, 3]).settle()
+    // With 3 it would be a majority that does not know of 'b'.
+    assert.deepEqual(stage.shown, ['1: nothing, waits for memory 1 2', '2 3: a, waits for memory 1 2'])
+  },
+}

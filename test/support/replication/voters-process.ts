@@ -1,0 +1,27 @@
+// A replica of a count that rises all the time. It says `voters ID ...` whenever these are others, and `count N` for
+// each change that was answered. For test/interop/voters.test.ts.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { connect, replicate } from '../../../src/index.js'
+
+const PAUSE_MS = 100
+
+let count = 0
+const machine = {
+  apply: () => ++count,
+  snapshot: () => new TextEncoder().encode(`${count}`),
+  restore: (state: Uint8Array) => {
+    count = Number(new TextDecoder().decode(state))
+  },
+}
+const replica = await replicate(await connect(), 'count', machine, { quorum: 'majority', followConfiguration: true })
+console.log('ready')
+let told = ''
+for (;;) {
+  const result = await replica.submit('').catch(() => undefined)
+  if (result !== undefined) console.log(`count ${result}`)
+  const voters = `voters ${replica.voters.join(' ')}`
+  if (voters !== told) console.log(voters)
+  told = voters
+  await pause(PAUSE_MS)
+}

@@ -1,0 +1,13 @@
+// A program that supervises another one and ends as that ends. It writes the process id of each process.
+import { fileURLToPath } from 'node:url'
+import { supervise } from '../../../src/library/supervision/supervise.js'
+
+await supervise(fileURLToPath(new URL('supervised-process.js', import.meta.url)), process.argv.slice(2), {
+  endWithChild: true,
+  intervalMs: 5000,
+  onStart: child =>
+    child.on('message', message => {
+      if ((message as { instance?: number }).instance !== undefined) process.stdout.write(`pid ${child.pid}\n`)
+      if ((message as { resting?: number }).resting !== undefined) process.stdout.write('resting\n')
+    }),
+})

@@ -1,0 +1,139 @@
+// A simulated cluster with the daemon's default timers that has formed its ring, meets some faults, and is watched
+// while they last. In: its size and kind, the faults. Out: what the nodes did about them.
+
+import { ClusterNode } from '../../../src/engine/node/node.js'
+import type { TotemEvent } from '../../../src/engine/totem/events.js'
+import type { TotemParameters } from '../../../src/engine/totem/parameters.js'
+import type { Fault, ScheduledFault } from '../../../src/sim/faults.js'
+import { QUIET_NETWORK } from '../../../src/sim/network.js'
+import { factoryFor } from '../../../src/sim/run.js'
+import { defaultTimers, generateScenario, type Scenario } from '../../../src/sim/scenario.js'
+import type { SimNodeFactory } from '../../../src/sim/sim-node.js'
+import { type RunResult, Simulation } from '../../../src/sim/simulation.js'
+import { wireOfHost } from '../../../src/sim/wire.js'
+import { type VotequorumConfig, votequorumMap } from '../engine/votequorum-map.js'
+
+/** So long between two messages that there are none. */
+export const IDLE = 1e7
+
+export interface Setting {
+  /** Host n has the node id n + 1. */
+  readonly nodes: number
+  readonly seed?: number
+  /** Links of knet; udpu when absent. */
+  readonly links?: number
+  readonly totem?: Partial<TotemParameters>
+  /** Hosts that behave like C daemons. */
+  readonly passive?: readonly number[]
+  /** Hosts that run a release without death notices, which probes and trusts refusals. */
+  readonly older?: readonly number[]
+  /** Turns votequorum on. */
+  readonly quorum?: Omit<VotequorumConfig, 'nodes'>
+  /** Actions that no fault describes. The times count like those of the faults. */
+  readonly actions?: readonly (readonly [atMs: number, action: (simulation: Simulation, now: number) => void])[]
+  /** Mean pause between two messages of a node. */
+  readonly gapMs?: number
+  readonly loss?: number
+}
+
+export interface Seen {
+  readonly result: RunResult
+  /** From the first fault until the end of the faults; the times count from the first fault. */
+  readonly events: readonly { readonly ms: number; readonly nodeId: number; readonly event: TotemEvent }[]
+  /** When the last ring was installed in that time; 0 if none was. */
+  readonly lastChangeMs: number
+  /** The most that one node has installed. */
+  readonly changes: number
+  /** The last ring of each node, by node id. */
+  readonly rings: ReadonlyMap<number, readonly number[]>
+  /** The nodes that have logged a loss of quorum in that time, ascending. */
+  readonly lostQuorum: readonly number[]
+}
+
+/** The faults begin together, unless they have a time of their own, and are watched for `watchMs`. */
+export function watchCluster(setting: Setting, faults: readonly (Fault | ScheduledFault)[], watchMs: number): Seen {
+  const { scenario, beginMs } = scenarioOf(setting, faults, watchMs)
+  const events: Seen['events'][number][] = []
+  const rings = new Map<number, readonly number[]>()
+  const changes = new Map<number, number>()
+  let lastChangeMs = 0
+  const lostQuorum = new Set<number>()
+  const simulation = new Simulation(scenario, {
+    factory: factoryFor(scenario, setting.quorum && withVotes(setting.quorum)),
+    wire: wireOfHost,
+    observe: happened => {
+      const { time, nodeId } = happened
+      const ms = time - beginMs
+      if (ms >= watchMs) return
+      if (happened.kind === 'totem' && ms >= 0) events.push({ ms, nodeId, event: happened.event })
+      if (happened.kind === 'log' && ms >= 0 && happened.message.includes('non-primary')) lostQuorum.add(nodeId)
+      if (happened.kind !== 'configured' || happened.change.kind !== 'regular') return
+      rings.set(nodeId, happened.change.members)
+      if (ms < 0) return
+      lastChangeMs = ms
+      changes.set(nodeId, (changes.get(nodeId) ?? 0) + 1)
+    },
+  })
+  for (const [atMs, action] of setting.actions ?? []) {
+    simulation.queue.pushAction(beginMs + atMs, now => action(simulation, now))
+  }
+  const result = simulation.run()
+  return {
+    result,
+    events,
+    lastChangeMs,
+    changes: Math.max(0, ...changes.values()),
+    rings,
+    lostQuorum: [...lostQuorum].sort(),
+  }
+}
+
+function withVotes(quorum: Omit<VotequorumConfig, 'nodes'>): SimNodeFactory {
+  return (config, { output, random, observer }) => {
+    const map = votequorumMap(config.nodeId, { nodes: config.memberNodeIds, ...quorum })
+    return new ClusterNode({ config, output, random, observer, map, strict: true })
+  }
+}
+
+type Timed<K> = Extract<TotemEvent, { kind: K }> & { readonly ms: number; readonly nodeId: number }
+
+export function eventsOf<K extends TotemEvent['kind']>({ events }: Seen, kind: K): Timed<K>[] {
+  return events.flatMap(({ event, ...more }) => (event.kind === kind ? [{ ...more, ...event } as Timed<K>] : []))
+}
+
+function scenarioOf(
+  setting: Setting,
+  faults: readonly (Fault | ScheduledFault)[],
+  watchMs: number,
+): { scenario: Scenario; beginMs: number } {
+  const { nodes, seed = 1, links, passive = [], gapMs = IDLE, loss = 0 } = setting
+  const totem = { ...defaultTimers(nodes), usesDeathNotices: true, ...setting.totem }
+  const roundMs = totem.tokenTimeoutMs + totem.consensusMs
+  // Hosts have their burst of refusals again by then, and the faults meet any moment of a probe's interval.
+  const beginMs = 7000 + 2 * roundMs + ((seed * 37) % 100)
+  const priorities = Array.from({ length: links ?? 0 }, () => 0)
+  const scenario: Scenario = {
+    ...generateScenario(seed, { nodes, faults: [], engine: 'node' }),
+    nodeIds: Array.from({ length: nodes }, (_, host) => host + 1),
+    totem,
+    passive,
+    ...(setting.older && {
+      misconfigured: setting.older.map(host => ({
+        host,
+        totem: { usesDeathNotices: false, removesDeadDaemons: true },
+      })),
+    }),
+    startMs: Array.from({ length: nodes }, (_, host) => host / nodes),
+    conditions: { ...QUIET_NETWORK, loss },
+    ...(links === undefined
+      ? {}
+      : { knet: { priorities, mode: 'passive', mtu: 1500, namesMtu: true, key: 1, processTime: false } }),
+    faults: faults.map(fault =>
+      'fault' in fault ? { ...fault, atMs: beginMs + fault.atMs } : { atMs: beginMs, fault },
+    ),
+    faultEndMs: beginMs + watchMs,
+    workload: { groups: 1, programsPerNode: 1, gapMs, burst: 0, burstLength: 1, churn: 0, bigMessages: 0, length: 200 },
+    settleMs: 7 * roundMs,
+  }
+  return { scenario, beginMs }
+}

@@ -1,0 +1,145 @@
+// What corosync-notifyd makes of an event: a line, a signal, a trap. Traps are held against those that the C program
+// sent.
+import assert from 'node:assert/strict'
+import { createSocket, type Socket } from 'node:dgram'
+import { once } from 'node:events'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { signalOf } from '../../../../src/cli/notifyd/dbus-signals.js'
+import { type ClusterEvent, eventLine } from '../../../../src/cli/notifyd/events.js'
+import { NotifydLog } from '../../../../src/cli/notifyd/log.js'
+import { readManager, SnmpTraps } from '../../../../src/cli/notifyd/snmp-traps.js'
+import { readCapture } from '../../../support/captures/pcap.js'
+
+const node = { id: 1, name: 'node1' }
+const member = (state: string): ClusterEvent => ({
+  type: 'member',
+  node: { id: 2, name: 'node2b' },
+  address: '10.71.0.2',
+  state,
+})
+const quorum = (state: 'quorate' | 'not quorate'): ClusterEvent => ({ type: 'quorum', node, state })
+const link = (number: number, state: 'operational' | 'disconnected'): ClusterEvent => ({
+  type: 'link',
+  node,
+  peerId: 2,
+  link: number,
+  state,
+})
+const program: ClusterEvent = { type: 'program', node, program: '0x1.7.cpgtool', state: 'connected' }
+
+describe('an event as a line and as a signal', () => {
+  const forms: readonly [ClusterEvent, string, string, readonly (string | number)[]][] = [
+    [member('left'), 'node2b[2] ip:10.71.0.2 left', 'NodeStateChange', ['node2b', 2, '10.71.0.2', 'left']],
+    [quorum('quorate'), 'node1[1] is now quorate', 'QuorumStateChange', ['node1', 1, 'quorate']],
+    [quorum('not quorate'), 'node1[1] has lost quorum', 'QuorumStateChange', ['node1', 1, 'not quorate']],
+    [
+      program,
+      'node1[1] 0x1.7.cpgtool is now connected to corosync',
+      'ConnectionStateChange',
+      ['node1', 1, '0x1.7.cpgtool', 'connected'],
+    ],
+    [
+      { ...program, state: 'disconnected' },
+      'node1[1] 0x1.7.cpgtool is now disconnected from corosync',
+      'ConnectionStateChange',
+      ['node1', 1, '0x1.7.cpgtool', 'disconnected'],
+    ],
+    [
+      link(1, 'disconnected'),
+      'node1[1] link 1 to node 2 is now disconnected',
+      'QuorumStateChange',
+      ['node1', 1, 2, 1, 'disconnected'],
+    ],
+  ]
+  for (const [event, line, name, values] of forms) {
+    it(line, () => {
+      assert.equal(eventLine(event), line)
+      assert.deepEqual(signalOf(event), { path: '/org/corosync', interface: 'org.corosync', member: name, values })
+    })
+  }
+})
+
+/** What the C program sent is in the capture: link 1 was unplugged and plugged again, node 2 stopped and started. */
+const RECORDED = [
+  quorum('quorate'),
+  link(1, 'disconnected'),
+  link(1, 'operational'),
+  member('left'),
+  quorum('not quorate'),
+  link(1, 'disconnected'),
+  link(0, 'disconnected'),
+  quorum('quorate'),
+  member('joined'),
+  link(1, 'operational'),
+  link(0, 'operational'),
+]
+
+/** The message without its lengths, which depend on its number, its number, and the time. */
+function comparable(datagram: Buffer): string[] {
+  const message = /^30(?:81)?..(020101.*?a7)(?:81)?..02(?:04.{8}|03.{6}|02.{4}|01..)(020100020100.*)$/
+  const [, head = '', rest = ''] = message.exec(datagram.toString('hex')) ?? []
+  return [head, rest.replace(/4304.{8}/, 'time')]
+}
+
+describe('traps', () => {
+  let manager: Socket
+  const received: Buffer[] = []
+  const complaints: string[] = []
+  const log = new NotifydLog(line => complaints.push(line))
+
+  async function traps(community: string, host: string, events: readonly ClusterEvent[]): Promise<void> {
+    received.length = 0
+    const way = new SnmpTraps({ host, port: manager.address().port }, community, log)
+    for (const event of events) way.send(event)
+    await way.close()
+  }
+
+  async function arrived(count: number): Promise<void> {
+    while (received.length < count) await once(manager, 'message')
+  }
+
+  before(async () => {
+    manager = createSocket('udp4').bind(0, '127.0.0.1')
+    manager.on('message', message => received.push(message))
+    await once(manager, 'listening')
+  })
+  after(() => manager.close())
+
+  it('are those of the C program, byte for byte, in the order of the events', async () => {
+    const path = fileURLToPath(new URL('../../../../../test/data/tools/16-notifyd-snmp.pcap', import.meta.url))
+    const recorded = readCapture(path).datagrams.map(({ payload }) => comparable(payload))
+    await traps('mycomm', '127.0.0.1', RECORDED)
+    await arrived(RECORDED.length)
+    assert.equal(recorded.length, RECORDED.length)
+    assert.deepEqual(received.map(comparable), recorded)
+  })
+
+  it('have an empty community when none is given, and are not sent for programs', async () => {
+    await traps('', 'localhost', [program, quorum('quorate')])
+    await arrived(1)
+    assert.equal(comparable(received[0]!)[0], '0201010400a7')
+  })
+
+  it('that cannot be sent are logged, each', async () => {
+    await traps('', 'nobody.invalid', [quorum('quorate'), member('left')])
+    assert.equal(complaints.length, 2)
+    for (const line of complaints) assert.match(line, /^\[error\] Could not send SNMP trap to nobody\.invalid: /)
+  })
+})
+
+describe('the manager of traps', () => {
+  const forms: readonly [string, string, number][] = [
+    ['10.0.0.1', '10.0.0.1', 162],
+    ['manager.example', 'manager.example', 162],
+    ['manager.example:1162', 'manager.example', 1162],
+    ['udp:10.0.0.1:1162', '10.0.0.1', 1162],
+    ['fd00::1', 'fd00::1', 162],
+    ['udp6:[fd00::1]:1162', 'fd00::1', 1162],
+  ]
+  for (const [text, host, port] of forms) it(text, () => assert.deepEqual(readManager(text), { host, port }))
+
+  for (const text of ['', 'two words', 'tcp:10.0.0.1', '10.0.0.1:0', '10.0.0.1:65536', '10.0.0.1:snmp']) {
+    it(`cannot be '${text}'`, () => assert.equal(readManager(text), undefined))
+  }
+})

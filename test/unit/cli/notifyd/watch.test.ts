@@ -1,0 +1,170 @@
+// Which events come of what a daemon tells. The services are stand-ins that tell what the test says.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Errno } from '../../../../src/base/sys/errno.js'
+import { eventLine } from '../../../../src/cli/notifyd/events.js'
+import { ClusterWatch, type FollowedMap, WatchError } from '../../../../src/cli/notifyd/watch.js'
+import type { MapValue } from '../../../../src/engine/config/map.js'
+import type { MapChange } from '../../../../src/library/core/cmap.js'
+import { ConnectionError, ConnectionLostError } from '../../../../src/library/core/errors.js'
+import { EventStream } from '../../../../src/library/core/event-stream.js'
+import type { QuorumTrackEvent } from '../../../../src/library/core/quorum.js'
+
+const text = (value: string): MapValue => ({ type: 'str', value })
+const bit = (value: number): MapValue => ({ type: 'u8', value })
+
+class ScriptedMap implements FollowedMap {
+  readonly tracked = new Map<string, EventStream<MapChange>>()
+  readonly #values: Readonly<Record<string, MapValue>>
+
+  constructor(values: Readonly<Record<string, MapValue>>) {
+    this.#values = values
+  }
+
+  async connect(): Promise<void> {}
+
+  async *entries(): AsyncGenerator<readonly [string, MapValue], void, undefined> {
+    yield* Object.entries(this.#values)
+  }
+
+  async *keys(): AsyncGenerator<string, void, undefined> {
+    yield* Object.keys(this.#values)
+  }
+
+  async track(key: string): Promise<EventStream<MapChange>> {
+    const stream = new EventStream<MapChange>(key, async () => {
+      this.tracked.delete(key)
+    })
+    this.tracked.set(key, stream)
+    return stream
+  }
+
+  tell(tracked: string, event: MapChange['event'], key: string, value: MapValue): void {
+    this.tracked.get(tracked)?.push({ key, event, before: undefined, after: value })
+  }
+
+  close(error?: Error): void {
+    for (const stream of this.tracked.values()) stream.end(error)
+  }
+}
+
+const LINK = 'stats.knet.node2.link1.connected'
+
+class Scene {
+  readonly map = new ScriptedMap({ 'runtime.members.2.ip': text('r(0) ip(10.0.0.2) r(1) ip(10.0.1.2) ') })
+  readonly stats = new ScriptedMap({ [LINK]: bit(1), 'stats.knet.node2.link1.enabled': bit(1) })
+  readonly decisions = new EventStream<QuorumTrackEvent>('quorum', async () => {})
+  readonly lines: string[] = []
+  readonly watch = new ClusterWatch({
+    services: {
+      map: this.map,
+      stats: this.stats,
+      quorum: { track: async () => this.decisions, close: error => this.decisions.end(error) },
+      cfg: { localNodeId: async () => 1, close: () => {} },
+    },
+    hostName: 'here',
+    nameOf: address => this.nameOf(address),
+    tell: event => this.lines.push(eventLine(event)),
+  })
+
+  /** Names take a while. */
+  nameOf = (address: string): Promise<string> => new Promise(resolve => setImmediate(resolve, `name-of-${address}`))
+
+  quorate(quorate: boolean): void {
+    this.decisions.push({ type: 'quorum', quorate, ring: { nodeId: 0, seq: 1 }, members: [] })
+  }
+
+  member(id: number, field: string, value: string, event: 'add' | 'modify' = 'modify'): void {
+    this.map.tell('runtime.members.', event, `runtime.members.${id}.${field}`, text(value))
+  }
+}
+
+describe('a watch of the cluster', () => {
+  it('tells of quorum when it changes, and begins without it', async () => {
+    const scene = new Scene()
+    await scene.watch.start()
+    for (const quorate of [false, true, true, false]) scene.quorate(quorate)
+    await scene.watch.close()
+    assert.deepEqual(scene.lines, ['here[1] is now quorate', 'here[1] has lost quorum'])
+  })
+
+  it('names members by the address of their last link, those that it knew and those that are new', async () => {
+    const scene = new Scene()
+    await scene.watch.start()
+    scene.member(2, 'status', 'left')
+    scene.member(3, 'ip', 'r(0) ip(fd00::3) ', 'add')
+    scene.member(3, 'join_count', 'no text in truth', 'add')
+    scene.member(3, 'status', 'joined', 'add')
+    await scene.watch.close()
+    assert.deepEqual(scene.lines, ['name-of-10.0.1.2[2] ip:10.0.1.2 left', 'name-of-fd00::3[3] ip:fd00::3 joined'])
+  })
+
+  it('tells of nodes while the names of others are looked up, and of each in order', async () => {
+    const scene = new Scene()
+    const late: ((name: string) => void)[] = []
+    scene.nameOf = address =>
+      address === '10.0.1.2' ? new Promise(resolve => late.push(resolve)) : Promise.resolve('three')
+    await scene.watch.start()
+    scene.member(2, 'status', 'left')
+    scene.member(3, 'ip', 'r(0) ip(10.0.0.3) ', 'add')
+    scene.member(3, 'status', 'joined')
+    scene.member(2, 'status', 'joined')
+    while (late.length < 2 || scene.lines.length === 0) await new Promise(setImmediate)
+    assert.deepEqual(scene.lines, ['three[3] ip:10.0.0.3 joined'])
+    for (const answer of late.reverse()) answer('two')
+    await scene.watch.close()
+    assert.deepEqual(scene.lines.slice(1), ['two[2] ip:10.0.1.2 left', 'two[2] ip:10.0.1.2 joined'])
+  })
+
+  it('tells of programs by the names of their connections', async () => {
+    const scene = new Scene()
+    await scene.watch.start()
+    const key = 'stats.ipcs.service2.77.0xab.procname'
+    scene.stats.tell('stats.ipcs.', 'add', 'stats.ipcs.service2.77.0xab.sent', bit(0))
+    scene.stats.tell('stats.ipcs.', 'add', key, text('cpgtool'))
+    scene.stats.tell('stats.ipcs.', 'delete', key, text('cpgtool'))
+    await scene.watch.close()
+    assert.deepEqual(scene.lines, [
+      'here[1] 0xab.77.cpgtool is now connected to corosync',
+      'here[1] 0xab.77.cpgtool is now disconnected from corosync',
+    ])
+  })
+
+  it('follows links as they come and go', async () => {
+    const scene = new Scene()
+    await scene.watch.start()
+    assert.deepEqual([...scene.stats.tracked.keys()], ['stats.ipcs.', 'stats.knet.', LINK])
+    scene.stats.tell(LINK, 'modify', LINK, bit(0))
+    const fresh = 'stats.knet.node3.link0.connected'
+    scene.stats.tell('stats.knet.', 'add', fresh, bit(0))
+    scene.stats.tell('stats.knet.', 'delete', LINK, bit(0))
+    while (!scene.stats.tracked.has(fresh) || scene.stats.tracked.has(LINK)) await new Promise(setImmediate)
+    scene.stats.tell(fresh, 'modify', fresh, bit(1))
+    await scene.watch.close()
+    assert.deepEqual(scene.lines, [
+      'here[1] link 1 to node 2 is now disconnected',
+      'here[1] link 0 to node 3 is now operational',
+    ])
+  })
+
+  it('tells everything that came before the daemon went', async () => {
+    const scene = new Scene()
+    await scene.watch.start()
+    for (let i = 0; i < 1000; i++) scene.member(2, 'status', i % 2 === 0 ? 'left' : 'joined')
+    scene.quorate(true)
+    const error = new ConnectionLostError('gone')
+    for (const service of [scene.map, scene.stats]) service.close(error)
+    await assert.rejects(scene.watch.lost, error)
+    await scene.watch.close()
+    assert.equal(scene.lines.filter(line => line.endsWith(' left')).length, 500)
+    assert.equal(scene.lines.filter(line => line.endsWith(' joined')).length, 500)
+    assert.ok(scene.lines.includes('here[1] is now quorate'))
+  })
+
+  it('says which step failed, and how', async () => {
+    const scene = new Scene()
+    scene.stats.connect = () => Promise.reject(new ConnectionError(Errno.EACCES, 'not for you'))
+    await assert.rejects(scene.watch.start(), new WatchError('Failed to initialize the cmap stats API. Error 11'))
+    await scene.watch.close()
+  })
+})

@@ -1,0 +1,176 @@
+// The list of what programs share: who has what, and who waits.
+
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { doubtLines, overviewLines } from '../../../../src/cli/services/lines.js'
+import { overviewOf } from '../../../../src/cli/services/overview.js'
+import type { Cluster } from '../../../../src/index.js'
+import { usedService } from '../../../../src/library/coordination/backend/service-replica.js'
+import { Applications } from '../../../../src/library/services.js'
+import * as sa from '../../../../src/sa.js'
+import { SharedHosts } from '../../../support/coordination/shared-hosts.js'
+import { quiesce } from '../../../support/library/fake-cluster.js'
+
+const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
+const LONG = 100n * sa.SA_TIME_ONE_SECOND
+const { SA_LCK_EX_LOCK_MODE: EX, SA_LCK_PR_LOCK_MODE: PR } = sa
+const TIME = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d\\.\\d{3}Z'
+
+const SERVICES = ['locks', 'maps', 'queues', 'events', 'sa checkpoints', 'sa events', 'sa locks', 'sa messages']
+
+/** A host on each of three nodes. It has begun these services. */
+async function threeHosts(t: TestContext, ...services: readonly string[]) {
+  const { cpg, shared, run } = await SharedHosts.start(t)
+  const begin = async (node: number) => {
+    const cluster = shared.program(node)
+    const applications = new Applications(cluster)
+    for (const service of services) {
+      await applications.service(service)
+      await usedService(cluster, service)!.sync()
+    }
+    await cluster.close()
+  }
+  await run(Promise.all([1, 2, 3].map(begin)))
+  /** The groups are those of the ring; the fake program has a ring of its own. */
+  const list = async (program: Cluster) => {
+    const processes = services.map(service => ({ group: `corosync-ts ${service}`, nodeId: 1, pid: 1 }))
+    t.mock.method(program.cpg, 'processes', async () => processes)
+    const overview = await run(overviewOf(program, new Applications(program)))
+    await run(program.close())
+    return overview
+  }
+  return { cpg, run, program: (node: number) => shared.program(node), list }
+}
+
+describe('the list of what programs share', { timeout: 60_000 }, () => {
+  it('has locks, channels and queues of the SA Forum', async t => {
+    const { cpg, list, program, run } = await threeHosts(t, 'sa locks', 'sa events', 'sa messages')
+    const ok = async <Result extends { rc: number }>(call: Promise<Result>): Promise<Result> => {
+      const result = await run(call)
+      assert.equal(result.rc, sa.SA_AIS_OK)
+      return result
+    }
+    const [a, b] = [program(1), program(2)]
+    const resources: bigint[] = []
+    for (const cluster of [a, b]) {
+      sa.saUseCluster(cluster)
+      const { lckHandle } = await ok(sa.saLckInitialize({}, VERSION))
+      for (const name of ['printer', 'orphan']) {
+        const opening = sa.saLckResourceOpen(lckHandle!, name, sa.SA_LCK_RESOURCE_CREATE, LONG)
+        resources.push((await ok(opening)).lockResourceHandle!)
+      }
+    }
+    await ok(sa.saLckResourceLock(resources[0]!, PR, 0, 0n, LONG))
+    sa.saLckResourceLock(resources[2]!, EX, 0, 0n, LONG)
+    await ok(sa.saLckResourceLock(resources[3]!, EX, sa.SA_LCK_LOCK_ORPHAN, 0n, LONG))
+
+    const { evtHandle } = await ok(sa.saEvtInitialize({}, VERSION))
+    const flags = sa.SA_EVT_CHANNEL_CREATE | sa.SA_EVT_CHANNEL_PUBLISHER
+    const { channelHandle } = await ok(sa.saEvtChannelOpen(evtHandle!, 'news', flags, LONG))
+    const { eventHandle } = await ok(sa.saEvtEventAllocate(channelHandle!))
+    await ok(sa.saEvtEventAttributesSet(eventHandle!, [], 0, LONG, 'b'))
+    await ok(sa.saEvtEventPublish(eventHandle!, new Uint8Array(3)))
+
+    const { msgHandle } = await ok(sa.saMsgInitialize({}, VERSION))
+    const attributes = { creationFlags: 0, size: [10, 10, 10, 10], retentionTime: LONG }
+    for (const name of ['mail', 'post']) {
+      const opening = sa.saMsgQueueOpen(msgHandle!, name, attributes, sa.SA_MSG_QUEUE_CREATE, LONG)
+      const { queueHandle } = await ok(opening)
+      if (name === 'post') await ok(sa.saMsgQueueClose(queueHandle!))
+    }
+    await ok(sa.saMsgQueueGroupCreate(msgHandle!, 'all', sa.SA_MSG_QUEUE_GROUP_ROUND_ROBIN))
+    await ok(sa.saMsgQueueGroupInsert(msgHandle!, 'all', 'mail'))
+    await ok(sa.saMsgMessageSend(msgHandle!, 'all', { type: 1, version: 1, priority: 0, data: new Uint8Array(7) }))
+    sa.saUseCluster(undefined)
+    await quiesce(cpg)
+
+    const { lockResources, eventChannels, messageQueues, messageGroups, uncertain } = await list(program(3))
+    const [printer, orphan] = lockResources
+    assert.deepEqual(
+      [printer!.holders, printer!.waiting].map(locks => locks.map(({ nodeId, mode }) => [nodeId, mode])),
+      [[[1, 'shared']], [[2, 'exclusive']]],
+    )
+    assert.ok(Math.abs(printer!.waiting[0]!.requestedAt.getTime() - Date.now()) < 60_000)
+    assert.deepEqual([orphan!.openings, orphan!.holders.length], [2, 1])
+    assert.deepEqual(eventChannels, [{ name: 'news', openings: 1, retained: 1 }])
+    assert.deepEqual(
+      messageQueues.map(({ name, messages, bytes, openedBy }) => [name, messages, bytes, openedBy?.nodeId]),
+      [
+        ['mail', 1, 7, 2],
+        ['post', 0, 0, undefined],
+      ],
+    )
+    assert.deepEqual(messageGroups, [{ name: 'all', policy: 'round robin', queues: ['mail'] }])
+    assert.deepEqual(uncertain, [])
+
+    await run(b.close())
+    await quiesce(cpg)
+    const later = await list(program(3))
+    const asked = `requested ${TIME}`
+    const wanted = [
+      `lock resource printer: held by process ${process.pid} on node 1 \\(shared, ${asked}\\)`,
+      'lock resource orphan: 1 exclusive orphan',
+      'event channel news: opened 0 times, 1 retained event',
+      `message queue mail: 1 message, closed since ${TIME}`,
+      `message queue post: 0 messages, closed since ${TIME}`,
+      'message group all: round robin, queues mail',
+    ]
+    assert.match([...overviewLines(later, undefined)].join('\n'), new RegExp(`^${wanted.join('\n')}$`))
+    await run(a.close())
+  })
+
+  it('begins no service that nobody uses', async t => {
+    const { list, program } = await threeHosts(t)
+    const cluster = program(1)
+    assert.deepEqual([...overviewLines(await list(cluster), undefined)], ['nothing is shared'])
+    for (const service of SERVICES) assert.equal(usedService(cluster, service), undefined)
+  })
+
+  it('has what this node knows while it is cut off, and says so', async t => {
+    const { cpg, list, program, run } = await threeHosts(t, 'locks', 'maps')
+    const a = program(2)
+    await run(a.lock('printer'))
+    await quiesce(cpg)
+    cpg.reconfigure([[1], [2, 3]])
+    await quiesce(cpg)
+    const overview = await list(program(1))
+    const { locks, uncertain } = overview
+    assert.deepEqual(
+      locks.map(({ name, holders }) => [name, holders[0]?.nodeId]),
+      [['printer', 2]],
+    )
+    const why = 'more than half of the voters must hold the state, and nodes 2 3 do not'
+    assert.deepEqual(doubtLines(uncertain), [`locks, maps: may be out of date: ${why}`])
+    const unknown = uncertain.map(service => ({ ...service, isKnown: false }))
+    assert.deepEqual(doubtLines(unknown), [`locks, maps: unknown: ${why}`])
+    assert.deepEqual([...overviewLines({ ...overview, locks: [] }, undefined)], [])
+    await run(a.close())
+  })
+
+  it('is short for people, and complete for programs and for one name', () => {
+    const nothing = { elections: [], queues: [], maps: [], channels: [], checkpoints: [], uncertain: [] }
+    const nothingSa = { lockResources: [], eventChannels: [], messageQueues: [], messageGroups: [] }
+    const since = new Date(0)
+    const programs = Array.from({ length: 10_000 }, (_, pid) => ({ nodeId: 1, pid, since }))
+    const locks = programs.map((holder, n) => ({
+      name: `lock ${n}`,
+      holders: [{ ...holder, fence: n }],
+      waiting: n === 9999 ? programs : [],
+    }))
+    const overview = { ...nothing, ...nothingSa, locks }
+    const short = [...overviewLines(overview, undefined)]
+    assert.equal(short[0], 'lock lock 9999: held by process 9999 on node 1 since 1970-01-01T00:00:00.000Z')
+    assert.deepEqual(short.slice(5, 8), [
+      '  process 4 on node 1 since 1970-01-01T00:00:00.000Z waits',
+      '  and 9995 more',
+      'lock lock 0: held by process 0 on node 1 since 1970-01-01T00:00:00.000Z',
+    ])
+    assert.deepEqual(short.slice(-2), [
+      'lock: 9980 more',
+      'The list is complete with --json, or with the name of one thing.',
+    ])
+    assert.equal(short.length, 20 + 6 + 2)
+    const one = { ...overview, locks: locks.slice(-1) }
+    assert.equal([...overviewLines(one, 'lock 9999')].length, 10_001)
+  })
+})

@@ -1,0 +1,249 @@
+// What `corosync -t` and the log say about files that were written for other releases or other programs.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { effectiveTable, failureLines, type LoadResult, successLines } from '../../../../src/engine/config/index.js'
+import { fakeHost, loadText } from '../../../support/engine/config-host.js'
+
+const KEY = Uint8Array.from({ length: 256 }, (_, i) => (i * i * 7 + i) % 251)
+const host = fakeHost({ interfaces: ['10.5.0.1/24', '10.5.1.1/24'] })
+
+const node = (id: number, more = '') => `node {\nring0_addr: 10.5.0.${id}\nnodeid: ${id}\n${more}}\n`
+const listed = (totem = '', rest = '', nodes = node(1) + node(2)) =>
+  `totem {\nversion: 2\ncluster_name: shop\n${totem}\n}\nnodelist {\n${nodes}}\n${rest}\n`
+const unlisted = (items: string, totem = '', rest = '') =>
+  `totem {\nversion: 2\n${totem}\ninterface {\n${items}\n}\n}\n${rest}\n`
+const MULTICAST = 'bindnetaddr: 10.5.0.0\nmcastaddr: 239.5.0.1'
+
+function load(text: string): LoadResult {
+  return loadText(text, host, { read: file => (file === 'corosync.conf' ? Buffer.from(text) : KEY) })
+}
+
+function output(text: string): string {
+  const result = load(text)
+  return (result.ok ? successLines(result.configuration) : failureLines(result)).map(line => line.text).join('\n')
+}
+
+function valid(text: string) {
+  const result = load(text)
+  assert.ok(result.ok, output(text))
+  return result.configuration
+}
+
+describe('a file of corosync 2.x', () => {
+  const twoRings = node(1, 'ring1_addr: 10.5.1.1\n') + node(2, 'ring1_addr: 10.5.1.2\n')
+  const files: [setting: string, isAccepted: boolean, text: string][] = [
+    ['rrp_mode', true, listed('transport: udpu\nrrp_mode: none')],
+    ['vsftype', true, listed('vsftype: none')],
+    ['threads', true, listed('threads: 0')],
+    ['crypto_type', true, listed('crypto_type: aes128')],
+    ['ringnumber, bindnetaddr', true, listed('interface {\nringnumber: 0\nbindnetaddr: 10.5.0.0\n}')],
+    ['mcastaddr without transport', true, listed('interface {\nmcastaddr: 239.5.0.1\n}')],
+    ['compatibility', true, listed('', 'compatibility: none')],
+    ['service.name', true, listed('', 'service {\nname: pacemaker\n}')],
+    ['qb.ipc_type', true, listed('', 'qb {\nipc_type: shm\n}')],
+    ['secauth with udpu', false, listed('transport: udpu\nsecauth: on')],
+    ['crypto_hash with udp', false, listed('transport: udp\ncrypto_hash: sha1')],
+    ['rrp_mode, ring1_addr with udp', false, listed('transport: udp\nrrp_mode: passive', '', twoRings)],
+    ['rrp_mode', false, listed('rrp_mode: passive', '', twoRings)],
+    ['nodes without nodeid', false, listed('', '', 'node {\nring0_addr: 10.5.0.1\n}\n')],
+  ]
+  for (const [setting, isAccepted, text] of files) {
+    it(`with ${setting} is ${isAccepted ? 'accepted' : 'refused'} with advice that works`, () => {
+      assert.equal(load(text).ok, isAccepted)
+      const lead = isAccepted ? ' If' : '\n    help: if'
+      const advice = `1.x or 2.x (${setting}).${lead} the other nodes run corosync 2, add "wire: 2.4"`
+      assert.ok(output(text).includes(advice), output(text))
+      const advised = text.replace('version: 2', 'version: 2\nwire: 2.4')
+      assert.equal(valid(advised).wire, '2.4')
+      assert.doesNotMatch(output(advised), /wire:/)
+    })
+  }
+
+  it('gets the advice at every stage that refuses it', () => {
+    for (const text of [
+      listed('crypto_cipher: 3des\ncrypto_hash: md5'),
+      listed('threads: 0\ntoken: soon'),
+      listed('threads: 0', 'logging {\ndebug: maybe\n}'),
+      unlisted('bindnetaddr: 10.9.0.0\nmcastaddr: 239.5.0.1'),
+    ]) {
+      assert.equal(load(text).ok, false)
+      assert.match(output(text), /"wire: 2\.4"/)
+    }
+  })
+
+  it('is not assumed if the file names knet or its protocol, or has no old setting', () => {
+    for (const totem of ['', 'transport: udpu\nsecauth: off', 'transport: knet\nthreads: 0', 'wire: 3\nthreads: 0']) {
+      assert.deepEqual(valid(listed(totem)).warnings, [])
+    }
+  })
+
+  it('keeps the help of an error that the protocol does not cause', () => {
+    assert.match(output(listed('threads: 0\ntoken: soon')), /note: .*"wire: 2\.4".*\n +help: use a whole number/)
+  })
+
+  it('leads with the protocol even if the key file is missing', () => {
+    const result = loadText(listed('transport: udpu\nsecauth: on'), host)
+    assert.match(result.ok ? '' : result.problems[0]!.help, /^if the other nodes run corosync 2, add "wire: 2\.4"/)
+  })
+
+  it('is not assumed for a forgotten or misspelled nodeid, or another word for off', () => {
+    const without = 'node {\nring0_addr: 10.5.0.1\n}\n'
+    for (const text of [
+      listed('', '', node(1).replace('nodeid', 'node_id')),
+      listed('', '', without + node(2)),
+      listed('link_mode: passive', '', without),
+      listed('transport: udpu\nsecauth: false'),
+    ]) {
+      assert.doesNotMatch(output(text), /2\.x|wire/)
+    }
+  })
+
+  it('has rings by ringnumber beside a nodelist, and a multicast ring needs no listed addresses', () => {
+    const ring = (n: number, network: string) =>
+      `interface {\nringnumber: ${n}\nbindnetaddr: ${network}\nmcastaddr: 239.5.${n}.1\nmcastport: 600${n}\n}\n`
+    const file = (network: string) => listed(`wire: 2.4\nrrp_mode: passive\n${ring(0, '10.5.0.0')}${ring(1, network)}`)
+    const { links, warnings } = valid(file('10.5.1.0'))
+    assert.deepEqual(
+      links.map(link => [link.localAddress, link.mcastAddress, link.mcastPort]),
+      [
+        ['10.5.0.1', '239.5.0.1', 6000],
+        ['10.5.1.1', '239.5.1.1', 6001],
+      ],
+    )
+    assert.deepEqual(warnings, [])
+    assert.match(output(file('10.6.0.0')), /No interface of this host matches bindnetaddr 10\.6\.0\.0/)
+  })
+})
+
+describe('a key that its section does not have', () => {
+  const warnings = (text: string) => valid(text).warnings.map(({ message }) => message)
+
+  it('keeps the number of its link in the suggestion', () => {
+    for (const [key, link] of Object.entries({ ring1_adr: 1, ring_1_addr: 1, ring2addr: 2, ring_addr: 0 })) {
+      assert.ok(output(listed('', '', node(1, `${key}: 10.5.1.1\n`))).includes(`nodelist.node.ring${link}_addr?`), key)
+    }
+  })
+
+  it('is accepted with a warning that names the right section', () => {
+    const cases: [text: string, warning: string][] = [
+      [listed('two_node: 1'), 'totem.two_node is ignored: two_node belongs in the quorum section.'],
+      [listed('wait_for_all: 1'), 'in the quorum section'],
+      [listed('expected_votes: 3'), 'in the quorum section'],
+      [listed('knet_link_priority: 3'), 'in the totem.interface section'],
+      [listed('', 'quorum {\ntoken: 5000\n}'), 'in the totem section'],
+      [listed('', 'logging {\ntoken: 5000\n}'), 'in the totem section'],
+      [listed('', 'token: 5000'), 'in the totem section'],
+      [listed('interface {\nknet_mtu: 1400\n}'), 'in the totem section'],
+      [listed('', '', node(1, 'two_node: 1\n')), 'in the quorum section'],
+    ]
+    for (const [text, warning] of cases) assert.ok(warnings(text).join().includes(warning), text)
+  })
+
+  it('is silent where other programs keep their keys', () => {
+    assert.deepEqual(warnings(listed('', 'backup {\ntoken: abc\n}', node(1, 'priority: 4\nversion: 9\n'))), [])
+  })
+})
+
+describe('an address with more than the address', () => {
+  const places: [name: string, file: (address: string) => string][] = [
+    ['ring0_addr of this node', address => listed('', '', `node {\nring0_addr: ${address}\nnodeid: 1\n}\n`)],
+    ['ring1_addr of another node', address => listed('', '', node(1) + node(2, `ring1_addr: ${address}\n`))],
+    ['a node without an id', address => listed('transport: udpu', '', `node {\nring0_addr: ${address}\n}\n`)],
+    ['bindnetaddr', address => unlisted(`bindnetaddr: ${address}`)],
+    ['bindnetaddr beside a nodelist', address => listed(`interface {\nbindnetaddr: ${address}\n}`)],
+    ['mcastaddr', address => unlisted(`bindnetaddr: 10.5.0.0\nmcastaddr: ${address}`)],
+    ['memberaddr', address => unlisted(`member {\nmemberaddr: ${address}\n}`, 'transport: udpu')],
+    ['the quorum server', address => listed('', `quorum {\ndevice {\nnet {\nhost: ${address}\n}\n}\n}`)],
+    ['nozzle', address => listed('', `nozzle {\nipaddr: ${address}\n}`)],
+  ]
+  const corrections = [
+    ['10.5.0.1/24', 'remove the prefix length "/24", and write 10.5.0.1'],
+    ['10.5.0.1/255.255.0.0', 'remove the netmask "/255.255.0.0", and write 10.5.0.1'],
+    ['10.5.0.1:5405', 'remove the port ":5405", and write 10.5.0.1'],
+    ['alpha.example.org:80', 'remove the port ":80", and write alpha.example.org'],
+    ['[fd05::1]', 'remove the brackets, and write fd05::1'],
+    ['[fd05::1]:5405', 'remove the brackets and the port ":5405", and write fd05::1'],
+    ['[fd05::1]/64', 'remove the brackets and the prefix length "/64", and write fd05::1'],
+    ['fd05:0:0:0:0:0:0:1:5405', 'remove the port ":5405", and write fd05:0:0:0:0:0:0:1'],
+  ] as const
+  for (const [name, file] of places) {
+    it(`is corrected in ${name}`, () => {
+      for (const [address, correction] of corrections) {
+        assert.ok(output(file(address)).includes(correction), output(file(address)))
+      }
+      assert.doesNotMatch(output(file('fd05::1:5405')), /, and write /)
+    })
+  }
+
+  it('has the correction as its help where it is refused', () => {
+    assert.match(output(places[1]![1]('10.5.1.2:99')), /help: remove the port ":99".*set by mcastport/)
+    assert.match(
+      output(listed('', 'system {\nstatus_listen: 127.0.0.1/8:96\n}')),
+      /help: remove the prefix length "\/8"/,
+    )
+  })
+})
+
+describe('the table of -t -v', () => {
+  const rows = (text: string, key: string) =>
+    effectiveTable(valid(text))
+      .split('\n')
+      .filter(line => line.startsWith(`  ${key} `))
+
+  const quorum = (items: string) => `quorum {\nprovider: corosync_votequorum\n${items}\n}`
+  const cases: [key: string, reason: string, without: string, withEffect?: string][] = [
+    ['totem.vsftype', 'accepted for compatibility only', listed('vsftype: none')],
+    ['resources.watchdog_device', 'not implemented', listed('', 'resources {\nwatchdog_device: /dev/watchdog\n}')],
+    [
+      'totem.rrp_mode',
+      'needs totem.wire 1.4 or 2.4',
+      listed('rrp_mode: active'),
+      listed('wire: 2.4\nrrp_mode: active'),
+    ],
+    ['totem.knet_mtu', 'needs transport knet', listed('transport: udpu\nknet_mtu: 1400'), listed('knet_mtu: 1400')],
+    ['totem.keyfile', 'encryption is off', listed('keyfile: /k'), listed('keyfile: /k\nsecauth: on')],
+    [
+      'compatibility',
+      'needs totem.wire 1.4',
+      listed('', 'compatibility: none'),
+      unlisted(MULTICAST, '', 'compatibility: none'),
+    ],
+    [
+      'totem.remove_silent_hosts',
+      'needs totem.wire 3',
+      unlisted(MULTICAST, 'remove_silent_hosts: yes'),
+      listed('remove_silent_hosts: yes'),
+    ],
+    [
+      'quorum.last_man_standing_window',
+      'needs quorum.last_man_standing',
+      listed('', quorum('last_man_standing_window: 5')),
+    ],
+  ]
+  for (const [key, reason, without, withEffect] of cases) {
+    it(`says once that ${key} has no effect: ${reason}`, () => {
+      const [row, ...others] = rows(without, key)
+      assert.match(row ?? '', new RegExp(`corosync\\.conf:\\d+, no effect: ${reason}$`))
+      assert.deepEqual(others, [])
+      if (withEffect !== undefined) assert.match(rows(withEffect, key).join('\n'), /^[^\n]*corosync\.conf:\d+$/)
+    })
+  }
+
+  it('shows an ignored bindnetaddr as it is written, and never an unused key', () => {
+    const table = effectiveTable(valid(listed('key: open sesame\ninterface {\nbindnetaddr: 10.5.0.0\n}')))
+    assert.match(table, /bindnetaddr +10\.5\.0\.0 .*no effect: the nodelist is used/)
+    assert.match(table, /totem\.key +\(not shown\) .*no effect/)
+  })
+
+  it('does not mark keys that other programs read', () => {
+    const text = listed('', 'logging {\nlogging_daemon {\nname: qdevice\ndebug: on\n}\n}', node(1, 'rack: 4\n'))
+    assert.doesNotMatch(effectiveTable(valid(text)), /no effect/)
+  })
+
+  it('has amf.mode once', () => {
+    for (const mode of ['enabled', 'disabled']) {
+      assert.equal(rows(listed('', `amf {\nmode: ${mode}\n}`), 'amf.mode').length, 1)
+    }
+  })
+})

@@ -1,0 +1,119 @@
+// The availability manager in corosync.conf, and the file with its applications.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { amfFilePath, amfProblemLines, type LoadOptions } from '../../../../src/engine/config/index.js'
+import { fakeHost, loadText } from '../../../support/engine/config-host.js'
+
+const MAIN = `totem {
+version: 2
+transport: udpu
+}
+nodelist {
+node {
+ring0_addr: 127.0.0.1
+nodeid: 1
+name: alpha
+}
+node {
+ring0_addr: 203.0.113.2
+nodeid: 2
+name: beta
+}
+node {
+ring0_addr: 203.0.113.3
+nodeid: 3
+name: gamma
+}
+}
+`
+const ENABLED = `${MAIN}amf {\nmode: enabled\n}\n`
+const MODEL = 'safAmfCluster = c {\n\tsafAmfNode = one {\n\t\tsaAmfNodeClmNode = alpha\n\t}\n}\n'
+
+/** `files`: beside corosync.conf, by path. */
+function load(text: string, files: Readonly<Record<string, string | Uint8Array>>, environment = {}) {
+  const read: LoadOptions['read'] = path => {
+    const content = path === 'corosync.conf' ? text : files[path]
+    if (content === undefined) throw Object.assign(new Error('no such file'), { code: 'ENOENT', errno: -2 })
+    return Buffer.from(content)
+  }
+  const result = loadText(text, fakeHost(), { read, environment })
+  assert.ok(result.ok)
+  const { availability, warnings } = result.configuration
+  return { availability, warnings: warnings.map(({ message }) => message) }
+}
+
+describe('the availability manager in corosync.conf', () => {
+  it('is off unless the file enables it', () => {
+    assert.equal(load(MAIN, {}).availability, undefined)
+    assert.equal(load(`${MAIN}amf {\nmode: disabled\n}\n`, {}).availability, undefined)
+    const { availability, warnings } = load(`${MAIN}amf {\nmode: on\n}\n`, {})
+    assert.equal(availability, undefined)
+    assert.match(warnings.join(), /amf\.mode: "on" is ignored, because only enabled and disabled count/)
+  })
+
+  it('finds its applications where a variable says, or in the usual places', () => {
+    const path = (environment: Record<string, string>, there = '') =>
+      amfFilePath({
+        environment,
+        read: file => {
+          if (file !== there) throw new Error('ENOENT')
+          return Buffer.from('')
+        },
+      })
+    assert.equal(path({ COROSYNC_AMF_CONFIG_FILE: '/a', OPENAIS_AMF_CONFIG_FILE: '/b' }), '/a')
+    assert.equal(path({ COROSYNC_AMF_CONFIG_FILE: '', OPENAIS_AMF_CONFIG_FILE: '/b' }), '/b')
+    assert.equal(path({}, '/etc/ais/amf.conf'), '/etc/ais/amf.conf')
+    assert.equal(path({}), '/etc/corosync/amf.conf')
+  })
+
+  it('warns if no majority is left when a node is lost', () => {
+    const files = { '/etc/corosync/amf.conf': MODEL }
+    const { warnings } = load(ENABLED.replace('name: gamma', 'name: gamma\nshared_state: no'), files)
+    assert.match(warnings.join(), /only two nodes vote .* Add a third node/)
+  })
+
+  it('reads that file as editors save it', () => {
+    const saved = [
+      MODEL,
+      MODEL.trimEnd(),
+      `\ufeff${MODEL.replaceAll('\n', '\r\n')}`,
+      MODEL.replaceAll('\n', '\r'),
+      MODEL.replaceAll('\t', '\u00a0 '),
+      Buffer.from(`\ufeff${MODEL}`, 'utf16le'),
+    ]
+    for (const content of saved) {
+      const { availability, warnings } = load(ENABLED, { '/etc/corosync/amf.conf': content })
+      assert.deepEqual([availability, warnings], [{ file: '/etc/corosync/amf.conf', problems: [] }, []])
+    }
+  })
+
+  it('says where that file is wrong, and starts the node all the same', () => {
+    const { availability } = load(ENABLED, { '/etc/corosync/amf.conf': MODEL.replace('ClmNode', 'ClNode') })
+    assert.deepEqual(
+      amfProblemLines(availability).map(({ text }) => text),
+      [
+        "No applications can be started from this file: parser error: /etc/corosync/amf.conf:3:1: unknown key: 'saAmfNodeClNode'",
+        ...amfProblemLines(availability)
+          .slice(1)
+          .map(({ text }) => text),
+      ],
+    )
+    const missing = load(ENABLED, {}, { COROSYNC_AMF_CONFIG_FILE: '/x/amf.conf' })
+    assert.match(amfProblemLines(missing.availability)[0]!.text, /Can't read file \/x\/amf\.conf: No such file/)
+  })
+
+  it('takes the applications of others, if it has none', () => {
+    const { availability, warnings } = load(ENABLED, {})
+    assert.deepEqual(availability?.problems, [])
+    assert.match(warnings.join(), /has no \/etc\/corosync\/amf\.conf: it runs what other nodes have/)
+  })
+
+  it('warns of nodes that the nodelist does not have', () => {
+    const { warnings } = load(ENABLED, { '/etc/corosync/amf.conf': MODEL.replace('alpha', 'delta') })
+    assert.match(
+      warnings.join(),
+      /safAmfNode = one is on 'delta', .* which has alpha, beta, gamma\. Correct saAmfNodeClmNode/,
+    )
+  })
+})

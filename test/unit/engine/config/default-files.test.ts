@@ -1,0 +1,55 @@
+// The configuration and the key in /etc/corosync, and in /etc/ais.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { mainFilePath } from '../../../../src/engine/config/index.js'
+import { fakeHost, loadText } from '../../../support/engine/config-host.js'
+
+/** Files with their content, or with the code of the error that reading them causes. */
+function reader(files: Record<string, Uint8Array | string>) {
+  return (path: string) => {
+    const file = files[path] ?? 'ENOENT'
+    if (typeof file === 'string') throw Object.assign(new Error(file), { code: file, syscall: 'open' })
+    return file
+  }
+}
+
+describe('the main file', () => {
+  const [usual, old, content] = ['/etc/corosync/corosync.conf', '/etc/ais/corosync.conf', new Uint8Array()]
+
+  it('is in /etc/ais only if it exists nowhere else', () => {
+    assert.equal(mainFilePath(undefined, {}, reader({ [old]: content })), old)
+    assert.equal(mainFilePath(undefined, {}, reader({ [old]: content, [usual]: content })), usual)
+    assert.equal(mainFilePath(undefined, {}, reader({ [old]: content, [usual]: 'EACCES' })), usual)
+    assert.equal(mainFilePath(undefined, {}, reader({})), usual)
+  })
+
+  it('is the named one, even if that is missing', () => {
+    assert.equal(mainFilePath(usual, {}, reader({ [old]: content })), usual)
+    assert.equal(mainFilePath(undefined, { COROSYNC_MAIN_CONFIG_FILE: '/a' }, reader({ [old]: content })), '/a')
+  })
+})
+
+describe('the key', () => {
+  const [usual, old] = ['/etc/corosync/authkey', '/etc/ais/authkey']
+  const key = (factor: number) => Uint8Array.from({ length: 128 }, (_, i) => (i * i * factor + i) % 251)
+  const load = (files: Record<string, Uint8Array | string>, totem = '') => {
+    const text = `totem {\nversion: 2\nsecauth: on\n${totem}}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n`
+    const result = loadText(text, fakeHost(), { read: reader({ 'corosync.conf': Buffer.from(text), ...files }) })
+    if (!result.ok) return result.problems[0]?.message
+    const { crypto, effective } = result.configuration
+    return [effective.find(row => row.key === 'totem.keyfile')?.value, crypto?.key]
+  }
+
+  it('is in /etc/ais only if it exists nowhere else', () => {
+    assert.deepEqual(load({ [old]: key(3) }), [old, key(3)])
+    assert.deepEqual(load({ [old]: key(3), [usual]: key(7) }), [usual, key(7)])
+  })
+
+  it('is reported with the path that failed', () => {
+    assert.equal(load({ [old]: key(3), [usual]: 'EACCES' }), `Could not open ${usual}: Permission denied`)
+    assert.equal(load({ [old]: 'EACCES' }), `Could not open ${old}: Permission denied`)
+    assert.equal(load({}), `Could not open ${usual}: No such file or directory`)
+    assert.equal(load({ [old]: key(3) }, `keyfile: ${usual}\n`), `Could not open ${usual}: No such file or directory`)
+  })
+})

@@ -1,0 +1,103 @@
+// What corosync 3.1.8 to 3.1.10 and the development branch added to the configuration.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { type Configuration, unusedKeyWarnings } from '../../../../src/engine/config/index.js'
+import { fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
+
+const KEY = Uint8Array.from({ length: 256 }, (_, i) => (i * i * 7 + i) % 251)
+
+const file = (totem: string, more = '') =>
+  `totem {\nversion: 2\n${totem}\n}\nnodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: 127.0.0.1\n${more}}\n}\n`
+
+function load(text: string): Configuration {
+  const result = loadText(text, fakeHost(), { read: path => (path === 'corosync.conf' ? Buffer.from(text) : KEY) })
+  assert.ok(result.ok, result.ok ? '' : result.problems[0]?.message)
+  return result.configuration
+}
+
+const messages = ({ warnings }: Configuration) => warnings.map(({ message }) => message).join('\n')
+
+describe('the ciphers of newer releases', () => {
+  it('have the names of OpenSSL, which older C nodes refuse', () => {
+    for (const bits of [128, 192, 256]) {
+      const configuration = load(file(`crypto_cipher: aes-${bits}-cbc\ncrypto_hash: sha1`))
+      assert.equal(configuration.crypto?.cipher, `aes${bits}`)
+      assert.match(messages(configuration), new RegExp(`up to corosync 3.1.10 refuse .* Write aes${bits} `))
+    }
+  })
+
+  it('are refused in counter mode', () => {
+    for (const name of ['aes192-ctr', 'aes-256-ctr']) {
+      assert.match(firstProblem(file(`crypto_cipher: ${name}`)).help, /counter mode is not supported/)
+    }
+  })
+
+  it('get sha256, unless the file switches the hash off', () => {
+    const configuration = load(file('crypto_cipher: aes192'))
+    assert.deepEqual([configuration.crypto?.cipher, configuration.crypto?.hash], ['aes192', 'sha256'])
+    assert.match(messages(configuration), /add "crypto_hash: sha256"/)
+    for (const off of ['crypto_hash: none', 'secauth: off']) {
+      assert.match(firstProblem(file(`crypto_cipher: aes192\n${off}`)).message, /requires crypto_hash/)
+    }
+  })
+})
+
+describe('a key file', () => {
+  const warning = (totem: string, existing: string, environment: Record<string, string> = {}) =>
+    unusedKeyWarnings(load(file(totem)), {
+      read: () => KEY,
+      modeOf: path => (path === existing ? 0o100400 : 0),
+      environment,
+    })[0]?.message
+
+  it('that exists without encryption is named, with the steps for this file', () => {
+    const path = '/etc/corosync/authkey'
+    assert.match(
+      warning('', path) ?? '',
+      /authkey exists but is not used.* set "secauth: on" on every node.*by default/,
+    )
+    assert.match(warning('crypto_cipher: none\ncrypto_hash: none', path) ?? '', /remove crypto_cipher and crypto_hash/)
+    assert.match(warning('transport: udpu', path) ?? '', /"transport: knet"/)
+    assert.match(warning('wire: 2.4\ncluster_name: a\nsecauth: off', path) ?? '', /"secauth: on" on every node\.$/)
+    assert.match(warning('keyfile: /k', '/k') ?? '', /file \/k exists/)
+    assert.match(warning('', '/e', { COROSYNC_TOTEM_AUTHKEY_FILE: '/e' }) ?? '', /file \/e exists/)
+  })
+
+  it('is not mentioned if it is used or missing', () => {
+    for (const totem of ['secauth: on', 'crypto_hash: sha1', 'wire: 2.4\ncluster_name: a']) {
+      assert.equal(warning(totem, '/etc/corosync/authkey'), undefined)
+    }
+    assert.equal(warning('', '/elsewhere'), undefined)
+  })
+})
+
+describe('a ping timeout below 200 ms', () => {
+  const timeout = (ms: number) => `interface {\nknet_ping_interval: 60\nknet_ping_timeout: ${ms}\n}`
+
+  it('gets a warning, whether it is set or derived', () => {
+    assert.match(messages(load(file(timeout(199)))), /knet_ping_timeout of 199 ms\. C nodes since corosync 3\.1\.8/)
+    assert.match(messages(load(file('token: 398'))), /199 ms \(token timeout \/ knet_pong_count\).*raise totem\.token/)
+  })
+
+  it('is the only case', () => {
+    for (const totem of [timeout(200), 'token: 400', 'token: 300\ntransport: udpu']) {
+      assert.equal(messages(load(file(totem))), '')
+    }
+  })
+})
+
+describe('the port of a link', () => {
+  const port = ({ map }: Configuration, link: number) =>
+    map.getNumber(`runtime.config.totem.interface.${link}.mcastport`, 'u16')
+
+  it('is in the map for each link of knet', () => {
+    const more = 'ring2_addr: 127.0.0.2\nring3_addr: 127.0.0.3\n'
+    const configuration = load(file('interface {\nlinknumber: 3\nmcastport: 7000\n}', more))
+    assert.deepEqual(
+      [0, 1, 2, 3].map(link => port(configuration, link)),
+      [5405, undefined, 5407, 7000],
+    )
+    assert.equal(port(load(file('transport: udpu')), 0), undefined)
+  })
+})

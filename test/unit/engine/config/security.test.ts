@@ -1,0 +1,154 @@
+// A file or program that asks for encryption in a way that does not count is told so.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { whyClearText } from '../../../../src/engine/config/clear-text.js'
+import { startNode } from '../../../../src/library/start.js'
+import { configured, fakeHost, firstProblem, loadText } from '../../../support/engine/config-host.js'
+
+const KEY = `key: ${'k'.repeat(128)}`
+const file = (...totem: string[]) =>
+  `totem {\nversion: 2\n${totem.join('\n')}\n}\nnodelist {\nnode {\nring0_addr: 127.0.0.1\nnodeid: 1\n}\n}\n`
+
+/** Cipher and hash, and the warning. */
+function security(...totem: string[]) {
+  const { crypto, warnings } = configured(file(...totem))
+  const said = warnings.map(({ message }) => message).find(message => message.startsWith('Packets '))
+  return { crypto: crypto === undefined ? 'none' : `${crypto.cipher}/${crypto.hash}`, said }
+}
+
+describe('secauth in a file with a nodelist', () => {
+  it('is on only as the word on, as in C, and says so for every other word that asks for it', () => {
+    for (const word of ['yes', 'On', 'ON', 'true', '1', '"on"', 'on;', 'on   # comment', 'on\u00a0', 'enabled']) {
+      const { crypto, said } = security(`secauth: ${word}`)
+      assert.equal(crypto, 'none', word)
+      assert.match(said ?? '', /^Packets travel in the clear: totem\.secauth is .*only the word on switches/, word)
+    }
+    assert.match(security('secauth: on # all').said ?? '', /comment is part of the value/)
+    assert.deepEqual(security('secauth: on', KEY), { crypto: 'aes256/sha256', said: undefined })
+  })
+
+  it('is off in silence where the file says that', () => {
+    for (const word of ['off', 'no', 'OFF', 'false', '0', '']) {
+      assert.deepEqual(security(`secauth: ${word}`), { crypto: 'none', said: undefined }, word)
+    }
+    assert.deepEqual(security(), { crypto: 'none', said: undefined })
+  })
+
+  it('does not matter where the cipher is chosen', () => {
+    const chosen = ['crypto_cipher: aes128', 'crypto_hash: sha1', KEY]
+    assert.deepEqual(security('secauth: yes', ...chosen), { crypto: 'aes128/sha1', said: undefined })
+  })
+
+  it('is told apart from packets that are only authenticated', () => {
+    assert.match(security('secauth: yes', 'crypto_hash: sha1', KEY).said ?? '', /authenticated, but not encrypted/)
+    assert.equal(security('crypto_hash: sha1', KEY).said, undefined)
+  })
+
+  it('is contradicted by a cipher and a hash of none', () => {
+    const { crypto, said } = security('secauth: on', 'crypto_cipher: none', 'crypto_hash: none')
+    assert.equal(crypto, 'none')
+    assert.match(said ?? '', /secauth is on, but crypto_cipher and crypto_hash are none/)
+  })
+})
+
+describe('the other keys of encryption', () => {
+  it('have no effect alone, and say so', () => {
+    for (const line of [KEY, 'keyfile: /etc/corosync/authkey', 'crypto_model: openssl']) {
+      assert.match(security(line).said ?? '', /is set, but secauth is not/, line)
+      assert.equal(security(line, 'secauth: off').said, undefined)
+      assert.equal(security(line, 'transport: udpu').said, undefined)
+    }
+  })
+
+  it('are missed where they are misspelt or in the wrong section', () => {
+    const warned = (text: string) => configured(text).warnings.map(({ message }) => message)
+    for (const [line, meant] of [
+      ['SECAUTH: on', 'totem.secauth'],
+      ['sec_auth: on', 'totem.secauth'],
+      ['crypto-cipher: aes256', 'totem.crypto_cipher'],
+      ['crypto_hahs: sha256', 'totem.crypto_hash'],
+    ]) {
+      const [said = ''] = warned(file(line!))
+      assert.ok(said.endsWith(`is not a known key and is ignored. Did you mean ${meant}?`), said)
+    }
+    assert.match(warned(`${file()}system {\nsecauth: on\n}\n`)[0] ?? '', /system\.secauth .* totem\.secauth\?/)
+    assert.match(warned(file('interface {\nsecauth: on\n}'))[0] ?? '', /interface\.secauth .* totem\.secauth\?/)
+  })
+
+  it('are refused in other spellings', () => {
+    assert.match(firstProblem(file('crypto_cipher: AES256')).message, /Invalid cipher type/)
+    assert.match(firstProblem(file('crypto_hash: SHA-256')).message, /Invalid hash type/)
+    assert.match(firstProblem(file('crypto_model: OpenSSL')).message, /Invalid crypto model/)
+  })
+})
+
+describe('encryption with udpu', () => {
+  it('is refused with the key that asks for it, and with corrections that work', () => {
+    const nodes = (...totem: string[]) => file(KEY, ...totem)
+    const chosen = ['secauth: off', 'crypto_cipher: aes256', 'crypto_hash: sha1']
+    const problem = firstProblem(nodes('transport: udpu', ...chosen))
+    assert.equal(problem.key, 'totem.crypto_cipher')
+    assert.match(problem.help, /otherwise: remove crypto_cipher and crypto_hash, or use "transport: knet"/)
+    assert.deepEqual(configured(nodes('transport: udpu', 'secauth: off')).refusals, [])
+    assert.deepEqual(configured(nodes('transport: knet', ...chosen)).refusals, [])
+    const on = firstProblem(nodes('transport: udpu', 'secauth: on'))
+    assert.deepEqual(
+      [on.key, on.help.replace(/.*otherwise: /, '').split(',')[0]],
+      ['totem.secauth', 'set "secauth: off"'],
+    )
+  })
+})
+
+describe('secauth in a file without a nodelist', () => {
+  const old = (secauth: string) =>
+    loadText(
+      `totem {\nversion: 2\n${secauth}\n${KEY}\ninterface {\nbindnetaddr: 127.0.0.0\nmcastaddr: 239.255.1.1\n}\n}\n`,
+      fakeHost(),
+    )
+
+  it('is on unless it is off, as in 1.x and 2.x', () => {
+    for (const line of ['secauth: yes', 'secauth: no', 'secauth: Off', 'secauth: off # for now', 'secauth: on', '']) {
+      const result = old(line)
+      assert.ok(result.ok, result.ok ? '' : result.problems[0]?.message)
+      assert.equal(result.configuration.legacyWire?.security?.wire, '1.4', line)
+    }
+    const off = old('secauth: off')
+    assert.ok(off.ok)
+    assert.equal(off.configuration.legacyWire?.security, undefined)
+  })
+
+  it('does not work with the protocol of corosync 3', () => {
+    const result = old('secauth: on\nwire: 3')
+    assert.ok(result.ok)
+    assert.deepEqual(
+      result.configuration.refusals.map(({ key }) => key),
+      ['totem.secauth'],
+    )
+  })
+})
+
+describe('a program that embeds the engine', () => {
+  it('may not ask for encryption with another word', async () => {
+    for (const secauth of ['true', 'yes', 'On']) {
+      const config = {
+        nodeId: 1,
+        nodes: [{ nodeId: 1, address: '127.0.0.1' }],
+        totem: { transport: 'knet', secauth },
+      }
+      await assert.rejects(startNode({ config }), { message: /totem\.secauth is "\w+", and only the word on/ })
+    }
+  })
+})
+
+describe('the reason for packets in the clear', () => {
+  it('is the same for the map of a running daemon', () => {
+    const map = new Map([['secauth', 'yes']])
+    assert.match(whyClearText(name => map.get(name)) ?? '', /in the clear/)
+    map.set('secauth', 'on')
+    assert.equal(
+      whyClearText(name => map.get(name)),
+      undefined,
+    )
+  })
+})

@@ -1,0 +1,14 @@
+// `npm run fuzz:knet` sends more of them.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { attackKnet, FORGERIES } from '../../../support/engine/knet-forger.js'
+
+const PACKETS = 100_000
+
+describe(`${PACKETS} forged packets`, () => {
+  it('have no effect on nodes whose key their sender lacks', () => {
+    const { packets, byForgery } = attackKnet(1, PACKETS)
+    assert.equal(packets, PACKETS)
+    for (const forgery of FORGERIES) assert.ok(byForgery[forgery] > PACKETS / 20, `${forgery}: ${byForgery[forgery]}`)
+  })
+})

@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { MtuDiscovery } from '../../../../src/engine/knet/mtu-discovery.js'
+
+const exactly = (size: number) => size
+/** Probes for packets of 54 bytes and more, which are known to work. */
+const PING = 54
+
+interface Path {
+  /** What the kernel takes, and says that it does if `tells`. */
+  readonly kernel: number
+  readonly tells: boolean
+  /** What arrives. */
+  readonly carries: number
+  /** Packets lost by chance, by number. */
+  readonly lost?: readonly number[]
+}
+
+/** Runs a discovery to its end: the result, the sizes that left, and how long it took. */
+function discover(path: Path, begin: (discovery: MtuDiscovery) => void, discovery = new MtuDiscovery()) {
+  const sizes: number[] = []
+  let now = 0
+  begin(discovery)
+  for (let steps = 0; discovery.state !== 'done'; steps++) {
+    assert.ok(steps < 500, 'ends')
+    if (discovery.state === 'probe') {
+      const { size } = discovery
+      if (size > path.kernel) {
+        discovery.sent(now, path.tells ? path.kernel : 'too big', 1)
+        continue
+      }
+      sizes.push(size)
+      discovery.sent(now, 'sent', 1)
+      if (size <= path.carries && !path.lost?.includes(sizes.length)) discovery.answered(size)
+    } else {
+      now = discovery.deadline
+      discovery.expired(true)
+    }
+  }
+  return { size: discovery.size, sizes, now }
+}
+
+describe('measuring a path', () => {
+  it('takes one probe where the kernel knows', () => {
+    const { size, sizes } = discover({ kernel: 1500, tells: true, carries: 1500 }, it => it.measure(PING, exactly))
+    assert.deepEqual([size, sizes], [1500, [1500]])
+  })
+
+  it('is not led astray by a lost probe', () => {
+    const path = { kernel: 1500, tells: true, carries: 1500, lost: [1, 2] }
+    assert.equal(discover(path, it => it.measure(PING, exactly)).size, 1500)
+  })
+
+  it('learns nothing from a peer that does not answer pings either', () => {
+    const discovery = new MtuDiscovery()
+    discovery.confirm(1500, PING, exactly)
+    let now = 0
+    for (let i = 0; i < 20; i++) {
+      discovery.sent(now, 'sent', 1)
+      now = discovery.deadline
+      discovery.expired(false)
+    }
+    assert.ok(now < 10_000, 'asks again and again')
+    discovery.sent(now, 'sent', 1)
+    discovery.answered(1500)
+    assert.deepEqual([discovery.state, discovery.size], ['done', 1500])
+  })
+
+  it('finds every edge, whatever the kernel says', () => {
+    const edge = fc.integer({ min: 100, max: 65_535 })
+    const block = fc.constantFrom(1, 16)
+    fc.assert(
+      fc.property(edge, edge, fc.boolean(), block, (kernel, carries, tells, step) => {
+        const round = (size: number) => size - ((size - PING) % step)
+        const { size } = discover({ kernel, tells, carries }, it => it.measure(PING, round))
+        assert.equal(size, round(Math.min(kernel, carries)))
+      }),
+    )
+  })
+
+  it('takes seconds, not minutes, where large packets vanish', () => {
+    const { size, now } = discover({ kernel: 1500, tells: true, carries: 1304 }, it => it.measure(PING, exactly))
+    assert.equal(size, 1304)
+    assert.ok(now < 6000, `${now} ms`)
+  })
+})
+
+describe('looking whether a size still works', () => {
+  it('takes one probe', () => {
+    const path = { kernel: 1500, tells: true, carries: 1500 }
+    assert.deepEqual(
+      discover(path, it => it.confirm(1500, PING, exactly)),
+      { size: 1500, sizes: [1500], now: 0 },
+    )
+  })
+
+  it('finds the new edge where it does not', () => {
+    const path = { kernel: 1500, tells: true, carries: 1300 }
+    assert.equal(discover(path, it => it.confirm(1500, PING, exactly)).size, 1300)
+  })
+})
+
+describe('an answer', () => {
+  it('of another size means nothing', () => {
+    const discovery = new MtuDiscovery()
+    discovery.measure(PING, exactly)
+    discovery.sent(0, 1500, 1)
+    discovery.sent(0, 'sent', 1)
+    discovery.answered(1400)
+    assert.equal(discovery.state, 'waiting')
+  })
+})
+
+describe('a black hole', () => {
+  /** What is known after each of these measurements of one path. */
+  function blackHoles(...paths: Partial<Path>[]): number[] {
+    const discovery = new MtuDiscovery()
+    return paths.map(path => {
+      discover({ kernel: 1500, tells: true, carries: 1500, ...path }, it => it.measure(PING, exactly), discovery)
+      return discovery.blackHoleMtu
+    })
+  }
+
+  it('is known until it is repaired, or the interface has its MTU', () => {
+    assert.deepEqual(blackHoles({ carries: 1420 }, {}), [1420, 0])
+    assert.deepEqual(blackHoles({ carries: 1420 }, { carries: 1420, kernel: 1420 }), [1420, 0])
+  })
+
+  it('takes a second measurement if only one size was unanswered', () => {
+    assert.deepEqual(blackHoles({ carries: 1499 }, { carries: 1499 }), [0, 1499])
+    assert.deepEqual(blackHoles({ lost: [1, 2, 3] }, {}), [0, 0])
+  })
+
+  it('is not inferred from a measurement with random loss', () => {
+    assert.deepEqual(blackHoles({ lost: [1, 2, 3, 4, 6, 7, 8] }), [0])
+  })
+})

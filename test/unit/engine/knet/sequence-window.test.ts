@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { SequenceWindow } from '../../../../src/engine/knet/sequence-window.js'
+
+/** True the first time. */
+function take(window: SequenceWindow, number: number): boolean {
+  if (!window.isNew(number)) return false
+  window.delivered(number)
+  return true
+}
+
+/** The count goes round without 0. */
+const after = (number: number, steps: number) => ((number - 1 + steps) % 65_535) + 1
+
+describe('numbers of packets', () => {
+  it('are new once, however they are mixed up among the last thousands', () => {
+    const start = fc.integer({ min: 1, max: 65_535 })
+    fc.assert(
+      fc.property(start, fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 400 }), (first, steps) => {
+        const window = new SequenceWindow()
+        const seen = new Set<number>()
+        take(window, first)
+        seen.add(first)
+        for (const step of steps) {
+          const number = after(first, step)
+          assert.equal(take(window, number), !seen.has(number), `${number}`)
+          seen.add(number)
+        }
+      }),
+    )
+  })
+
+  it('are new again a whole round later', () => {
+    const window = new SequenceWindow()
+    for (let i = 0; i < 140_000; i++) assert.equal(take(window, after(1, i)), true)
+  })
+
+  it('far from the last ones are not new until the window is moved there', () => {
+    const window = new SequenceWindow()
+    for (let i = 20_000; i < 20_100; i++) take(window, i)
+    assert.equal(take(window, 3), false)
+    assert.equal(take(window, 40_000), false)
+    window.moveTo(40_000)
+    assert.equal(take(window, 40_001), true)
+    assert.equal(take(window, 39_999), true)
+    assert.equal(take(window, 20_050), false)
+  })
+
+  it('are all new after a new beginning', () => {
+    const window = new SequenceWindow()
+    take(window, 1)
+    window.clear()
+    assert.equal(take(window, 1), true)
+  })
+})

@@ -1,0 +1,55 @@
+// Rings of several nodes on two networks, with a token that goes round and nothing else.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TokenRing } from '../../../support/engine/redundant-rings.js'
+
+/** Of the ring that the C engine derives the other times from. */
+const TOKEN_TIMEOUT_MS = 1000
+const SIZES = [2, 3, 5, 8]
+const MODES = ['passive', 'active'] as const
+
+for (const mode of MODES) {
+  describe(`two networks, ${mode}`, () => {
+    it('outlast the loss of either, and use it again when it is back', () => {
+      for (const size of SIZES) {
+        const ring = new TokenRing(mode, size)
+        ring.pass(1000)
+        // In turn, so that each has to carry everything once.
+        for (const lost of [1, 0, 1, 0]) {
+          ring.lose(lost, 1)
+          ring.pass(5000)
+          assert.deepEqual(ring.faulty, [lost], `${size} nodes`)
+          ring.lose(lost, 0)
+          ring.pass(2500)
+          assert.deepEqual(ring.faulty, [], `${size} nodes`)
+        }
+        assert.ok(ring.longestRotationMs < TOKEN_TIMEOUT_MS, `${size} nodes: ${ring.longestRotationMs} ms`)
+      }
+    })
+
+    it('outlast one that a single node does not hear', () => {
+      for (const size of SIZES) {
+        const ring = new TokenRing(mode, size)
+        ring.pass(1000)
+        ring.lose(0, 1, 1)
+        ring.pass(20_000)
+        assert.ok(ring.nodes[1]!.status(0).faulty)
+        assert.deepEqual(ring.faulty, [0])
+        assert.ok(ring.longestRotationMs < TOKEN_TIMEOUT_MS, `${size} nodes: ${ring.longestRotationMs} ms`)
+      }
+    })
+
+    it('are not FAULTY for losing some per cent, one of them or both', () => {
+      for (const rings of [[0], [1], [0, 1]]) {
+        const ring = new TokenRing(mode, 3)
+        for (const lossy of rings) ring.lose(lossy, 0.04)
+        ring.pass(10 * 60_000)
+        assert.deepEqual(
+          ring.events.filter(({ event }) => event.kind === 'faulty'),
+          [],
+        )
+        assert.ok(ring.visits > 20_000, `${ring.visits} visits`)
+      }
+    })
+  })
+}

@@ -1,0 +1,116 @@
+// Safe delivery on a fake ring: the test says how far every node has the messages.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { CsError } from '../../../../src/base/cs-errors.js'
+import { CpgClient } from '../../../support/engine/cpg-client.js'
+import { FakeCluster, type Ring } from '../../../support/engine/fake-ring.js'
+import { type ServiceNode, startNode } from '../../../support/engine/service-node.js'
+
+class World {
+  readonly cluster = new FakeCluster()
+  readonly nodes: ServiceNode[]
+  ring: Ring
+
+  constructor() {
+    this.nodes = [1, 2].map(id => startNode(this.cluster, id))
+    this.ring = this.cluster.form([1, 2])
+    this.cluster.run(this.ring)
+  }
+
+  client(node: number, isSafe = true): CpgClient {
+    const client = new CpgClient(this.nodes[node - 1]!, 10 * node)
+    if (isSafe) client.connection.deliverSafely()
+    assert.equal(client.join('g'), CsError.OK)
+    this.run()
+    return client
+  }
+
+  run(): void {
+    this.cluster.run(this.ring)
+  }
+
+  /** All nodes have everything. */
+  safe(): void {
+    for (const { layer, queue } of this.nodes) layer.safeReached(queue.position)
+  }
+}
+
+describe('a connection with safe delivery', () => {
+  it('gets each event when every node has it, in the order of the others', () => {
+    const world = new World()
+    const careful = world.client(1)
+    const agreed = world.client(2, false)
+    const { layer, queue } = world.nodes[0]!
+    assert.deepEqual(careful.look(), [])
+    assert.ok(layer.awaitsSafe())
+    world.safe()
+    assert.ok(!layer.awaitsSafe())
+    assert.deepEqual(careful.look(), ['g [1:10] +1:10:1', 'g [1:10,2:20] +2:20:1'])
+    agreed.look()
+    agreed.mcast('a')
+    world.run()
+    const between = queue.position
+    agreed.mcast('b')
+    agreed.leave('g')
+    world.run()
+    assert.deepEqual([careful.look(), agreed.look().length], [[], 3])
+    layer.safeReached(between)
+    assert.deepEqual(careful.look(), ['2:20 says a'])
+    layer.safeReached(queue.position)
+    assert.deepEqual(careful.look(), ['2:20 says b', 'g [1:10] -2:20:2'])
+  })
+
+  it('gets what waits when the ring ends, and hears that others may lack it', () => {
+    const world = new World()
+    const careful = world.client(1)
+    const other = world.client(2, false)
+    world.safe()
+    careful.look()
+    other.mcast('a')
+    world.run()
+    world.ring = world.cluster.form([1, 2])
+    assert.deepEqual(careful.look(), ['uncertain [1,2]', '2:20 says a'])
+    world.run()
+    assert.deepEqual(careful.look(), [`ring 1.${world.ring.identity.seq} [1,2]`])
+    other.mcast('b')
+    world.run()
+    assert.deepEqual(careful.look(), [])
+    world.safe()
+    assert.deepEqual(careful.look(), ['2:20 says b'])
+  })
+
+  it('hears of each ring that ends before the nodes are at the same place', () => {
+    const world = new World()
+    const careful = world.client(1)
+    world.safe()
+    careful.look()
+    world.cluster.form([1, 2])
+    world.ring = world.cluster.form([1])
+    world.run()
+    const ring = `ring 1.${world.ring.identity.seq} [1]`
+    assert.deepEqual(careful.look(), ['uncertain [1,2]', 'uncertain [1]', ring])
+  })
+
+  it('gets its own leave last', () => {
+    const world = new World()
+    const careful = world.client(1)
+    world.safe()
+    careful.mcast('a')
+    careful.leave('g')
+    world.run()
+    careful.look()
+    world.safe()
+    assert.deepEqual(careful.look(), ['1:10 says a', 'g [] -1:10:2'])
+  })
+
+  it('gets the rest when its node stops', () => {
+    const world = new World()
+    const careful = world.client(1)
+    world.safe()
+    careful.look()
+    careful.mcast('a')
+    world.run()
+    world.nodes[0]!.layer.exit()
+    assert.deepEqual(careful.look(), ['uncertain []', '1:10 says a'])
+  })
+})

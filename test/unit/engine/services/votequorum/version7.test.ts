@@ -1,0 +1,235 @@
+// Votes on a ring of 1.4: the recorded messages, and when there is quorum.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { CsError } from '../../../../../src/base/cs-errors.js'
+import { writeU16, writeU32 } from '../../../../../src/base/wire/cursor.js'
+import { messageId, ServiceId, writeServiceHeader } from '../../../../../src/base/wire/service.js'
+import { serviceWireOf } from '../../../../../src/base/wire/service-wire.js'
+import {
+  VotequorumRequest,
+  type VotequorumRequestFields,
+  writeVotequorumRequest,
+} from '../../../../../src/base/wire/votequorum-ipc.js'
+import {
+  readVotesInfo,
+  readVotesReconfigure,
+  VOTES_INFO_LENGTH,
+  VOTES_KILL_LENGTH,
+  VOTES_RECONFIGURE_LENGTH,
+  type VotesInfo,
+  type VotesReconfigure,
+  writeVotesReconfigure,
+} from '../../../../../src/base/wire/votequorum7.js'
+import { NODES, oldGeneration, oldRings } from '../../../../support/captures/old-ring-messages.js'
+import { FakeCluster, type Packet, type Ring } from '../../../../support/engine/fake-ring.js'
+import { errorOf, LibraryClient } from '../../../../support/engine/library-client.js'
+import { PackingLayer } from '../../../../support/engine/packing-layer.js'
+import { ServiceNode, startNode } from '../../../../support/engine/service-node.js'
+import { votequorumMap } from '../../../../support/engine/votequorum-map.js'
+
+const LITTLE = true
+const WIRE = serviceWireOf('1.4')
+const [ONE, TWO, THREE] = NODES['1.4'] as [number, number, number]
+
+class Votes {
+  readonly cluster = new FakeCluster()
+  readonly nodes: readonly ServiceNode[]
+  ring: Ring | undefined
+
+  constructor(ids: readonly number[], quorum: Readonly<Record<string, number>>) {
+    this.nodes = ids.map(id => {
+      const map = votequorumMap(id, { nodes: [], quorum })
+      return startNode(this.cluster, id, { generation: oldGeneration('1.4', id), map })
+    })
+  }
+
+  form(...members: number[]): void {
+    this.ring = this.cluster.form(members)
+    this.cluster.run(this.ring)
+  }
+
+  ask(node: number, request: number, fields: VotequorumRequestFields): number {
+    const { votequorum7 } = this.nodes[node - 1]!
+    assert.ok(votequorum7)
+    const program = new LibraryClient(votequorum7.library)
+    program.send(writeVotequorumRequest(request, fields))
+    this.cluster.run(this.ring!)
+    return errorOf(new DataView(program.answers.pop()!.buffer))
+  }
+
+  /** Of each node. */
+  get quorate(): boolean[] {
+    return this.nodes.map(node => node.quorum.quorate)
+  }
+}
+
+type Said = (VotesInfo | VotesReconfigure) & { readonly origin: number }
+
+/** What is said of votes in these packets, in order. */
+function votesIn(packets: readonly Packet[]): Said[] {
+  const { receiver, reassembly } = new PackingLayer()
+  for (const { origin, bytes } of packets) reassembly.receive(bytes, 0, bytes.length, origin, false)
+  return receiver.messages.flatMap(({ origin, bytes }): Said[] => {
+    const id = WIRE.identify(bytes, 0, bytes.length, LITTLE)
+    if (id === messageId(ServiceId.votequorum, 0)) return [{ origin, ...readVotesInfo(bytes, 0, LITTLE) }]
+    if (id === messageId(ServiceId.votequorum, 1)) return [{ origin, ...readVotesReconfigure(bytes, 0, LITTLE) }]
+    return []
+  })
+}
+
+describe('votes on a ring of 1.4', () => {
+  it('are told and changed as in legacy14-votequorum-3n', () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 3, votes: 1 })
+    votes.form(ONE, TWO)
+    const [first, second] = oldRings('legacy14-votequorum-3n', '1.4').map(({ packets }) => votesIn(packets))
+    assert.deepEqual(votesIn(votes.ring!.packets), first!.slice(0, 2))
+
+    // The third node joins with what it has said before it was in any ring.
+    const map = votequorumMap(THREE, { nodes: [], quorum: { expected_votes: 3, votes: 1 } })
+    const third = new ServiceNode(THREE, { generation: oldGeneration('1.4', THREE), map })
+    votes.cluster.add(third)
+    third.layer.table.start()
+    votes.form(ONE, TWO, THREE)
+    assert.equal(votes.ask(1, VotequorumRequest.setExpected, { value: 2 }), CsError.OK)
+    assert.equal(votes.ask(1, VotequorumRequest.setVotes, { value: 2, nodeId: THREE }), CsError.OK)
+    const byOrigin = (messages: readonly Said[]) =>
+      [ONE, TWO, THREE].map(id => messages.filter(message => message.origin === id))
+    // Recorded nodes repeat, after the synchronisation, what they have said before it.
+    const recorded = second!.filter((_, index) => index !== 4 && index !== 5)
+    assert.deepEqual(byOrigin(votesIn(votes.ring!.packets)), byOrigin(recorded))
+  })
+
+  it('make a majority of the expected ones', () => {
+    const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
+    assert.deepEqual(votes.quorate, [false, false, false])
+    votes.form(ONE, TWO)
+    assert.deepEqual(votes.quorate, [true, true, false])
+    votes.form(ONE, TWO, THREE)
+    assert.deepEqual(votes.quorate, [true, true, true])
+    votes.form(THREE)
+    votes.form(ONE, TWO)
+    assert.deepEqual(votes.quorate, [true, true, false])
+    votes.form(ONE)
+    assert.equal(votes.quorate[0], false)
+  })
+
+  it('are 1024 where nobody says how many there are', () => {
+    const votes = new Votes([ONE, TWO], {})
+    votes.form(ONE, TWO)
+    assert.deepEqual(votes.quorate, [false, false])
+  })
+
+  it('of one of two nodes are enough with two_node', () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2, two_node: 1 })
+    votes.form(ONE, TWO)
+    votes.form(ONE)
+    assert.equal(votes.quorate[0], true)
+  })
+
+  it('change by requests of programs, on all nodes', () => {
+    const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
+    votes.form(ONE, TWO, THREE)
+    assert.equal(votes.ask(1, VotequorumRequest.setVotes, { value: 2, nodeId: THREE }), CsError.OK)
+    assert.equal(votes.ask(1, VotequorumRequest.setVotes, { value: 2, nodeId: 77 }), CsError.NAME_NOT_FOUND)
+    assert.equal(votes.ask(2, VotequorumRequest.setExpected, { value: 9 }), CsError.INVALID_PARAM)
+    assert.equal(votes.ask(2, VotequorumRequest.setExpected, { value: 7 }), CsError.OK)
+    for (const { votequorum7 } of votes.nodes) {
+      const { state } = votequorum7!
+      assert.deepEqual(
+        state.nodes.map(node => [node.nodeId, node.votes, node.expected]).sort((a, b) => a[0]! - b[0]!),
+        [
+          [ONE, 1, 7],
+          [TWO, 1, 7],
+          [THREE, 2, 7],
+        ],
+      )
+      assert.equal(state.quorum, 4)
+    }
+    assert.deepEqual(votes.quorate, [true, true, true])
+  })
+
+  it('change with the configuration', () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2 })
+    votes.form(ONE, TWO)
+    votes.nodes[0]!.map.set('quorum.votes', { type: 'u32', value: 3 })
+    votes.cluster.run(votes.ring!)
+    assert.equal(votes.nodes[1]!.votequorum7!.state.votesOf(ONE), 3)
+  })
+
+  it('of a node that says that it leaves are not needed any more', () => {
+    const votes = new Votes([ONE, TWO, THREE], { expected_votes: 3 })
+    votes.form(ONE, TWO, THREE)
+    const bytes = new Uint8Array(VOTES_RECONFIGURE_LENGTH)
+    writeVotesReconfigure({ param: 3, nodeId: THREE, value: 0 }, bytes, 0, LITTLE)
+    votes.nodes[2]!.layer.port.sendSurely(bytes, 0, bytes.length)
+    votes.cluster.run(votes.ring!)
+    assert.equal(votes.nodes[0]!.votequorum7!.state.totalVotes(false), 2)
+    assert.equal(votes.quorate[0], true)
+  })
+
+  it('leave no room for quorum devices', () => {
+    const votes = new Votes([ONE], { expected_votes: 1 })
+    votes.form(ONE)
+    assert.equal(votes.ask(1, VotequorumRequest.qdeviceRegister, { name: 'QD' }), CsError.ACCESS)
+  })
+})
+
+describe('an order of votequorum to end', () => {
+  it('ends the node that it names', () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2 })
+    votes.form(ONE, TWO)
+    const bytes = new Uint8Array(VOTES_KILL_LENGTH)
+    writeServiceHeader(bytes, 0, messageId(ServiceId.votequorum, 2), bytes.length, LITTLE)
+    writeU16(bytes, 16, 1, LITTLE)
+    writeU32(bytes, 20, TWO, LITTLE)
+    votes.nodes[0]!.layer.port.sendSurely(bytes, 0, bytes.length)
+    votes.cluster.run(votes.ring!)
+    assert.deepEqual(
+      votes.nodes.map(node => node.shutdowns),
+      [[], [`Killed by node ${ONE} : votequorum, reason 1`]],
+    )
+  })
+})
+
+describe('two nodes with wait_for_all on a ring of 1.4', () => {
+  const alone = () => {
+    const votes = new Votes([ONE, TWO], { expected_votes: 2, two_node: 1, wait_for_all: 1 })
+    votes.form(TWO)
+    votes.form(ONE)
+    assert.deepEqual(votes.quorate, [false, false])
+    return votes
+  }
+
+  it('have no quorum until they have met, and keep it afterwards', () => {
+    const votes = alone()
+    assert.equal(votes.nodes[0]!.map.getNumber('runtime.votequorum.wait_for_all_status', 'u8'), 1)
+    votes.form(ONE, TWO)
+    assert.deepEqual(votes.quorate, [true, true])
+    votes.form(ONE)
+    assert.equal(votes.quorate[0], true)
+  })
+
+  it('stop waiting when an administrator cancels the wait', () => {
+    const votes = alone()
+    votes.nodes[0]!.map.set('quorum.cancel_wait_for_all', { type: 'u8', value: 1 })
+    assert.deepEqual(votes.quorate, [true, false])
+  })
+
+  it('stop waiting when the expected votes are lowered', () => {
+    const votes = alone()
+    assert.equal(votes.nodes[0]!.votequorum7?.setExpected(1), CsError.OK)
+    votes.cluster.run(votes.ring!)
+    assert.deepEqual(votes.quorate, [true, false])
+  })
+})
+
+describe('short messages of votequorum 7', () => {
+  it('are dropped', () => {
+    const votes = new Votes([ONE], { expected_votes: 1 })
+    const { table } = votes.nodes[0]!.layer
+    const bytes = new Uint8Array(VOTES_INFO_LENGTH)
+    new DataView(bytes.buffer).setInt32(8, 15 << 16, true)
+    table.receive(bytes, 0, VOTES_INFO_LENGTH - 1, TWO, LITTLE)
+    assert.equal(table.stats.short, 1)
+  })
+})

@@ -1,0 +1,180 @@
+// Components and their monitors as commands of the configuration.
+
+import assert from 'node:assert/strict'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, afterEach, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Component } from '../../../../../src/engine/config/amf/model.js'
+import { StartedByCommand } from '../../../../../src/library/availability/agent/component-commands.js'
+import { MonitoredProgram } from '../../../../../src/library/availability/agent/component-monitor.js'
+import { LocalProgram } from '../../../../../src/library/availability/agent/local-program.js'
+import { amfModel } from '../../../../support/availability/amf-models.js'
+import { isAlive } from '../../../../support/processes/is-alive.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'amf-commands-'))
+const DN = 'safComp=c,safSu=u1,safSg=g,safApp=a'
+let scripts = 0
+
+/** The path of a script with these lines. */
+function script(lines: string): string {
+  const path = join(FOLDER, `script${++scripts}`)
+  writeFileSync(path, `#!/bin/sh\ncd ${FOLDER}\n${lines}\n`)
+  chmodSync(path, 0o755)
+  return path
+}
+
+/** With these commands, by their names in the configuration. */
+function componentWith(commands: Readonly<Record<string, string>>, others = ''): Component {
+  const lines = Object.entries(commands).map(([name, text]) => `saAmfComp${name}Cmd=${script(text)}`)
+  const component = [...lines, others].join('\n')
+  const { applications } = amfModel({
+    group: 'saAmfSGRedundancyModel=2n',
+    units: ['n1'],
+    work: ['w'],
+    category: 'local',
+    component,
+  })
+  return applications[0]!.groups[0]!.units[0]!.components[0]!
+}
+
+async function read(name: string): Promise<string> {
+  const file = join(FOLDER, name)
+  while (!existsSync(file) || !readFileSync(file, 'latin1').endsWith('\n')) await pause(5)
+  return readFileSync(file, 'latin1').trim()
+}
+
+after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('a component that knows nothing of the manager', { timeout: 60_000 }, () => {
+  const programs: { cleanUp(): Promise<void> }[] = []
+  const ends: string[] = []
+  const local = (component: Component) => {
+    const program = new LocalProgram(DN, component, reason => ends.push(reason))
+    programs.push(program)
+    return program
+  }
+  afterEach(async () => {
+    for (const program of programs.splice(0)) await program.cleanUp().catch(() => {})
+    ends.length = 0
+  })
+  it('finds its name, its variables and the attributes of its work in its environment', async () => {
+    const component = componentWith(
+      { Instantiate: 'env > environment.part; mv environment.part environment; exec sleep 1000' },
+      'saAmfCompCmdEnv {\nLANG=C\n}',
+    )
+    await local(component).instantiate([{ instance: 'i', part: 'p', attributes: { port: ['80'], hosts: ['a', 'b'] } }])
+    const lines = (await read('environment')).split('\n')
+    for (const line of [`SA_AMF_COMPONENT_NAME=${DN}`, 'LANG=C', 'port=80', 'hosts=a', 'b']) {
+      assert.ok(lines.includes(line), line)
+    }
+  })
+
+  it('may be a program, which runs until it gets SIGTERM', async () => {
+    const program = local(componentWith({ Instantiate: 'echo $$ > program; exec sleep 1000' }))
+    await program.instantiate([])
+    const pid = await read('program')
+    await program.terminate()
+    assert.equal(isAlive(pid), false)
+    assert.deepEqual(ends, [])
+  })
+
+  it('has failed when that program ends by itself', async () => {
+    await local(componentWith({ Instantiate: 'sleep 0.3; exit 3' })).instantiate([])
+    while (ends.length === 0) await pause(5)
+    assert.deepEqual(ends, ['exit code 3'])
+  })
+
+  it('may be what a script starts and another one ends', async () => {
+    const program = local(
+      componentWith({ Instantiate: 'sleep 1000 & echo $! > daemon', Terminate: 'kill $(cat daemon); echo > stopped' }),
+    )
+    await program.instantiate([])
+    const pid = await read('daemon')
+    assert.equal(isAlive(pid), true)
+    await program.terminate()
+    assert.equal(isAlive(pid), false)
+    assert.equal(await read('stopped'), '')
+    assert.deepEqual(ends, [])
+  })
+
+  it('has failed when nothing is left of what a script has started', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > lost', Terminate: 'exit 0' }))
+    await program.instantiate([])
+    process.kill(Number(await read('lost')), 'SIGKILL')
+    while (ends.length === 0) await pause(5)
+    assert.deepEqual(ends, ['exit code 0'])
+  })
+
+  it('ends with all that a script has started when it is cleaned up', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
+    await program.instantiate([])
+    const pid = await read('left')
+    await assert.rejects(program.terminate(), /script\d+: exit code 1/)
+    assert.equal(isAlive(pid), true)
+    await program.cleanUp()
+    assert.equal(isAlive(pid), false)
+  })
+
+  it('says why a command does not work', async () => {
+    const start = (text: string, others = '') =>
+      local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
+    await assert.rejects(start('exit 4'), /script\d+: exit code 4$/)
+    await assert.rejects(start('kill -KILL $$'), /script\d+: ended by SIGKILL$/)
+    await assert.rejects(start('sleep 1000', 'saAmfCompInstantiateTimeout=50'), /has not ended within 50 ms$/)
+    await assert.rejects(local(componentWith({})).instantiate([]), /there is no command to instantiate it$/)
+    await assert.rejects(local(componentWith({ Instantiate: 'exit 5' })).instantiate([]), /exit code 5/)
+  })
+})
+
+describe('a monitor of a component', { timeout: 60_000 }, () => {
+  it('runs as long as the component, and says by its end that this has failed', async () => {
+    const failures: string[] = []
+    const component = componentWith({
+      Instantiate: 'exec sleep 1000',
+      AmStart: 'echo $$ > monitor; while [ ! -e sick ]; do sleep 0.01; done; exit 7',
+    })
+    const failed = (reason: string) => failures.push(reason)
+    const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, failed), failed)
+    await program.instantiate([])
+    const first = await read('monitor')
+    assert.equal(isAlive(first), true)
+    await program.terminate()
+    assert.equal(isAlive(first), false)
+    assert.deepEqual(failures, [])
+    await program.instantiate([])
+    writeFileSync(join(FOLDER, 'sick'), '')
+    while (failures.length === 0) await pause(5)
+    assert.deepEqual(failures, ['exit code 7'])
+    await program.cleanUp()
+  })
+
+  it('is started as often as the configuration says', async () => {
+    const start = async (attempts: number) => {
+      const component = componentWith(
+        { Instantiate: 'exec sleep 1000', AmStart: 'echo >> tries; exit 1' },
+        `saAmfCompNumMaxAmStartAttempt=${attempts}`,
+      )
+      const program = new MonitoredProgram(DN, component, new LocalProgram(DN, component, assert.fail), assert.fail)
+      await assert.rejects(program.instantiate([]), /exit code 1/)
+      await program.cleanUp()
+      const tries = readFileSync(join(FOLDER, 'tries')).length
+      rmSync(join(FOLDER, 'tries'))
+      return tries
+    }
+    assert.deepEqual([await start(1), await start(3)], [1, 3])
+  })
+})
+
+describe('what one command starts and another one ends', () => {
+  it('is started once, however often that is asked for', async () => {
+    const component = componentWith({ Instantiate: 'echo >> starts; exec sleep 1000' })
+    const started = new StartedByCommand(DN, component, ['instantiate', 'terminate'], () => {})
+    await started.start()
+    await read('starts')
+    await started.start()
+    assert.equal(readFileSync(join(FOLDER, 'starts'), 'latin1'), '\n')
+    await started.kill()
+  })
+})

@@ -1,0 +1,63 @@
+// Health checks of components.
+
+import assert from 'node:assert/strict'
+import { afterEach, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { HealthWatch } from '../../../../../src/library/availability/agent/component-health.js'
+
+describe('a health check', { timeout: 30_000 }, () => {
+  const failures: string[] = []
+  let watch: HealthWatch | undefined
+  const start = (periodMs: number, ask?: () => Promise<void>) => {
+    watch = new HealthWatch(periodMs, ask, reason => failures.push(reason))
+    return watch
+  }
+  afterEach(() => {
+    watch?.stop()
+    failures.length = 0
+  })
+
+  it('asks again and again', async () => {
+    let asked = 0
+    start(5, async () => {
+      asked++
+    })
+    while (asked < 3) await pause(5)
+    assert.deepEqual(failures, [])
+  })
+
+  it('tells each failure', async () => {
+    start(5, () => Promise.reject(new Error('the disk is full')))
+    while (failures.length < 2) await pause(5)
+    assert.equal(failures[0], 'the disk is full')
+  })
+
+  it('tells when the component does not confirm its health in time, and when it denies it', async () => {
+    const { confirm } = start(40)
+    confirm?.(false)
+    assert.deepEqual(failures, ['says that it is not healthy'])
+    while (failures.length < 2) await pause(5)
+    assert.equal(failures[1], 'has not confirmed its health within 40 ms')
+  })
+
+  it('sees a confirmation that comes while this program is held up', async () => {
+    const { confirm } = start(20)
+    // Both are due when the loop runs again, the timer first.
+    setTimeout(() => setImmediate(() => confirm?.(true)), 1)
+    const begun = performance.now()
+    while (performance.now() - begun < 40);
+    await pause(1)
+    assert.deepEqual(failures, [])
+  })
+
+  it('is over when it is stopped', async () => {
+    let settle = (_: Error) => {}
+    const watch = start(5, () => new Promise((_, reject) => (settle = reject)))
+    const idle = settle
+    while (settle === idle) await pause(5)
+    watch.stop()
+    settle(new Error('too late'))
+    await pause(1)
+    assert.deepEqual(failures, [])
+  })
+})

@@ -1,0 +1,125 @@
+// Nodes that are killed, stopped or alone, each a program of its own on the loopback interface. What they run ends, and
+// only then do others take over.
+
+import assert from 'node:assert/strict'
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { Child } from '../../../../support/processes/child.js'
+import { freeUdpPort } from '../../../../support/processes/free-port.js'
+
+const NODE = fileURLToPath(new URL('../../../../support/availability/availability-process.js', import.meta.url))
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-lost-'))
+const PROGRAM = join(FOLDER, 'program')
+const BOTH = join(FOLDER, 'both')
+
+/**
+ * It complains when another one still runs. One that was killed does not, also when the system has not removed it yet.
+ */
+writeFileSync(
+  PROGRAM,
+  `#!/bin/sh
+for file in ${FOLDER}/pid-*; do
+  [ -e "$file" ] || continue
+  status=$(cat /proc/$(cat "$file")/status 2>/dev/null) || continue
+  echo "$status" | grep -Eq '^State:\\s+[ZX]|^SigPnd:.*[13579bdf]..$' || echo "$UNIT while $file" >> ${BOTH}
+done
+echo $$ > ${FOLDER}/pid-$UNIT
+exec sleep 1000
+`,
+)
+chmodSync(PROGRAM, 0o755)
+
+const UNITS = [1, 2, 3]
+const MODEL = `safAmfCluster = c {
+${UNITS.map(id => `safAmfNode = n${id} {\n}`).join('\n')}
+safApp = a {
+safSg = g {
+saAmfSGRedundancyModel = 2n
+${UNITS.map(
+  id => `safSu = u${id} {
+saAmfSUHostedByNode = n${id}
+safComp = c {
+saAmfCompCategory = local
+saAmfCompCapability = x_active_or_y_standby
+saAmfCompInstantiateCmd = ${PROGRAM}
+saAmfCompCsTypes {
+t
+}
+saAmfCompCmdEnv {
+UNIT=${id}
+}
+}
+}`,
+).join('\n')}
+}
+safSi = w {
+safCsi = p {
+saAmfCSTypeName = t
+}
+}
+}
+}`
+
+function runs(pid: number): boolean {
+  try {
+    return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'latin1'))
+  } catch {
+    return false
+  }
+}
+
+/** Units whose program runs. */
+function running(): readonly number[] {
+  const files = readdirSync(FOLDER).filter(name => name.startsWith('pid-'))
+  return files.flatMap(name => {
+    const pid = Number(readFileSync(join(FOLDER, name), 'latin1'))
+    return pid > 0 && runs(pid) ? [Number(name.slice('pid-'.length))] : []
+  })
+}
+
+async function until(isDone: (units: readonly number[]) => boolean): Promise<readonly number[]> {
+  for (let units = running(); ; units = running()) {
+    assert.equal(existsSync(BOTH) ? readFileSync(BOTH, 'latin1') : '', '')
+    if (isDone(units)) return units
+    await pause(10)
+  }
+}
+
+describe('applications on nodes that are lost', { timeout: 120_000 }, () => {
+  const nodes = new Map<number, Child>()
+
+  after(async () => {
+    await Promise.all([...nodes.values()].map(node => node.stop()))
+    await until(units => units.length === 0)
+    rmSync(FOLDER, { recursive: true })
+  })
+
+  it('run on one node at a time', async () => {
+    const port = await freeUdpPort()
+    const members = UNITS.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+    for (const nodeId of UNITS) {
+      const description = JSON.stringify({ nodeId, nodes: members, port, continueAfterMs: 1000 })
+      nodes.set(nodeId, new Child(process.execPath, [NODE, description, MODEL]))
+    }
+    const [first = 0] = await until(units => units.length === 1)
+    const others = UNITS.filter(id => id !== first)
+    await nodes.get(others[0]!)!.until(/agents n1 n2 n3\n/, 60_000)
+
+    // The whole program stands still, with the agent in it.
+    nodes.get(first)!.kill('SIGSTOP')
+    const [second = 0] = await until(units => units.length === 1 && units[0] !== first)
+    nodes.get(first)!.kill('SIGCONT')
+    await nodes.get(second)!.until(/agents (n\d n\d)\n(.*\n)*agents n1 n2 n3\n/, 60_000)
+
+    nodes.get(second)!.kill('SIGKILL')
+    const [third = 0] = await until(units => units.length === 1 && units[0] !== second)
+
+    // One node of three is left.
+    nodes.get(UNITS.find(id => id !== second && id !== third)!)!.kill('SIGKILL')
+    await until(units => units.length === 0)
+  })
+})

@@ -1,0 +1,70 @@
+// What a program has started ends when the program has ended, hangs, or has not said in time that it may go on.
+
+import assert from 'node:assert/strict'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { isGuarded } from '../../../../../src/library/availability/agent/process-guard.js'
+import { Child } from '../../../../support/processes/child.js'
+import { isAlive } from '../../../../support/processes/is-alive.js'
+
+const OWNER = fileURLToPath(new URL('../../../../support/availability/process-group-process.js', import.meta.url))
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-guard-'))
+
+function fileOf(name: string): string {
+  return join(FOLDER, name)
+}
+
+async function written(name: string): Promise<string> {
+  while (!existsSync(fileOf(name)) || !readFileSync(fileOf(name), 'latin1').endsWith('\n')) await pause(5)
+  return readFileSync(fileOf(name), 'latin1').trim()
+}
+
+/** A program, the process that it has started, and the name of its guard, which is there. */
+async function startOwner(name: string, env: Readonly<Record<string, string>>) {
+  const script = `echo $$ > ${fileOf(name)}; exec sleep 1000`
+  const owner = new Child(process.execPath, [OWNER, '/bin/sh', '-c', script], { env: { ...process.env, ...env } })
+  await owner.until(/started; guard \S+\n/)
+  const [, guard = ''] = /guard (\S+)/.exec(owner.stdout) ?? []
+  const started = Number(await written(name))
+  while (!(await isGuarded(guard))) await pause(5)
+  owner.kill('SIGUSR2')
+  await owner.until(/the time runs/)
+  return { owner, started, guard }
+}
+
+describe('the guard of a program', { timeout: 60_000 }, () => {
+  after(() => rmSync(FOLDER, { recursive: true }))
+
+  it('ends what a program has started that was stopped', async () => {
+    const { owner, started, guard } = await startOwner('stopped', { LEASE_MS: '200' })
+    owner.kill('SIGSTOP')
+    while (isAlive(started)) await pause(5)
+    assert.equal(await isGuarded(guard), true)
+    await owner.stop()
+    while (await isGuarded(guard)) await pause(5)
+  })
+
+  it('runs the commands that end the rest, and is there until then', async () => {
+    const env = { LAST_COMMAND: `until [ -e ${fileOf('go')} ]; do sleep 0.01; done; echo done > ${fileOf('last')}` }
+    const { owner, started, guard } = await startOwner('commands', env)
+    owner.kill('SIGKILL')
+    while (isAlive(started)) await pause(5)
+    assert.equal(await isGuarded(guard), true)
+    assert.equal(existsSync(fileOf('last')), false)
+    await new Child('/bin/touch', [fileOf('go')]).ended
+    assert.equal(await written('last'), 'done')
+    while (await isGuarded(guard)) await pause(5)
+    await owner.ended
+  })
+
+  it('kills a program that hangs', async () => {
+    const { owner, started } = await startOwner('hangs', { AWAKE_MS: '200' })
+    owner.kill('SIGSTOP')
+    assert.equal((await owner.ended).signal, 'SIGKILL')
+    while (isAlive(started)) await pause(5)
+  })
+})

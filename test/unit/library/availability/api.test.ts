@@ -1,0 +1,103 @@
+// What programs ask of the availability manager, on a node of the fake ring.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { keepLog } from '../../../../src/library/core/log.js'
+import { amfModel } from '../../../support/availability/amf-models.js'
+import { fakeCluster, settled, turn } from '../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../support/library/fake-cpg.js'
+
+const MODEL = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1', 'n2'], work: ['w'] })
+
+function oneNode() {
+  const cpg = new FakeCpg()
+  const { cluster } = fakeCluster(cpg, 1, { configured: [1] })
+  cpg.reconfigure([[1]])
+  return { cluster, ask: <Value>(promise: Promise<Value>) => settled(cpg, promise) }
+}
+
+describe('the availability manager for programs', { timeout: 60_000 }, () => {
+  it('administers things by the shortest name that tells them from others', async () => {
+    const { cluster, ask } = oneNode()
+    const availability = await ask(cluster.availability({ model: MODEL }))
+    assert.equal(await ask(availability.lock('u1')), true)
+    assert.equal(await ask(availability.lock('safSu=u1')), false)
+    const { state } = await ask(availability.manager())
+    assert.deepEqual([...state!.admin], [['safSu=u1,safSg=g,safApp=a', 'locked']])
+    assert.equal(await ask(availability.unlock('u1,g')), true)
+  })
+
+  it('shows everything, and explains it', async () => {
+    const { cluster, ask } = oneNode()
+    const availability = await ask(cluster.availability({ model: MODEL }))
+    const { applications, nodes } = await ask(availability.state())
+    assert.deepEqual([nodes.length, applications[0]!.instances[0]!.assignment], [2, 'unassigned'])
+    assert.match((await ask(availability.explain('u1')))[0]!, /^Unit u1 does not work: node n1 has no agent/)
+    await assert.rejects(ask(availability.explain('u3')), { code: 'CS_ERR_NOT_EXIST' })
+  })
+
+  it('says what is possible', async () => {
+    const { cluster, ask } = oneNode()
+    const before = await ask(cluster.availability())
+    await assert.rejects(ask(before.lock('u1')), /no program has given the cluster a model/)
+    const availability = await ask(cluster.availability({ model: MODEL }))
+    await assert.rejects(ask(availability.lock('u3')), /there is no 'u3' for lock, .* safSu=u1,safSg=g,safApp=a/)
+    await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, .* with safSi=w,safApp=a/)
+    await assert.rejects(ask(availability.restart('c')), /'c' may be safAmfCluster=c or safComp=c,safSu=u1/)
+    await assert.rejects(ask(availability.unlockInstantiation('u1')), { code: 'CS_ERR_BAD_OPERATION' })
+  })
+
+  it('reads the model from a file or a text, and says where that is wrong', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-amf-'))
+    const file = join(folder, 'amf.conf')
+    const { cluster, ask } = oneNode()
+    try {
+      writeFileSync(file, '\ufeffsafAmfCluster = c {\r\n\tsafAmfNode = n1 {\r\n\tsaAmfNodeX = 1\r\n}\r\n}')
+      await assert.rejects(cluster.availability({ model: file }), { message: /amf\.conf:3: unknown key: 'saAmfNodeX'/ })
+      await assert.rejects(cluster.availability({ model: pathToFileURL(`${file}x`) }), /cannot be read: ENOENT/)
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+    await assert.rejects(cluster.availability({ model: 'safAmfCluster = c {' }), /the model:1: .* has no end/)
+    const availability = await ask(cluster.availability({ model: 'safAmfCluster = c {\nsafAmfNode = n1 {\n}\n}' }))
+    assert.equal(await ask(availability.lock('n1')), true)
+  })
+  it('is the agent of a node that the model has', async () => {
+    const { cluster, ask } = oneNode()
+    const model = amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n2'], work: ['w'] })
+    await assert.rejects(ask(cluster.availability({ node: 'n3', model: MODEL })), /no node 'n3' .* has n1 or n2/)
+    assert.ok(await ask(cluster.availability({ model })))
+    // The first model stays.
+    await assert.rejects(ask(cluster.availability({ node: 'n1', model: MODEL })), /no node 'n1' .* has n2/)
+    await ask(cluster.close())
+  })
+
+  it('replaces the model', async () => {
+    const { cluster, ask } = oneNode()
+    const availability = await ask(cluster.availability({ model: MODEL }))
+    assert.equal(await ask(availability.replaceModel(MODEL)), false)
+    const other = amfModel({ group: 'saAmfSGRedundancyModel=nplusm', units: ['n1', 'n2'], work: ['w', 'v'] })
+    assert.equal(await ask(availability.replaceModel(other)), true)
+    assert.ok((await ask(availability.manager())).catalog!.instances.has('safSi=v,safApp=a'))
+  })
+
+  it('lets a second agent of a node wait until the first has gone', async () => {
+    const cpg = new FakeCpg()
+    const clusters = [1, 2].map(id => fakeCluster(cpg, id, { configured: [1, 2] }).cluster)
+    cpg.reconfigure([[1, 2]])
+    const lines: string[] = []
+    for (const cluster of clusters) keepLog(cluster, ({ message }) => lines.push(message))
+    const opening = clusters.map(cluster => cluster.availability({ node: 'n1', model: MODEL }))
+    const agents = await settled(cpg, Promise.all(opening))
+    const owner = () => settled(cpg, agents[0]!.manager()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)
+    while (!lines.some(line => /waits, because process \d+ on node \d is the agent of/.test(line))) await turn(cpg)
+    const first = (await owner())!.nodeId
+    await settled(cpg, agents[first - 1]!.close())
+    while ((await owner())?.nodeId !== 3 - first) await turn(cpg)
+    await settled(cpg, Promise.all(clusters.map(cluster => cluster.close())))
+  })
+})

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { FieldReader, FieldWriter } from '../../../../src/library/codecs/fields.js'
+import { keptBytes, passingBytes } from '../../../../src/library/codecs/pooled-bytes.js'
+
+describe('fields of messages', () => {
+  it('come back as they were written, whatever room there was at first', () => {
+    const u32 = fc.integer({ min: 0, max: 2 ** 32 - 1 })
+    const text = fc.string({ unit: 'grapheme', maxLength: 40 })
+    fc.assert(
+      fc.property(fc.nat(300), u32, fc.maxSafeNat(), text, fc.uint8Array(), (capacity, small, large, name, bytes) => {
+        const fields = new FieldWriter(capacity)
+        fields.u32(small)
+        fields.text(name)
+        fields.u53(large)
+        fields.raw(bytes)
+        const read = new FieldReader(fields.finish())
+        assert.deepEqual([read.u32(), read.text(), read.u53()], [small, name, large])
+        assert.deepEqual([...read.rest()], [...bytes])
+        assert.ok(read.isWhole)
+      }),
+    )
+  })
+
+  it('are little-endian, and doubles where they may be large', () => {
+    const fields = new FieldWriter()
+    fields.u32(0x81020304)
+    fields.u53(1)
+    fields.text('aé')
+    assert.equal(Buffer.from(fields.finish()).toString('hex'), '04030281000000000000f03f0300000061c3a9')
+  })
+
+  it('of writers at work at the same time do not mix', () => {
+    const [a, b] = [new FieldWriter(4), new FieldWriter(4)]
+    for (let i = 0; i < 10; i++) {
+      a.u32(1)
+      b.u32(2)
+    }
+    assert.deepEqual([...new Set(new Uint32Array(a.finish().slice().buffer))], [1])
+    assert.deepEqual([...new Set(new Uint32Array(b.finish().slice().buffer))], [2])
+  })
+})
+
+describe('what stays of passing bytes', () => {
+  it('is a copy when the rest would stay with it', () => {
+    const message = new Uint8Array(100).fill(1)
+    const [most, little] = [message.subarray(40), message.subarray(60)]
+    assert.equal(keptBytes(most), most)
+    assert.equal(keptBytes(little).buffer.byteLength, 40)
+    const piece = passingBytes(100)
+    assert.equal(keptBytes(piece).buffer.byteLength, 100)
+  })
+})

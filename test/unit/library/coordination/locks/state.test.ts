@@ -1,0 +1,213 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  acquireCommand,
+  expireCommand,
+  LockKind,
+  LockTable,
+  releaseCommand,
+  renewCommand,
+} from '../../../../../src/library/coordination/locks/state.js'
+
+const owner = (nodeId: number) => ({ nodeId, pid: 7 })
+
+/** A table, and what it tells. */
+class Table {
+  readonly told: string[] = []
+  readonly table = new LockTable({
+    given: ({ owner: { nodeId }, number, name }) => this.told.push(`${nodeId}/${number} gets ${name}`),
+    ended: ({ owner: { nodeId }, number, name }) => this.told.push(`${nodeId}/${number} frees ${name}`),
+  })
+
+  ask(node: number, number: number, name: string, options: Partial<Parameters<typeof acquireCommand>[0]> = {}) {
+    const request = { number, kind: LockKind.LOCK, name, isShared: false, isPatient: true, pid: 7, ttlMs: 0, clock: 0 }
+    const answer = this.table.apply(acquireCommand({ ...request, ...options }), owner(node))
+    return answer.state === 'held' ? answer.fence : answer.state
+  }
+
+  free(node: number, ...numbers: number[]) {
+    return this.table.apply(releaseCommand(numbers, 0), owner(node)).state
+  }
+
+  /** Holders, then those that wait. */
+  of(name: string): string {
+    const { holders, waiting } = this.table.state(LockKind.LOCK, name)
+    const names = (list: typeof holders) => list.map(({ owner: { nodeId }, number }) => `${nodeId}/${number}`).join(' ')
+    return `${names(holders)} | ${names(waiting)}`
+  }
+}
+
+describe('a lock', () => {
+  it('has one holder, and others wait in their order', () => {
+    const locks = new Table()
+    assert.equal(locks.ask(1, 1, 'a'), 1)
+    assert.equal(locks.ask(2, 1, 'a'), 'waiting')
+    assert.equal(locks.ask(3, 1, 'a'), 'waiting')
+    assert.equal(locks.ask(3, 2, 'a', { isPatient: false }), 'busy')
+    assert.equal(locks.of('a'), '1/1 | 2/1 3/1')
+    locks.free(1, 1)
+    locks.free(2, 1)
+    assert.deepEqual(locks.told, ['1/1 gets a', '1/1 frees a', '2/1 gets a', '2/1 frees a', '3/1 gets a'])
+    locks.free(3, 1)
+    assert.equal(locks.table.size, 0)
+  })
+
+  it('is shared by those that say so, until another one waits', () => {
+    const locks = new Table()
+    const isShared = true
+    locks.ask(1, 1, 'a', { isShared })
+    locks.ask(2, 1, 'a', { isShared })
+    locks.ask(3, 1, 'a')
+    assert.equal(locks.ask(1, 2, 'a', { isShared }), 'waiting')
+    assert.equal(locks.ask(2, 2, 'a', { isShared }), 'waiting')
+    assert.equal(locks.of('a'), '1/1 2/1 | 3/1 1/2 2/2')
+    locks.free(1, 1)
+    locks.free(2, 1)
+    assert.equal(locks.of('a'), '3/1 | 1/2 2/2')
+    locks.free(3, 1)
+    assert.equal(locks.of('a'), '1/2 2/2 | ')
+  })
+
+  it('is shared or not as before after a restart from a snapshot', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a', { isShared: true })
+    locks.ask(1, 2, 'b')
+    const restored = new Table()
+    restored.table.restore(locks.table.snapshot())
+    restored.ask(2, 1, 'a', { isShared: true })
+    restored.ask(2, 2, 'b', { isShared: true })
+    assert.equal(restored.of('a'), '1/1 2/1 | ')
+    assert.equal(restored.of('b'), '1/2 | 2/2')
+    assert.equal(restored.table.holder(LockKind.LOCK, 'a')?.owner.nodeId, 1)
+    assert.equal(restored.table.holder(LockKind.LOCK, 'c'), undefined)
+  })
+
+  it('of one name is another one than the election of that name', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    assert.equal(locks.ask(2, 1, 'a', { kind: LockKind.ELECTION }), 2)
+  })
+
+  it('is given up by one that waits', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    locks.ask(2, 1, 'a')
+    locks.ask(3, 1, 'a', { isShared: true })
+    locks.free(2, 1)
+    assert.equal(locks.of('a'), '1/1 | 3/1')
+  })
+
+  it('is asked for once, however often the request comes', () => {
+    const locks = new Table()
+    const fence = locks.ask(1, 1, 'a')
+    assert.equal(locks.ask(1, 1, 'a'), fence)
+    locks.ask(2, 1, 'a')
+    assert.equal(locks.ask(2, 1, 'a'), 'waiting')
+    assert.equal(locks.of('a'), '1/1 | 2/1')
+  })
+})
+
+describe('fences', () => {
+  it('rise with every holder of any lock, with the time of day where it is ahead, and also if that goes back', () => {
+    const locks = new Table()
+    const fences = [
+      locks.ask(1, 1, 'a', { clock: 1000 }),
+      locks.ask(1, 2, 'b', { clock: 1000 }),
+      locks.ask(1, 3, 'c', { clock: 5000 }),
+      locks.ask(1, 4, 'd', { clock: 4000 }),
+    ]
+    assert.deepEqual(fences, [1000, 1001, 5000, 5001])
+  })
+})
+
+describe('owners that leave', () => {
+  it('free their locks at once, and get none that become free', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    locks.ask(2, 1, 'a')
+    locks.ask(3, 1, 'a')
+    locks.ask(2, 2, 'b')
+    locks.told.length = 0
+    locks.table.left([owner(1), owner(2)])
+    assert.deepEqual(locks.told, ['1/1 frees a', '2/1 frees a', '2/2 frees b', '3/1 gets a'])
+    assert.equal(locks.table.size, 1)
+  })
+})
+
+describe('a time to live', () => {
+  it('takes the lock away when it has passed, unless it has begun again', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a', { ttlMs: 5 })
+    const expire = expireCommand([locks.table.find(owner(1), 1)!], 0)
+    locks.table.apply(renewCommand(1), owner(1))
+    locks.table.apply(expire, owner(2))
+    assert.equal(locks.of('a'), '1/1 | ')
+    locks.table.apply(expireCommand([locks.table.find(owner(1), 1)!], 0), owner(2))
+    assert.equal(locks.of('a'), ' | ')
+    assert.equal(locks.table.apply(renewCommand(1), owner(1)).state, 'gone')
+  })
+
+  it('is none while one waits', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    locks.ask(2, 1, 'a', { ttlMs: 5 })
+    locks.table.apply(expireCommand([locks.table.find(owner(2), 1)!], 0), owner(1))
+    assert.equal(locks.table.apply(renewCommand(1), owner(2)).state, 'gone')
+    assert.equal(locks.of('a'), '1/1 | 2/1')
+  })
+})
+
+describe('a snapshot of the locks', () => {
+  it('has everything', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a', { isShared: true, ttlMs: 5000, clock: 99 })
+    locks.ask(2, 1, 'a', { pid: 99 })
+    locks.ask(2, 2, 'a', { kind: LockKind.ELECTION })
+    locks.table.apply(renewCommand(1), owner(1))
+    const copy = new Table()
+    copy.ask(5, 5, 'z')
+    copy.table.restore(locks.table.snapshot())
+    assert.deepEqual([...copy.table.states()], [...locks.table.states()])
+    assert.deepEqual(copy.table.snapshot(), locks.table.snapshot())
+    copy.told.length = 0
+    copy.free(1, 1)
+    assert.deepEqual(copy.told, ['1/1 frees a', '2/1 gets a'])
+    assert.ok(Number(copy.ask(1, 9, 'b')) > Number(locks.table.find(owner(1), 1)!.fence))
+  })
+
+  it('gives the same fences when an owner leaves', () => {
+    const locks = new Table()
+    locks.ask(2, 1, 'y')
+    locks.ask(1, 1, 'x')
+    locks.ask(1, 2, 'y')
+    locks.free(2, 1)
+    locks.ask(3, 1, 'x')
+    locks.ask(3, 2, 'y')
+    const copy = new Table()
+    copy.table.restore(locks.table.snapshot())
+    for (const { table } of [locks, copy]) table.left([owner(1)])
+    assert.deepEqual([...copy.table.states()], [...locks.table.states()])
+  })
+
+  it('of another version, or cut short, is refused and changes nothing', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    const snapshot = locks.table.snapshot()
+    assert.throws(() => locks.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => locks.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.equal(locks.of('a'), '1/1 | ')
+  })
+})
+
+describe('commands', () => {
+  it('that are none are refused, and change nothing', () => {
+    const locks = new Table()
+    locks.ask(1, 1, 'a')
+    const before = locks.table.snapshot()
+    const command = releaseCommand([1], 9)
+    for (const bytes of [command.subarray(0, -1), Uint8Array.from([...command, 0]), Uint8Array.of(9, 0, 0, 0)]) {
+      assert.throws(() => locks.table.apply(bytes, owner(1)), RangeError)
+    }
+    assert.deepEqual(locks.table.snapshot(), before)
+  })
+})

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  changeCommand,
+  clearCommand,
+  expireEntriesCommand,
+  MapTable,
+  type SharedEntry,
+} from '../../../../../src/library/coordination/maps/state.js'
+
+const owner = (nodeId: number) => ({ nodeId, pid: 7 })
+const textOf = (entry: SharedEntry | undefined) => (entry === undefined ? '-' : new TextDecoder().decode(entry.value))
+
+class Maps {
+  readonly told: string[] = []
+  readonly table = new MapTable((before, after) => {
+    this.told.push(`${(after ?? before)!.key}: ${textOf(before)} ${textOf(after)}`)
+  })
+
+  change(key: string, value: string | undefined, options: Partial<Parameters<typeof changeCommand>[0]> = {}, node = 1) {
+    const bytes = value === undefined ? undefined : new TextEncoder().encode(value)
+    const request = { map: 'm', key, value: bytes, expected: 'any' as const, isEphemeral: false, ttlMs: 0, clock: 0 }
+    return this.table.apply(changeCommand({ ...request, ...options }), owner(node))
+  }
+
+  get content(): string {
+    return [...this.table.entries('m').values()].map(entry => `${entry.key}=${textOf(entry)}`).join(' ')
+  }
+}
+
+describe('a map', () => {
+  it('has entries in the order in which their keys were first set, and tells of each change', () => {
+    const maps = new Maps()
+    maps.change('b', '1')
+    maps.change('a', '2')
+    maps.change('b', '3')
+    assert.equal(maps.content, 'b=3 a=2')
+    assert.equal(maps.change('b', undefined).isDone, true)
+    assert.equal(maps.change('b', undefined).isDone, false)
+    assert.deepEqual(maps.told, ['b: - 1', 'a: - 2', 'b: 1 3', 'b: 3 -'])
+    maps.change('', '')
+    assert.equal(maps.content, 'a=2 =')
+    maps.table.apply(clearCommand('m'), owner(1))
+    assert.deepEqual([maps.content, maps.table.names], ['', []])
+  })
+
+  it('changes an entry only if it is the one that was seen', () => {
+    const maps = new Maps()
+    assert.deepEqual(maps.change('a', '1', { expected: 5 }), { isDone: false, version: 0 })
+    const { version } = maps.change('a', '1', { expected: 0 })
+    assert.deepEqual(maps.change('a', '2', { expected: 0 }), { isDone: false, version })
+    assert.ok(maps.change('a', '2', { expected: version }).version > version)
+    assert.equal(maps.change('a', undefined, { expected: version }).isDone, false)
+    assert.equal(maps.content, 'a=2')
+    // Deleted and set again, it is another one.
+    const seen = maps.table.find('m', 'a')!.version
+    maps.change('a', undefined)
+    maps.change('a', '2')
+    assert.equal(maps.change('a', '3', { expected: seen }).isDone, false)
+  })
+
+  it('has versions that rise with the time of day, and also if that goes back', () => {
+    const maps = new Maps()
+    const clocks = [50, 50, 90, 10]
+    assert.deepEqual(
+      clocks.map(clock => maps.change('a', 'x', { clock }).version),
+      [50, 51, 90, 91],
+    )
+  })
+})
+
+describe('entries', () => {
+  it('end with their owners, unless somebody else has set them since', () => {
+    const maps = new Maps()
+    maps.change('a', '1', { isEphemeral: true })
+    maps.change('b', '1', { isEphemeral: true })
+    maps.change('c', '1')
+    maps.change('d', '1', { isEphemeral: true })
+    maps.change('b', '2', { isEphemeral: true }, 2)
+    maps.change('d', '2')
+    maps.table.left([owner(1)])
+    assert.equal(maps.content, 'b=2 c=1 d=2')
+  })
+
+  it('end after their time, unless they have been set again', () => {
+    const maps = new Maps()
+    maps.change('a', '1', { ttlMs: 5 })
+    maps.change('b', '1', { ttlMs: 5 })
+    const expire = expireEntriesCommand([...maps.table.entries('m').values()])
+    maps.change('b', '1', { ttlMs: 5 })
+    maps.table.apply(expire, owner(2))
+    assert.equal(maps.content, 'b=1')
+  })
+})
+
+describe('a snapshot of the maps', () => {
+  it('has everything, and tells what is different', () => {
+    const maps = new Maps()
+    maps.change('a', '1', { ttlMs: 9 })
+    maps.change('b', '1', { isEphemeral: true }, 2)
+    maps.change('\uFEFF\uFEFFmarks', '1')
+    const copy = new Maps()
+    copy.table.restore(maps.table.snapshot())
+    maps.change('b', '2', { isEphemeral: true }, 2)
+    maps.change('c', '1')
+    maps.change('a', undefined)
+    copy.told.length = 0
+    copy.table.restore(maps.table.snapshot())
+    assert.deepEqual(copy.told, ['a: 1 -', 'b: 1 2', 'c: - 1'])
+    assert.deepEqual(copy.table.snapshot(), maps.table.snapshot())
+    copy.table.left([owner(2)])
+    assert.equal(copy.content, '\uFEFF\uFEFFmarks=1 c=1')
+  })
+
+  it('of another version, or cut short, is refused and changes nothing', () => {
+    const maps = new Maps()
+    maps.change('a', '1')
+    const snapshot = maps.table.snapshot()
+    assert.throws(() => maps.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => maps.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.equal(maps.content, 'a=1')
+  })
+})
+
+describe('commands', () => {
+  it('that are none are refused, and change nothing', () => {
+    const maps = new Maps()
+    maps.change('a', '1')
+    const before = maps.table.snapshot()
+    const clear = clearCommand('m')
+    for (const bytes of [clear.subarray(0, -1), Uint8Array.from([...clear, 0]), Uint8Array.of(9, 0, 0, 0)]) {
+      assert.throws(() => maps.table.apply(bytes, owner(1)), RangeError)
+    }
+    assert.deepEqual(maps.table.snapshot(), before)
+  })
+})

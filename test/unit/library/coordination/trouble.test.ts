@@ -1,0 +1,364 @@
+// Programs that share things while something goes wrong at the worst moment.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { CpgReason } from '../../../../src/engine/services/cpg/types.js'
+import { ChannelService, EventChannel } from '../../../../src/library/coordination/channels/api.js'
+import { encodePublished } from '../../../../src/library/coordination/channels/message.js'
+import { LockTable } from '../../../../src/library/coordination/locks/state.js'
+import { MapService, SharedMap } from '../../../../src/library/coordination/maps/api.js'
+import { changeCommand, MapTable } from '../../../../src/library/coordination/maps/state.js'
+import { NoQuorumError } from '../../../../src/library/core/errors.js'
+import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
+import { saServiceOf } from '../../../../src/library/lazy-services.js'
+import { threePrograms } from '../../../support/coordination/fake-programs.js'
+import { SharingModel } from '../../../support/coordination/sharing-model.js'
+import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
+
+/** With the library's own channels. Many more histories, without these, are in test/sim/sharing.test.ts. */
+const MODELS = 4
+
+const locks = () => threePrograms(cluster => cluster.locks())
+const maps = () => threePrograms(cluster => cluster.map('m').entries())
+const queues = () => threePrograms(cluster => cluster.queue('q').info())
+
+describe('programs on a ring that breaks and merges', () => {
+  it('change nothing with the fence of another one, and lose no count and no job', async () => {
+    for (let seed = 1; seed <= MODELS; seed++) await new SharingModel(seed).run()
+  })
+})
+
+describe('a node', () => {
+  it('does not mind a group whose name is that of no service', async () => {
+    const { a } = await locks()
+    for (const name of ['constructor', 'toString', '__proto__', 'other'])
+      assert.equal(await saServiceOf(a, name), undefined)
+  })
+})
+
+describe('what a program follows', () => {
+  it('ends without an error when the program closes the cluster', async () => {
+    const { a, run } = await maps()
+    const changes = await run(a.map('m').watch())
+    await run(a.close())
+    for await (const _ of changes);
+  })
+})
+
+describe('a lock', () => {
+  it('is held by nobody after a program has given up with an error of the library', async () => {
+    const { a, b, c, cpg, run } = await locks()
+    const held = await run(a.lock('x'))
+    const control = new AbortController()
+    const waiting = b.lock('x', { signal: control.signal })
+    waiting.catch(() => {})
+    await quiesce(cpg)
+    // What another call of the program was rejected with.
+    control.abort(new NoQuorumError(1, 2))
+    await assert.rejects(run(waiting))
+    await run(held.release())
+    await quiesce(cpg)
+    assert.deepEqual(
+      (await run(c.locks())).map(({ holders }) => holders.map(({ nodeId }) => nodeId)),
+      [],
+    )
+  })
+
+  it('is lost by a program that got it in the moment in which its node was cut off', async () => {
+    const { a, b, cpg, run } = await locks()
+    const asked = a.lock('x')
+    let got: Awaited<typeof asked> | undefined
+    asked.then(
+      lock => {
+        got = lock
+      },
+      () => {},
+    )
+    // The request goes out, gets its place, and is delivered; the ring breaks before the program's next turn.
+    for (let n = 0; n < 20 && cpg.nodes.get(1)!.queue.length === 0; n++) await new Promise(setImmediate)
+    assert.ok(cpg.nodes.get(1)!.queue.length > 0)
+    cpg.settle()
+    cpg.reconfigure([[1], [2, 3]])
+    await quiesce(cpg)
+    const other = await run(b.lock('x'))
+    assert.equal(other.signal.aborted, false)
+    assert.ok(got === undefined || got.signal.aborted, 'two programs hold the lock, and the first one is not told')
+  })
+
+  it('is waited for without end if the time is null', async () => {
+    const { a, b, cpg, run } = await locks()
+    const held = await run(a.lock('x'))
+    const waiting = b.lock('x', { waitMs: null } as never)
+    waiting.catch(() => {})
+    await quiesce(cpg)
+    await pause(20)
+    await run(held.release())
+    await run(waiting)
+  })
+
+  it('can be had again as soon as its program hears that the replica has ended', async () => {
+    const { a, b, cpg, run } = await locks()
+    const { holder } = LockTable.prototype
+    let table: LockTable | undefined
+    LockTable.prototype.holder = function (this: LockTable, ...args) {
+      table = this
+      return holder.apply(this, args)
+    }
+    await run(b.leader('any'))
+    LockTable.prototype.holder = holder
+    const lost = await run(b.lock('x'))
+    const other = await run(a.lock('y'))
+    const waiting = b.lock('y')
+    const failed = assert.rejects(waiting)
+    await quiesce(cpg)
+    const again = new Promise<unknown>((resolve, reject) => {
+      lost.signal.addEventListener('abort', () => b.lock('x').then(resolve, reject))
+    })
+    table!.left = () => {
+      throw new Error('ends the replica')
+    }
+    cpg.reconfigure([[1, 2], [3]])
+    await run(failed)
+    await run(again)
+    await run(other.release())
+    assert.deepEqual(
+      (await run(a.locks())).map(({ name }) => name),
+      ['x'],
+    )
+  })
+
+  it('is free when its program starts again under its old process id', async () => {
+    const { a, b, cpg, run } = await locks()
+    const old = await run(a.lock('x'))
+    cpg.crash(cpg.nodes.get(1)!)
+    const again = fakeCluster(cpg, 1).cluster
+    cpg.reconfigure([[1, 2, 3]])
+    const next = await run(again.lock('x'))
+    assert.ok(next.fence > old.fence)
+    const waiting = b.lock('x')
+    await quiesce(cpg)
+    await run(next.release())
+    await run(waiting)
+  })
+})
+
+describe('a map', () => {
+  it('stays equal on all nodes if a program watches it in the wrong format', async () => {
+    const { a, b, cpg, run } = await maps()
+    await run(b.map('m').watch())
+    const bytes = a.map('m', { bytes: true })
+    await run(bytes.set('x', Uint8Array.of(255)))
+    await run(bytes.set('y', Uint8Array.of(255)))
+    await run(bytes.clear())
+    await quiesce(cpg)
+    assert.deepEqual([...(await run(bytes.entries())).keys()], [])
+    assert.deepEqual([...(await run(b.map('m', { bytes: true }).entries())).keys()], [])
+  })
+
+  it('has keys that begin with a byte order mark', async () => {
+    const { a, run } = await maps()
+    const map = a.map<number>('m')
+    await run(map.set('\uFEFFid', 1))
+    let calls = 0
+    const updated = map.update('\uFEFFid', n => {
+      if (++calls > 20) throw new Error('it never ends')
+      return (n ?? 0) + 1
+    })
+    assert.equal(await run(updated), 2)
+  })
+
+  it('forgets a watcher that cannot read what is there', async () => {
+    const { a, b, c, cpg, run } = await maps()
+    const services = [a, b, c].map(cluster => new MapService(cluster, 'other'))
+    await run(Promise.all(services.map(service => service.table())))
+    let reads = 0
+    const decode = (bytes: Uint8Array) => {
+      reads++
+      return JSON_VALUES.decode(bytes)
+    }
+    const map = new SharedMap(services[0]!, 'm', { ...JSON_VALUES, decode })
+    await run(services[1]!.change('m', 'x', Uint8Array.of(255), 'any'))
+    await assert.rejects(run(map.watch()), /is not JSON/)
+    reads = 0
+    await run(services[1]!.change('m', 'y', JSON_VALUES.encode(1), 'any'))
+    await quiesce(cpg)
+    assert.equal(reads, 0)
+  })
+
+  it('gets a value as it was when the program gave it', async () => {
+    const { a, run } = await maps()
+    const value = { n: 1 }
+    const setting = a.map<typeof value>('m').compareAndSet('x', undefined, value)
+    value.n = 2
+    assert.equal(await run(setting), true)
+    assert.deepEqual(await run(a.map('m').get('x')), { n: 1 })
+  })
+
+  it('refuses a promise as a value, and a key that is no text', async () => {
+    const { a, run } = await maps()
+    await assert.rejects(a.map('m').delete(5 as never), /key must be text/)
+    await run(a.map('m').set('x', 1))
+    await run(a.map('m').update('x', async () => 2)).catch(() => {})
+    assert.equal(await run(a.map('m').get('x')), 1)
+  })
+})
+
+describe('a queue', () => {
+  it('gets back a job that the program could not read', async () => {
+    const { a, b, cpg, run } = await queues()
+    await run(a.queue('q', { bytes: true }).put(Uint8Array.of(255)))
+    await assert.rejects(run(b.queue('q').take()))
+    await quiesce(cpg)
+    const { jobs, taken } = await run(a.queue('q').info())
+    assert.deepEqual([jobs.length, taken.length], [1, 0])
+  })
+
+  it('gets back a job whose loop has failed', async () => {
+    const { a, b, cpg, run } = await queues()
+    await run(a.queue('q').put(1))
+    const working = (async () => {
+      for await (const job of b.queue('q')) throw new Error(`${job.id} failed`)
+    })()
+    await assert.rejects(run(working))
+    await quiesce(cpg)
+    assert.equal((await run(a.queue('q').info())).taken.length, 0)
+  })
+})
+
+describe('a channel', () => {
+  it('forgets a subscription that has failed', async () => {
+    const { a, b, c, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    await run(Promise.all([a, b, c].map(async each => (await each.channel('n')).clear())))
+    // Its map of retained events cannot start, as a second replica of one process. A missing majority does the same.
+    const service = new ChannelService(c)
+    const group = await run(service.open('other'))
+    const channel = new EventChannel(service, 'other', JSON_VALUES, group)
+    await assert.rejects(run(channel.subscribe({ retained: true })))
+    assert.equal(group.subscribers.size, 0)
+    await quiesce(cpg)
+  })
+
+  it('that has lost its place on the ring says so, and can be opened again', async () => {
+    const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    const channel = await run(a.channel('x'))
+    const events = await run(channel.subscribe())
+    const member = { nodeId: 1, pid: process.pid, group: 'corosync-ts channel x' }
+    for (const node of cpg.alive) node.departed(member, CpgReason.PROCDOWN)
+    await quiesce(cpg)
+    const lost = { code: 'CS_ERR_NO_RESOURCES' }
+    await assert.rejects(async () => {
+      for await (const _ of events);
+    }, lost)
+    await assert.rejects(run(channel.subscribe()), lost)
+    const next = await run(a.channel('x'))
+    await run(channel.close())
+    await run(next.publish(1))
+    await run(a.close())
+    await assert.rejects(run(next.subscribe()), { code: 'CS_ERR_BAD_HANDLE' })
+  })
+
+  it('brings an event as it was when the program published it', async () => {
+    const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    const channel = await run(a.channel<{ n: number }>('n'))
+    const events = await run(channel.subscribe())
+    const value = { n: 1 }
+    const publishing = channel.publish(value)
+    value.n = 2
+    await run(publishing)
+    await quiesce(cpg)
+    await events.stop()
+    for await (const event of events) assert.deepEqual(event.value, { n: 1 })
+  })
+
+  it('ends a subscription that leaves too much unread, before the memory is full', async () => {
+    const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    const channel = await run(a.channel('x', { bytes: true }))
+    const [slow, quick] = [await run(channel.subscribe()), await run(channel.subscribe())]
+    let count = 0
+    const reading = (async () => {
+      for await (const _ of quick) count++
+    })()
+    const value = new Uint8Array(8 << 20)
+    for (let n = 0; n < 10; n++) await run(channel.publish(value))
+    await quiesce(cpg)
+    await quick.stop()
+    await reading
+    assert.equal(count, 10)
+    await assert.rejects(async () => {
+      for await (const _ of slow);
+    }, /too many events were left unread/)
+  })
+
+  it('brings all retained events to a program that reads them, however many there are', async t => {
+    const { a, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    const service = new ChannelService(a)
+    const channel = new EventChannel(service, 'x', JSON_VALUES as ValueFormat<number>, await run(service.open('x')))
+    const table = new MapTable(() => {})
+    const owner = { nodeId: 1, pid: 1 }
+    const count = 70_000
+    const request = { map: 'x', expected: 'any', isEphemeral: false, ttlMs: 0, clock: 0 } as const
+    for (let number = 0; number < count; number++) {
+      const value = encodePublished({ incarnation: 1, number, time: 0, value: JSON_VALUES.encode(number) })
+      table.apply(changeCommand({ ...request, key: `1:1:1:${number}`, value }), owner)
+    }
+    t.mock.method(service.retained, 'table', async () => table)
+    const events = await run(channel.subscribe({ retained: true, filter: value => value % 2 === 0 }))
+    await run(channel.publish(count))
+    await quiesce(cpg)
+    await events.stop()
+    const seen: number[] = []
+    // A loop that is left goes on where it was.
+    for await (const { value } of events) if (seen.push(value) === 10) break
+    for await (const { value, isRetained } of events) {
+      seen.push(value)
+      assert.equal(isRetained, value < count)
+    }
+    assert.deepEqual(
+      seen,
+      Array.from({ length: count / 2 + 1 }, (_, n) => 2 * n),
+    )
+    const filter = (value: number) => {
+      if (value === 3) throw new Error('a mistake')
+      return true
+    }
+    const failing = await run(channel.subscribe({ retained: true, filter }))
+    await assert.rejects(async () => {
+      for await (const { value } of failing) seen.push(value)
+    }, /a mistake/)
+    assert.deepEqual(seen.slice(-3), [0, 1, 2])
+  })
+
+  it('can be opened while the last one closes', async () => {
+    const { a, run } = await threePrograms(cluster => cluster.channel('n'))
+    const first = await run(a.channel('x'))
+    const closing = first.close()
+    const second = await run(a.channel('x'))
+    await run(closing)
+    const third = await run(a.channel('x'))
+    await run(second.publish(1))
+    await run(third.publish(1))
+  })
+
+  it('brings events to a subscriber beside one that cannot read them', async () => {
+    const { a, b, cpg, run } = await threePrograms(cluster => cluster.channel('n'))
+    const uncaught: unknown[] = []
+    const listeners = process.listeners('uncaughtException')
+    process.removeAllListeners('uncaughtException')
+    process.on('uncaughtException', error => uncaught.push(error))
+    try {
+      await run((await run(b.channel('n'))).subscribe())
+      const good = await run((await run(b.channel('n', { bytes: true }))).subscribe())
+      await run((await run(a.channel('n', { bytes: true }))).publish(Uint8Array.of(255)))
+      await quiesce(cpg)
+      await pause(5)
+      await good.stop()
+      let seen = 0
+      for await (const _ of good) seen++
+      assert.deepEqual([seen, uncaught.map(String)], [1, []])
+    } finally {
+      process.removeAllListeners('uncaughtException')
+      for (const listener of listeners) process.on('uncaughtException', listener)
+    }
+  })
+})

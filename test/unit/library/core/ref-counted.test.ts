@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
+import { type Closable, SharedUse } from '../../../../src/library/core/ref-counted.js'
+
+class Thing implements Closable {
+  isOver = false
+  finish: () => void = () => {}
+
+  close(): Promise<void> {
+    return new Promise(resolve => {
+      this.finish = resolve
+    })
+  }
+}
+
+describe('what parts of a program use together', () => {
+  it('opens again when everything before it has closed', async () => {
+    const things: Thing[] = []
+    const shared = new SharedUse(async () => {
+      things.push(new Thing())
+      return things.at(-1)!
+    })
+    const first = await shared.acquire()
+    first.kept.isOver = true
+    const second = await shared.acquire()
+    const releasing = [second.release(), first.release()]
+    await turn()
+    things[0]!.finish()
+    const acquiring = shared.acquire()
+    await turn()
+    assert.equal(things.length, 2)
+    things[1]!.finish()
+    assert.equal((await acquiring).kept, things[2])
+    await Promise.all(releasing)
+  })
+})

@@ -1,0 +1,71 @@
+// Replicas whose process group cannot say what is safe: what they send to find out, and those that do not take part.
+import assert from 'node:assert/strict'
+import { afterEach, beforeEach, describe, it } from 'node:test'
+import { ViewMessage } from '../../../../../src/library/replication/consensus/confirmed/messages.js'
+import { GroupMessage } from '../../../../../src/library/replication/consensus/messages.js'
+import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
+import { VIEW_HISTORIES } from '../../../../support/replication/view-histories.js'
+
+const REPLICAS = 16
+
+describe('replicas that confirm by message', () => {
+  beforeEach(() => {
+    ReplicaStage.delivery = 'agreed'
+  })
+  afterEach(() => {
+    ReplicaStage.delivery = 'direct'
+  })
+
+  for (const [name, play] of Object.entries(VIEW_HISTORIES)) it(`keep what was answered through ${name}`, play)
+
+  it('do not wait for a program that is stopped, and take it back', () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle()
+    assert.deepEqual(stage.shown, ['1 2: a b', '3: a'])
+    stage.stop(3, false).settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  })
+
+  it('take it back when it has read what came meanwhile', () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').stop(3).settle()
+    const { inbox } = stage.program(3)
+    for (let i = 0; i < 500; i++) stage.program(1).submit(`${i}`)
+    while (stage.program(1).core.pending.count > 0) stage.settle()
+    assert.ok(inbox.length > 1000)
+    stage.stop(3, false).until(() => stage.program(1).core.group.members.length === 3)
+    assert.ok(inbox.length < 100, `${inbox.length} events are still to be read`)
+  })
+
+  it('do not wait for a member that never speaks', () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').listen(2, 7).submit(1, 'b')
+    assert.equal(stage.program(1).content.index, stage.program(3).content.index)
+    stage.rings([1, 2, 3]).submit(1, 'c').settle()
+    assert.deepEqual(stage.shown, ['1 2 3: a b c', '2/7: nothing, waits'])
+  })
+
+  it('confirm many messages at once, and nothing while nothing is sent', () => {
+    const stage = new ReplicaStage(REPLICAS)
+    const count = () => stage.sent.get(ViewMessage.CONFIRM) ?? 0
+    const before = count()
+    stage.settle()
+    assert.equal(count(), before)
+    for (let node = 1; node <= REPLICAS; node++) stage.program(node).submit(`${node}`)
+    stage.settle()
+    assert.equal(stage.shown.length, 1)
+    const sent = count() - before
+    assert.ok(sent >= REPLICAS && sent <= 4 * REPLICAS, `${sent} confirmations for ${REPLICAS} commands`)
+  })
+
+  it('confirm nothing when one is alone', () => {
+    const stage = new ReplicaStage(1).submit(1, 'a')
+    assert.deepEqual(stage.shown, ['1: a'])
+    assert.equal(stage.sent.get(ViewMessage.CONFIRM), undefined)
+  })
+
+  it('go on while another one joins', () => {
+    const stage = new ReplicaStage(3).kill(3).submit(1, 'a')
+    const before = stage.sent.get(GroupMessage.OPEN)
+    stage.start(3)
+    assert.deepEqual(stage.shown, ['1 2 3: a'])
+    assert.equal(stage.sent.get(GroupMessage.OPEN), before)
+  })
+})

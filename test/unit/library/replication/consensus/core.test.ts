@@ -1,0 +1,82 @@
+// What a program asks of its replica, and what it is told, beyond the histories of several nodes.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
+
+describe('a replica that answers when committed', () => {
+  it('takes a node as a new voter only if it holds the log', () => {
+    const stage = new ReplicaStage(3, 2)
+    stage.kill(3).settle()
+    const { core } = stage.program(1)
+    assert.equal(core.changeVoters([1, 2, 3]), 'no replica')
+    assert.equal(core.changeVoters([1, 2, 77]), 'no replica')
+    stage.start(3)
+    assert.equal(core.changeVoters([1, 2, 3]), 'proposed')
+  })
+
+  it('says whether other voters are possible later, or never', () => {
+    const stage = new ReplicaStage(3, 2)
+    const { core } = stage.program(1)
+    assert.equal(core.changeVoters([3]), 'not one step')
+    stage.rings([1], [2, 3])
+    assert.equal(core.changeVoters([1, 2, 3]), 'not now')
+  })
+
+  it('says which voters are missing while a term is open', () => {
+    const stage = new ReplicaStage(3)
+    assert.equal(stage.program(1).core.obstacle, undefined)
+    stage.kill(2).kill(3).settle()
+    const { follows, obstacle } = stage.program(1).core
+    assert.deepEqual([follows, obstacle], [true, { kind: 'voters', nodes: [2, 3] }])
+  })
+
+  it('does not give a state that is too large, and commits without the replica that waits for it', () => {
+    const stage = new ReplicaStage(3).kill(1).settle().start(1, { stateBytes: 100 })
+    // 1 speaks for the holders.
+    const { core } = stage.program(1)
+    stage.kill(3).settle().start(3, { stateBytes: 100 }).submit(2, 'a')
+    assert.deepEqual(stage.shown, ['1 2: a', '3: nothing, waits'])
+    assert.ok(stage.program(1).refusedBytes > 100 && stage.program(3).refusedBytes > 100)
+    assert.equal(core.isReceiving, false)
+  })
+
+  it('needs no state if it has the log, and only answers late', () => {
+    const stage = new ReplicaStage(3).submit(1, 'a').stop(3).rings([1, 2, 3]).submit(1, 'b')
+    const { core } = stage.program(3)
+    stage.stop(3, false).until(() => {
+      assert.equal(core.isReceiving, false)
+      return stage.shown.length === 1
+    })
+    assert.deepEqual(stage.shown, ['1 2 3: a b'])
+  })
+
+  it('does not take what is stored of its old log for the new one', () => {
+    const { core } = new ReplicaStage(3, 3, true, true).program(1)
+    const { journal, memory } = core
+    const { storedLength } = journal
+    assert.equal(storedLength, memory.log.point.length)
+    core.rewrite()
+    core.stored(1, storedLength)
+    assert.equal(journal.storedLength, 0)
+    core.stored(2, storedLength)
+    assert.equal(journal.storedLength, storedLength)
+  })
+
+  it('keeps a sync that one of two callers has given up', () => {
+    const stage = new ReplicaStage(3)
+    const { core } = stage.program(1)
+    const number = core.sync()
+    assert.equal(core.sync(), number)
+    assert.equal(core.giveUp(number), false)
+    assert.equal(core.pending.count, 1)
+    stage.settle()
+    assert.equal(core.pending.count, 0)
+  })
+
+  it('waits when the last member of its group leaves before a term opens', () => {
+    const { core } = new ReplicaStage(3, 3, false).program(1)
+    core.ringChanged({ nodeId: 1, seq: 100 }, [1, 2, 3])
+    core.membershipChanged([])
+    assert.equal(core.follows, false)
+  })
+})

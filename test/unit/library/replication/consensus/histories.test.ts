@@ -1,0 +1,24 @@
+import { describe, it } from 'node:test'
+import { REPLICA_HISTORIES } from '../../../../support/replication/replica-histories.js'
+import { ReplicaStage } from '../../../../support/replication/replica-stage.js'
+
+const DELIVERIES = {
+  'safe delivery': 'direct',
+  'views on safe delivery': 'safe',
+  'confirmations by message': 'agreed',
+} as const
+
+/** A group with agreed delivery does not say where gaps are. What is behind one is never committed. */
+const NEEDS_SAFE_DELIVERY = 'messages behind a gap'
+
+for (const [words, delivery] of Object.entries(DELIVERIES)) {
+  describe(`with ${words}, what was answered stays through`, () => {
+    for (const [name, play] of Object.entries(REPLICA_HISTORIES)) {
+      if (delivery === 'agreed' && name === NEEDS_SAFE_DELIVERY) continue
+      it(name, () => {
+        ReplicaStage.delivery = delivery
+        play()
+      })
+    }
+  })
+}

@@ -1,0 +1,55 @@
+// A member of the group may send anything. A replica must not fail over it, whatever state it is in.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ConfirmedDelivery } from '../../../../../src/library/replication/consensus/confirmed/delivery.js'
+import { CommitCore } from '../../../../../src/library/replication/consensus/core.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { CommitJudge } from '../../../../../src/sim/replicas/judge.js'
+import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
+
+const HISTORIES = 12
+/** Share of messages that come once more before, with some bytes changed. */
+const FORGED = 0.05
+
+/** A message with up to three of its 32-bit words replaced by small, large or random numbers, sometimes cut short. */
+function forge(prng: Prng, message: Uint8Array): Uint8Array {
+  const forged = message.slice(0, prng.chance(0.1) ? prng.int(message.length) : message.length)
+  const view = new DataView(forged.buffer)
+  for (let i = prng.int(4); i > 0 && forged.length >= 12; i--) {
+    view.setUint32(8 + prng.int(forged.length - 11), prng.pick([0, 1, prng.int(10), 0xffffffff, prng.u32()]), true)
+  }
+  return forged
+}
+
+/** Each kind of replica has messages of its own. */
+const KINDS = [
+  { words: 'with safe delivery', receiver: CommitCore.prototype, deliveries: ['direct'] },
+  { words: 'that confirms by message', receiver: ConfirmedDelivery.prototype, deliveries: ['safe', 'agreed'] },
+] as const
+
+for (const { words, receiver, deliveries } of KINDS) {
+  describe(`a replica ${words} that gets forged messages`, () => {
+    it('does not throw', t => {
+      const prng = new Prng(1, 'forged')
+      const { deliver } = receiver
+      let count = 0
+      t.mock.method(
+        receiver,
+        'deliver',
+        function (this: typeof receiver, ...[from, bytes]: Parameters<typeof deliver>) {
+          if (prng.chance(FORGED)) {
+            count++
+            deliver.call(this as never, from, forge(prng, bytes))
+          }
+          deliver.call(this as never, from, bytes)
+        },
+      )
+      // What they commit may differ, for a member that lies cannot be found out. It is not judged, so that they go on.
+      for (const method of ['committed', 'restored', 'refused', 'claimed', 'synced'] as const) {
+        t.mock.method(CommitJudge.prototype, method, () => {})
+      }
+      for (let seed = 1; seed <= HISTORIES; seed++) runReplicaHistory(seed, undefined, deliveries)
+      assert.ok(count > 100 * HISTORIES, `${count} forged messages`)
+    })
+  })
+}

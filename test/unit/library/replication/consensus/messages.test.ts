@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { EntryKind } from '../../../../../src/library/replication/consensus/log.js'
+import {
+  type AnyGroupMessage,
+  decodeGroupMessage,
+  encodeGroupMessage,
+  GroupMessage,
+} from '../../../../../src/library/replication/consensus/messages.js'
+
+const header = { incarnation: 0xfedcba98, term: { era: 1, nodeId: 3, seq: 2 ** 40, round: 2 } }
+const point = { term: header.term, length: 2 ** 33, fingerprint: [1, 0xffffffff] } as const
+const data = Uint8Array.of(1, 2, 3)
+
+const SAMPLES: readonly AnyGroupMessage[] = [
+  {
+    type: GroupMessage.STATUS,
+    ...header,
+    remembers: true,
+    sawBeginning: false,
+    sure: true,
+    asks: false,
+    orders: true,
+    inTerm: true,
+    answered: 5,
+    stateId: [3, 4],
+    point,
+    seen: header.term,
+    voters: [1, 2, 3],
+    votersMayChange: true,
+    isDurable: true,
+    homes: [{ nodeId: 1, pid: 2, incarnation: 3 }],
+    home: { nodeId: 2, pid: 2, incarnation: 3 },
+    promised: { ...header.term, round: 0xffffffff },
+  },
+  {
+    type: GroupMessage.OPEN,
+    ...header,
+    isNew: false,
+    stateId: [3, 4],
+    point,
+    voters: [4],
+    homes: [],
+    holders: [{ nodeId: 1, pid: 2, incarnation: 3 }],
+    members: [],
+  },
+  { type: GroupMessage.COMMAND, ...header, number: 7, data },
+  { type: GroupMessage.ENTRY, ...header, kind: EntryKind.ANNOUNCE, number: 7, voters: [1, 2], members: [] },
+  { type: GroupMessage.MARKER, ...header, counter: 9, isForWitnesses: true },
+  { type: GroupMessage.CHUNK, ...header, counter: 9, offset: 0, total: 3, data },
+  { type: GroupMessage.READY, ...header },
+  { type: GroupMessage.SYNC, ...header, number: 7 },
+  { type: GroupMessage.STORED, ...header, home: { nodeId: 2, pid: 2, incarnation: 3 }, length: 2 ** 40 },
+]
+
+describe('messages of replicas', () => {
+  for (const sample of SAMPLES) {
+    const [name] = Object.entries(GroupMessage).find(([, type]) => type === sample.type)!
+    it(`${name}: come back as they were, and not when they are cut short`, () => {
+      const bytes = encodeGroupMessage(sample)
+      assert.deepEqual(decodeGroupMessage(bytes), sample)
+      // What is cut off a payload cannot be missed.
+      const payload = 'data' in sample ? sample.data.length : 0
+      for (let length = 0; length < bytes.length - payload; length++) {
+        assert.equal(decodeGroupMessage(bytes.subarray(0, length)), undefined, `${length} bytes`)
+      }
+    })
+  }
+
+  it('are read without harm, whatever the bytes', () => {
+    const samples = SAMPLES.map(encodeGroupMessage)
+    fc.assert(
+      fc.property(
+        fc.nat(samples.length - 1),
+        fc.nat(200),
+        fc.uint8Array({ minLength: 1, maxLength: 8 }),
+        (i, at, bytes) => {
+          const broken = samples[i]!.slice()
+          broken.set(bytes.subarray(0, Math.max(0, broken.length - at)), Math.min(at, broken.length))
+          decodeGroupMessage(broken)
+        },
+      ),
+    )
+  })
+
+  it('have the place of the incarnation and another version than those of replicas that answer at once', () => {
+    const bytes = encodeGroupMessage(SAMPLES[6]!)
+    assert.deepEqual([...bytes.subarray(0, 8)], [0x52, 0x4d, 2, 39, 0x98, 0xba, 0xdc, 0xfe])
+  })
+})

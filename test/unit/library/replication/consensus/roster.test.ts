@@ -1,0 +1,26 @@
+// Who is let into a view: replicas that are there, and not others that had their addresses before.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Roster } from '../../../../../src/library/replication/consensus/confirmed/roster.js'
+
+const replica = (nodeId: number, incarnation = nodeId) => ({ nodeId, pid: 7, incarnation, isSafe: true })
+
+describe('a view', () => {
+  it('has those that spoke before this replica came, also if the ring is told before the members', () => {
+    const roster = new Roster()
+    roster.ringChanged()
+    roster.update([1, 2, 3].map(node => replica(node)))
+    assert.deepEqual(roster.admit([replica(1), replica(2)]), [replica(1), replica(2)])
+  })
+
+  it('does not have one whose address has been taken by another', () => {
+    const roster = new Roster()
+    roster.update([replica(1), replica(2)])
+    roster.ringChanged()
+    roster.update([replica(1)])
+    roster.update([replica(1), replica(2)])
+    assert.deepEqual(roster.admit([replica(1), replica(2)]), [replica(1)])
+    roster.heard(replica(2, 9))
+    assert.deepEqual(roster.admit([replica(2), replica(2, 9)]), [replica(2, 9)])
+  })
+})

@@ -1,0 +1,112 @@
+// What a program is shown while the replicas of others stand still: cores on a ring without a network.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { NoQuorumError } from '../../../../../src/library/core/errors.js'
+import { CommittedCore } from '../../../../../src/library/replication/majority/replica.js'
+import { Diary } from '../../../../support/replication/diary.js'
+
+const NODES = [1, 2, 3]
+const MEMBERS = NODES.map(nodeId => ({ nodeId, pid: 1 }))
+
+class Ring {
+  readonly cores = MEMBERS.map(
+    self =>
+      new CommittedCore<number>({
+        self,
+        incarnation: self.nodeId,
+        machine: new Diary(),
+        configured: NODES,
+        output: { wake() {}, changed() {}, discarded() {}, failed: assert.ifError },
+      }),
+  )
+  #seq = 0
+
+  reform(running: readonly CommittedCore<number>[] = this.cores): void {
+    this.#seq += 4
+    for (const core of running) core.uncertain(NODES, false)
+    for (const core of running) core.membershipChanged(MEMBERS)
+    for (const core of running) core.ringChanged({ nodeId: 1, seq: this.#seq }, NODES)
+    this.run(running)
+  }
+
+  passTime(running: readonly CommittedCore<number>[], seconds: number): void {
+    for (let i = 0; i < seconds; i++) {
+      for (const core of running) core.answersOverdue()
+      for (const core of running) core.confirmationsOverdue()
+      this.run(running)
+    }
+  }
+
+  /** Until no message is left. */
+  run(running: readonly CommittedCore<number>[] = this.cores): void {
+    for (let isBusy = true; isBusy; ) {
+      isBusy = false
+      for (const sender of running) {
+        const bytes = sender.take()
+        if (bytes === undefined) continue
+        isBusy = true
+        for (const core of running) core.messageDelivered(MEMBERS[this.cores.indexOf(sender)]!, bytes.slice())
+      }
+    }
+  }
+}
+
+describe('the members of a replica', () => {
+  it('are the same list while nobody comes or goes', () => {
+    const ring = new Ring()
+    ring.reform()
+    const [core] = ring.cores as [CommittedCore<number>]
+    const { members } = core
+    ring.reform()
+    assert.equal(core.members, members)
+    assert.deepEqual(members, MEMBERS)
+  })
+})
+
+describe('a replica whose others stand still', () => {
+  it('stays active for a moment, and then says that nothing is committed', () => {
+    const ring = new Ring()
+    ring.reform()
+    const [core] = ring.cores as [CommittedCore<number>]
+    assert.equal(core.state, 'active')
+    ring.reform([core])
+    ring.passTime([core], 1)
+    assert.equal(core.state, 'active')
+    ring.passTime([core], 5)
+    assert.deepEqual([core.state, core.obstacle?.kind], ['readonly', 'voters'])
+
+    const errors: unknown[] = []
+    core.submit(
+      new Uint8Array(1),
+      () => assert.fail(),
+      error => errors.push(error),
+    )
+    core.quorumOverdue()
+    // It is refused at once now.
+    core.submit(
+      new Uint8Array(1),
+      () => assert.fail(),
+      error => errors.push(error),
+    )
+    for (const error of errors) {
+      assert.ok(error instanceof NoQuorumError)
+      assert.match(error.message, /^no quorum: more than half of the voters must hold the state, and nodes 2 3 do not;/)
+    }
+    assert.equal(errors.length, 2)
+  })
+
+  it('takes commands again as soon as the ring has changed', () => {
+    const ring = new Ring()
+    ring.reform()
+    const [core] = ring.cores as [CommittedCore<number>]
+    ring.reform([core])
+    ring.passTime([core], 5)
+    core.quorumOverdue()
+    const results: number[] = []
+    for (const each of ring.cores) each.ringChanged({ nodeId: 1, seq: 100 }, NODES)
+    core.submit(new Uint8Array(1), result => results.push(result), assert.ifError)
+    ring.run()
+    assert.deepEqual(results, [1])
+  })
+})

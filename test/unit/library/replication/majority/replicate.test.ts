@@ -1,0 +1,274 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import { CsError } from '../../../../../src/base/cs-errors.js'
+import {
+  ClusterError,
+  CommandOutdatedError,
+  NoQuorumError,
+  ResultUnknownError,
+} from '../../../../../src/library/core/errors.js'
+import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
+import { type FakeCluster, fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+import { Diary } from '../../../../support/replication/diary.js'
+
+interface Writer {
+  readonly node: FakeCluster
+  readonly diary: Diary
+  readonly replica: Replica<number>
+}
+
+/** The cluster's daemon does not say which messages all nodes have. */
+function withoutSafeDelivery({ cluster: { cpg } }: FakeCluster): void {
+  const join = cpg.join.bind(cpg) as (name: string, options?: { delivery?: string }) => Promise<unknown>
+  const refused = () => Promise.reject(new ClusterError(CsError.NOT_SUPPORTED, 'no'))
+  const joinAgreed: typeof join = (name, options) => (options?.delivery === 'safe' ? refused() : join(name, options))
+  Object.assign(cpg, { join: joinAgreed })
+}
+
+/** Three nodes with a replica each, which is active. `agreed`: those with a C daemon. */
+async function writers(
+  options: ReplicaOptions = {},
+  diary = () => new Diary(),
+  agreed: readonly number[] = [],
+): Promise<[FakeCpg, Writer[]]> {
+  const cpg = new FakeCpg()
+  const nodes = [1, 2, 3].map(id => fakeCluster(cpg, id))
+  for (const id of agreed) withoutSafeDelivery(nodes[id - 1]!)
+  cpg.reconfigure([[1, 2, 3]])
+  const all: Writer[] = []
+  for (const node of nodes) {
+    const machine = diary()
+    const joined = replicate(node.cluster, 'diary', machine, { quorum: 'majority', ...options })
+    all.push({ node, diary: machine, replica: await settled(cpg, joined) })
+  }
+  await settled(cpg, Promise.all(all.map(({ replica }) => replica.active())))
+  return [cpg, all]
+}
+
+const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
+
+/** Sentences of docs/library.md, and where they are shown: here, or by every seed of the simulator. */
+const PROMISES = {
+  kept: 'A command that was answered is not lost when the network breaks or fewer than half of the voters fail.',
+  fate: 'A command is applied once at most, and an error says in `applied` what became of it.',
+  patience:
+    'Commands wait for a missing quorum, and are refused when it has been missing for `quorumTimeoutMs` (10 seconds).',
+  calm: 'A replica stays `active` while others come and go, as long as there is a quorum.',
+  order: 'It is called between the same two commands on every replica, so it may change the state.',
+  first: 'The first start needs all configured nodes in the ring, and replicas on more than half of them.',
+  begin: 'A new state begins only when all configured nodes are in the ring',
+} as const
+
+describe('a replica with a majority as quorum', () => {
+  it('is as the documentation says', () => {
+    const text = readFileSync(new URL('../../../../../../docs/library.md', import.meta.url), 'utf8')
+    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
+  })
+
+  for (const agreed of [[], [2], [1, 2, 3]]) {
+    it(`${PROMISES.kept} With C daemons on ${agreed.length} nodes`, () => keepsWhatWasAnswered(agreed))
+  }
+
+  async function keepsWhatWasAnswered(agreed: readonly number[]): Promise<void> {
+    const [cpg, all] = await writers({}, undefined, agreed)
+    const [a, b, c] = all as [Writer, Writer, Writer]
+    assert.equal(await settled(cpg, a.replica.submit('a')), 1)
+    cpg.reconfigure([[1], [2, 3]])
+    await quiesce(cpg)
+    assert.deepEqual([a.replica.state, b.replica.state, c.replica.state], ['readonly', 'active', 'active'])
+    assert.deepEqual(a.replica.obstacle?.nodes, [2, 3])
+    const waiting = a.replica.submit('x')
+    assert.equal(await settled(cpg, b.replica.submit('b')), 2)
+    assert.deepEqual(texts(all), ['a', 'ab', 'ab'])
+    cpg.reconfigure([[1, 2, 3]])
+    // It was never sent, so it is now.
+    assert.equal(await settled(cpg, waiting), 3)
+    await quiesce(cpg)
+    assert.deepEqual(texts(all), ['abx', 'abx', 'abx'])
+    assert.deepEqual(
+      all.map(({ replica }) => replica.index),
+      [3, 3, 3],
+    )
+  }
+
+  it(PROMISES.calm, async () => {
+    const told: string[] = []
+    const [cpg, all] = await writers({
+      onChange: (state, members) => told.push(`${state} ${members.length}`),
+    })
+    told.length = 0
+    await settled(cpg, all[2]!.replica.close())
+    cpg.reconfigure([[1, 2], [3]])
+    await quiesce(cpg)
+    cpg.reconfigure([[1, 2, 3]])
+    await settled(cpg, all[0]!.replica.submit('a'))
+    assert.deepEqual([...new Set(told)].sort(), ['active 2', 'closed 2'])
+  })
+
+  it(PROMISES.patience, async () => {
+    const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
+    const [a] = all as [Writer]
+    cpg.reconfigure([[1], [2], [3]])
+    await quiesce(cpg)
+    await assert.rejects(settled(cpg, a.replica.submit('x')), (error: unknown) => {
+      assert.ok(error instanceof NoQuorumError)
+      assert.equal(error.applied, 'no')
+      assert.match(error.message, /nodes 2 3 do not; the command was not applied/)
+      return true
+    })
+    // Now it is known to be missing. A program may try again at once: the event loop turns meanwhile.
+    for (const call of [() => a.replica.submit('y'), () => a.replica.sync()]) {
+      let turns = 0
+      setImmediate(() => turns++)
+      await assert.rejects(call(), NoQuorumError)
+      assert.equal(turns, 1)
+    }
+    cpg.reconfigure([[1, 2, 3]])
+    await settled(cpg, a.replica.active())
+    assert.equal(await settled(cpg, a.replica.submit('z')), 1)
+  })
+
+  it('lets commands wait for a state that takes long to come', async () => {
+    const [cpg, all] = await writers()
+    const [a, , c] = all as [Writer, Writer, Writer]
+    await settled(cpg, a.replica.submit('a'))
+    await settled(cpg, c.replica.close())
+    const diary = new Diary()
+    let restore = () => {}
+    const restoring = new Promise<void>(begun => {
+      diary.restore = state =>
+        new Promise<void>(resolve => {
+          begun()
+          restore = () => {
+            diary.text = new TextDecoder().decode(state)
+            resolve()
+          }
+        }) as never
+    })
+    const options = { quorum: 'majority', quorumTimeoutMs: 1 } as const
+    const replica = await settled(cpg, replicate(c.node.cluster, 'diary', diary, options))
+    await settled(cpg, restoring)
+    const waiting = replica.submit('b')
+    await new Promise(resolve => setTimeout(resolve, 20))
+    restore()
+    assert.equal(await settled(cpg, waiting), 2)
+  })
+
+  it(PROMISES.fate, async () => {
+    const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
+    const [a, b] = all as [Writer, Writer]
+    const lost = a.replica.submit('x')
+    // It has its place in the order, and the others have not seen it.
+    while (a.node.node.queue.length === 0) await new Promise(resolve => setImmediate(resolve))
+    cpg.number(a.node.node)
+    cpg.reconfigure([[1], [2, 3]], () => 0)
+    const outcome = await settled(
+      cpg,
+      lost.then(String, (error: unknown) => error),
+    )
+    assert.ok(outcome instanceof ResultUnknownError)
+    assert.equal(outcome.applied, 'unknown')
+    cpg.reconfigure([[1, 2, 3]])
+    await settled(cpg, b.replica.submit('b'))
+    assert.ok(['b', 'xb'].includes(b.diary.text))
+  })
+
+  it('gives up a command that is out of date', async () => {
+    const [cpg, all] = await writers()
+    const [a, b] = all as [Writer, Writer]
+    const late = a.replica.submit('lock').then(String, (error: unknown) => error)
+    while (a.node.node.queue.length === 0) await new Promise(resolve => setImmediate(resolve))
+    cpg.number(a.node.node)
+    cpg.reconfigure([[1], [2, 3]], () => 0)
+    // The others write down that node 1 has gone.
+    await settled(cpg, b.replica.submit('b'))
+    cpg.reconfigure([[1, 2, 3]])
+    const outcome = await settled(cpg, late)
+    assert.ok(outcome instanceof CommandOutdatedError)
+    assert.equal(outcome.applied, 'no')
+    await quiesce(cpg)
+    assert.deepEqual(texts(all), ['b', 'b', 'b'])
+  })
+
+  it('reads what others have written once it is synchronised', async () => {
+    const [cpg, all] = await writers()
+    const [a, b] = all as [Writer, Writer]
+    await settled(cpg, a.replica.submit('a'))
+    await settled(cpg, b.replica.sync())
+    assert.equal(b.diary.text, 'a')
+  })
+
+  it('takes long commands among short ones', async () => {
+    const [cpg, all] = await writers()
+    const [a, b] = all as [Writer, Writer]
+    const long = 'l'.repeat(1_000_000)
+    const results = Promise.all([a.replica.submit(long), b.replica.submit('s'), a.replica.submit('t')])
+    const [, short] = await settled(cpg, results)
+    assert.equal(short, 1)
+    await quiesce(cpg)
+    assert.deepEqual(texts(all), [`s${long}t`, `s${long}t`, `s${long}t`])
+  })
+
+  it(`tells its machine who comes and goes. ${PROMISES.order}`, async () => {
+    class Register extends Diary {
+      membersChanged({ left, joined }: { left: readonly { nodeId: number }[]; joined: readonly { nodeId: number }[] }) {
+        for (const { nodeId } of left) this.text += `-${nodeId}`
+        for (const { nodeId } of joined) this.text += `+${nodeId}`
+      }
+    }
+    const [cpg, all] = await writers({}, () => new Register())
+    const [a, b, c] = all as [Writer, Writer, Writer]
+    await settled(cpg, b.replica.submit('b'))
+    cpg.crash(c.node.node)
+    cpg.reconfigure([[1, 2]])
+    await settled(cpg, a.replica.submit('a'))
+    await quiesce(cpg)
+    assert.equal(a.diary.text, '+1+2+3b-3a')
+    assert.equal(b.diary.text, a.diary.text)
+  })
+
+  it('is one of its members from the beginning, and tells each change once', async () => {
+    const cpg = new FakeCpg()
+    const { cluster } = fakeCluster(cpg, 1, { configured: [1] })
+    cpg.reconfigure([[1]])
+    const told: string[] = []
+    const onChange: ReplicaOptions['onChange'] = (state, members) => told.push(`${state} ${members.length}`)
+    const replica = await settled(cpg, replicate(cluster, 'diary', new Diary(), { quorum: 'majority', onChange }))
+    await settled(cpg, replica.active())
+    assert.deepEqual(told, ['electing 1', 'active 1'])
+  })
+
+  it(PROMISES.first, async () => {
+    const cpg = new FakeCpg()
+    const nodes = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
+    cpg.reconfigure([[1, 2, 3]])
+    const start = (node: number) =>
+      settled(cpg, replicate(nodes[node - 1]!, 'diary', new Diary(), { quorum: 'majority' }))
+    const one = await start(1)
+    const waiting = one.submit('a')
+    await quiesce(cpg)
+    assert.notEqual(one.state, 'active')
+    await start(2)
+    assert.equal(await settled(cpg, waiting), 1)
+  })
+
+  it(`${PROMISES.begin}, or by order`, async () => {
+    const cpg = new FakeCpg()
+    const [one, two] = [fakeCluster(cpg, 1), fakeCluster(cpg, 2)]
+    cpg.reconfigure([[1, 2]])
+    const options = { quorum: 'majority', quorumTimeoutMs: 20 } as const
+    const a = await settled(cpg, replicate(one.cluster, 'diary', new Diary(), options))
+    const b = await settled(cpg, replicate(two.cluster, 'diary', new Diary(), options))
+    await assert.rejects(
+      settled(cpg, a.submit('x')),
+      /no replica here has a state, and node 3 may have one: start it, or call begin/,
+    )
+    assert.deepEqual([a.state, a.obstacle?.kind], ['waiting', 'nodes'])
+    assert.equal(a.begin(), true)
+    await settled(cpg, Promise.all([a.active(), b.active()]))
+    assert.equal(await settled(cpg, b.submit('x')), 1)
+    assert.equal(a.begin(), false)
+  })
+})

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { ReplicaState, ReplicatedCore } from '../../../../src/library/replication/machine/types.js'
+import { ReplicaPatience } from '../../../../src/library/replication/timeouts.js'
+
+interface Shown {
+  state: ReplicaState
+  awaitsAnswers: boolean
+  obstacle: ReplicatedCore<unknown>['obstacle']
+}
+
+describe('the log of a replica that waits', () => {
+  it('says after five seconds why nothing is committed, once, and when it continues', t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const core: Shown = { state: 'active', awaitsAnswers: false, obstacle: undefined }
+    const lines: string[] = []
+    const patience = new ReplicaPatience(core as unknown as ReplicatedCore<unknown>, {
+      quorumTimeoutMs: 10_000,
+      replicas: () => undefined,
+      report: (level, words) => lines.push(`${level}: ${words}`),
+    })
+    const become = (state: ReplicaState, text?: string): void => {
+      core.state = state
+      core.obstacle = text === undefined ? undefined : { kind: 'voters', nodes: [2], text }
+      patience.review()
+    }
+    become('readonly', 'node 2 is away')
+    t.mock.timers.tick(4000)
+    // That was too short to be told.
+    become('active')
+    t.mock.timers.tick(4000)
+    assert.deepEqual(lines, [])
+
+    become('readonly', 'node 2 is away')
+    t.mock.timers.tick(5000)
+    become('readonly', 'nodes 2 3 are away')
+    t.mock.timers.tick(20_000)
+    assert.deepEqual(lines, ['warning: wait: node 2 is away'])
+    become('active')
+    become('active')
+    assert.deepEqual(lines, ['warning: wait: node 2 is away', 'notice: continue'])
+  })
+})
+
+describe('a replica without a quorum', () => {
+  it('lets commands wait as long as it was told, also for months', t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    let refusals = 0
+    const core = { state: 'readonly', awaitsAnswers: false, quorumOverdue: () => refusals++ }
+    for (const quorumTimeoutMs of [10_000, 3e9, Number.POSITIVE_INFINITY]) {
+      const patience = new ReplicaPatience(core as unknown as ReplicatedCore<unknown>, {
+        quorumTimeoutMs,
+        replicas: () => undefined,
+        report: () => {},
+      })
+      patience.review()
+    }
+    t.mock.timers.tick(10_000)
+    assert.equal(refusals, 1)
+  })
+})

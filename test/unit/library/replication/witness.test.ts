@@ -1,0 +1,139 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
+import { ClosedError, NoQuorumError } from '../../../../src/library/core/errors.js'
+import { witness } from '../../../../src/library/replication/witness.js'
+import { fakeCluster } from '../../../support/library/fake-cluster.js'
+import { ReplicaSite } from '../../../support/replication/replica-site.js'
+
+const ALL = [1, 2, 3]
+
+/** Sentences of docs/library.md. */
+const PROMISES = {
+  two: 'With two voters, the loss of one stops all writes.',
+  three: 'With a witness as the third, either machine may fail.',
+  order: 'A machine that was away when the other one failed waits for it',
+  later: 'A witness can come later',
+  memory: 'If both machines restart at once, they wait for `begin()`',
+} as const
+
+describe('a witness', () => {
+  it('is as the documentation says', () => {
+    const text = readFileSync(new URL('../../../../../docs/library.md', import.meta.url), 'utf8')
+    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
+  })
+
+  it(PROMISES.two, async () => {
+    const site = new ReplicaSite()
+    const [one] = await site.startAll([1, 2])
+    await site.stop(2)
+    await assert.rejects(site.does(one!.submit('a')), NoQuorumError)
+  })
+
+  it(PROMISES.three, async () => {
+    const site = new ReplicaSite()
+    const one = await site.start(1, ALL)
+    const two = await site.start(2, ALL)
+    const third = await site.witness(3, ALL)
+    await site.does(Promise.all([one.active(), two.active(), third.active()]))
+    assert.equal(await site.does(one.submit('a')), 1)
+    assert.deepEqual([third.state, third.voters, third.members.length], ['active', ALL, 3])
+    assert.deepEqual(
+      one.established.map(({ nodeId }) => nodeId),
+      [1, 2],
+    )
+    await site.stop(1)
+    assert.equal(await site.does(two.submit('b')), 2)
+    // It comes back, and the other one fails.
+    const back = await site.start(1, ALL)
+    await site.does(back.active())
+    await site.stop(2)
+    assert.equal(await site.does(back.submit('c')), 3)
+  })
+
+  it(PROMISES.order, async () => {
+    const site = new ReplicaSite()
+    const one = await site.start(1, ALL)
+    const two = await site.start(2, ALL)
+    const third = await site.witness(3, ALL)
+    await site.does(Promise.all([one.active(), two.active(), third.active()]))
+    await site.rings([1, 3], [2])
+    await site.does(one.submit('a'))
+    await site.rings([1], [2, 3])
+    const text = 'only a witness knows of the last commands, and node 1 may have had them: start it, or call begin()'
+    for (const { obstacle } of [two, third]) assert.deepEqual(obstacle, { kind: 'witness', nodes: [1], text })
+    await site.rings()
+    assert.equal(await site.does(two.submit('b')), 2)
+  })
+
+  it(PROMISES.memory, async () => {
+    const site = new ReplicaSite()
+    const started = [await site.start(1, ALL), await site.start(2, ALL)]
+    const third = await site.witness(3, ALL)
+    await site.does(Promise.all([...started, third].map(each => each.active())))
+    await site.stop(1, 2)
+    const [one, two] = [await site.start(1, ALL), await site.start(2, ALL)]
+    await assert.rejects(site.does(one.submit('a')), /nodes 1 2 restarted without the state/)
+    assert.equal(one.begin(), true)
+    await site.does(Promise.all([one.active(), two.active(), third.active()]))
+    assert.equal(await site.does(two.submit('b')), 1)
+  })
+
+  it(PROMISES.later, async () => {
+    const site = new ReplicaSite()
+    const [one] = await site.startAll([1, 2])
+    await site.witness(3, ALL)
+    await site.does(one!.addVoter(3))
+    await site.stop(2)
+    assert.equal(await site.does(one!.submit('a')), 1)
+  })
+
+  it('tells what happens to it, and ends', async () => {
+    const site = new ReplicaSite()
+    const { cluster } = fakeCluster(site.cpg, 1, { configured: [1] })
+    site.cpg.reconfigure([[1]])
+    const told: string[] = []
+    const alone = await site.does(
+      witness(cluster, 'diary', {
+        onChange: (state, members, self) => told.push(`${state} ${members.length} ${self.name}`),
+        onEnd: error => told.push(`ended ${error}`),
+      }),
+    )
+    const waiting = assert.rejects(alone.active(), ClosedError)
+    await site.does(alone.close())
+    await waiting
+    assert.equal(alone.state, 'closed')
+    assert.match(told[0]!, /^electing \d diary$/)
+    assert.equal(told.at(-1), 'ended undefined')
+  })
+
+  it('ends with an error where commands wait for disks', async () => {
+    const site = new ReplicaSite()
+    const directory = mkdtempSync(join(tmpdir(), 'witness-'))
+    try {
+      // Disks may be slow.
+      const options = { fsync: true, quorumTimeoutMs: Number.POSITIVE_INFINITY }
+      const [one, two] = [
+        await site.start(1, ALL, { ...options, directory: join(directory, '1') }),
+        await site.start(2, ALL, { ...options, directory: join(directory, '2') }),
+      ]
+      const third = await site.witness(3, ALL)
+      await assert.rejects(site.does(third.active()), /waits for disks: a witness has none/)
+      await site.does(one.active())
+      assert.equal(await site.does(one.submit('a')), 1)
+      for (const replica of [one, two]) await site.does(replica.close())
+    } finally {
+      rmSync(directory, { recursive: true })
+    }
+  })
+
+  it('is refused with wrong arguments, and where the nodes are not known', async () => {
+    const site = new ReplicaSite()
+    const { cluster } = fakeCluster(site.cpg, 1, { configured: [] })
+    await assert.rejects(witness(cluster, 'diary'), /needs a configuration with a nodelist/)
+    await assert.rejects(witness(cluster, 7 as unknown as string), /name must be text/)
+    await assert.rejects(witness({} as typeof cluster, 'diary'), /cluster must be/)
+  })
+})

@@ -1,0 +1,307 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { CheckpointFlag } from '../../../../../src/library/saforum/ckpt/attributes.js'
+import {
+  type CheckpointAttributes,
+  type CheckpointCommand,
+  encodeCheckpointCommand,
+} from '../../../../../src/library/saforum/ckpt/layout.js'
+import { MAX_CHECKPOINT_BYTES } from '../../../../../src/library/saforum/ckpt/sections.js'
+import {
+  type CheckpointAnswer,
+  type CheckpointDeadline,
+  CheckpointTable,
+  NEVER_EXPIRES,
+} from '../../../../../src/library/saforum/ckpt/state.js'
+import { randomFrom } from '../../../../support/testbed/faults.js'
+
+const NS_PER_MS = 1_000_000n
+const ATTRIBUTES: CheckpointAttributes = {
+  creationFlags: CheckpointFlag.ALL_REPLICAS,
+  checkpointSize: 100,
+  retentionDuration: 5n * NS_PER_MS,
+  maxSections: 5,
+  maxSectionSize: 100,
+  maxSectionIdSize: 10,
+}
+
+const owner = (nodeId: number) => ({ nodeId, pid: 7 })
+const bytesOf = (text: string) => new TextEncoder().encode(text)
+const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes)
+
+type Wanted = CheckpointCommand extends infer Each ? (Each extends unknown ? Omit<Each, 'clock'> : never) : never
+
+class Checkpoints {
+  readonly deadlines = new Set<CheckpointDeadline>()
+  readonly table = new CheckpointTable({
+    began: deadline => this.deadlines.add(deadline),
+    ended: deadline => this.deadlines.delete(deadline),
+  })
+
+  do(command: Wanted, node = 1, clock = 0): CheckpointAnswer {
+    return this.table.apply(encodeCheckpointCommand({ ...command, clock } as CheckpointCommand), owner(node))
+  }
+
+  open(number: number, options: Partial<CheckpointAttributes> | undefined = {}, node = 1, name = 'c'): number {
+    const answer = this.do({ kind: 'open', number, name, attributes: { ...ATTRIBUTES, ...options } }, node)
+    assert.equal(answer.refusal, undefined)
+    return answer.checkpoint!
+  }
+
+  create(checkpoint: number, id: string, data = '', expirationTime = NEVER_EXPIRES): CheckpointAnswer {
+    return this.do({ kind: 'create', checkpoint, section: bytesOf(id), expirationTime, data: bytesOf(data) })
+  }
+
+  write(checkpoint: number, ...pieces: [id: string, offset: number, data: string][]): CheckpointAnswer {
+    const all = pieces.map(([id, offset, data]) => ({ section: bytesOf(id), offset, data: bytesOf(data) }))
+    return this.do({ kind: 'write', checkpoint, pieces: all })
+  }
+
+  /** All that there is have passed. */
+  expire(): void {
+    this.do({ kind: 'expire', deadlines: [...this.deadlines].map(({ number }) => number) }, 3)
+  }
+
+  content(checkpoint: number): string {
+    const sections = [...this.table.find(checkpoint)!.sections.all()]
+    return sections.map(({ id, bytes, size }) => `${textOf(id)}=${textOf(bytes.subarray(0, size))}`).join(' ')
+  }
+}
+
+describe('the sections of a checkpoint', () => {
+  it('are written in pieces, all or none, with zeros between them', () => {
+    const all = new Checkpoints()
+    const id = all.open(1)
+    all.create(id, 'a', 'one')
+    all.create(id, 'b')
+    assert.deepEqual(all.write(id, ['a', 1, 'NE more'], ['b', 2, 'x'], ['a', 0, 'O']), {})
+    assert.equal(all.content(id), 'a=ONE more b=\0\0x')
+    const faults = [
+      all.write(id, ['a', 0, 'x'], ['a', 100, 'x']),
+      all.write(id, ['a', 0, 'x'], ['b', 0, 'x'], ['c', 0, 'x']),
+      all.write(id, ['a', 0, '']),
+    ]
+    assert.deepEqual(faults, [
+      { refusal: 'invalid', index: 1 },
+      { refusal: 'missing', index: 2 },
+      { refusal: 'invalid', index: 0 },
+    ])
+    assert.equal(all.content(id), 'a=ONE more b=\0\0x')
+    assert.equal(all.table.find(id)!.sections.memoryUsed, 11)
+  })
+
+  it('have nothing of what was there before they were overwritten', () => {
+    const all = new Checkpoints()
+    const id = all.open(1)
+    all.create(id, 'a', 'a long text')
+    all.do({ kind: 'overwrite', checkpoint: id, section: bytesOf('a'), data: bytesOf('x') })
+    all.write(id, ['a', 4, 'y'])
+    assert.equal(all.content(id), 'a=x\0\0\0y')
+    assert.equal(all.table.find(id)!.sections.memoryUsed, 5)
+  })
+
+  it('are created once, within the limits', () => {
+    const all = new Checkpoints()
+    const id = all.open(1, { maxSections: 2 })
+    assert.equal(all.create(id, 'a', 'x'.repeat(101)).refusal, 'invalid')
+    assert.equal(all.create(id, 'eleven byte').refusal, 'invalid')
+    assert.equal(all.create(id, 'a').refusal, undefined)
+    assert.equal(all.create(id, 'a').refusal, 'exists')
+    assert.equal(all.create(id, 'b').refusal, undefined)
+    assert.equal(all.create(id, 'c').refusal, 'full')
+  })
+
+  it('never take more memory than a checkpoint may', () => {
+    const all = new Checkpoints()
+    const id = all.open(1, { maxSectionSize: 2 ** 50 })
+    all.create(id, 'a')
+    all.create(id, 'b', 'x')
+    assert.deepEqual(all.write(id, ['a', 2 ** 40, 'x']), { refusal: 'full', index: 0 })
+    assert.deepEqual(all.write(id, ['a', MAX_CHECKPOINT_BYTES - 2, 'x'], ['b', 1, 'x']), { refusal: 'full', index: 1 })
+    assert.equal(all.table.find(id)!.sections.memoryUsed, 1)
+  })
+
+  it('get ids of their own, also short ones, until all are taken', () => {
+    const all = new Checkpoints()
+    const long = all.create(all.open(1), '')
+    assert.deepEqual(long.section, Uint8Array.of(0, 0, 0, 1, 0, 0, 0, 1))
+    const id = all.open(2, { maxSections: 1000, maxSectionIdSize: 1 }, 1, 'short')
+    const answers = Array.from({ length: 257 }, () => all.create(id, ''))
+    assert.equal(new Set(answers.map(({ section }) => section?.[0])).size, 257)
+    assert.equal(answers.at(-1)!.refusal, 'full')
+  })
+
+  it('expire, unless that has changed since', () => {
+    const all = new Checkpoints()
+    const id = all.open(1)
+    for (const name of ['a', 'b', 'c']) all.create(id, name, '', 2n * NS_PER_MS + 1n)
+    assert.deepEqual(
+      [...all.deadlines].map(({ ttlMs }) => ttlMs),
+      [3, 3, 3],
+    )
+    const before = [...all.deadlines].map(({ number }) => number)
+    all.do({ kind: 'limit', checkpoint: id, section: bytesOf('b'), expirationTime: 9n * NS_PER_MS })
+    all.do({ kind: 'limit', checkpoint: id, section: bytesOf('c'), expirationTime: NEVER_EXPIRES })
+    all.do({ kind: 'expire', deadlines: before }, 2)
+    assert.equal(all.content(id), 'b= c=')
+    all.expire()
+    assert.equal(all.content(id), 'c=')
+    assert.equal(all.deadlines.size, 0)
+  })
+
+  it('cost the same however many there are', () => {
+    const all = new Checkpoints()
+    const ids = [1, 2].map(number => all.open(number, { maxSections: 50_000 }, 1, `c${number}`))
+    const cost = (from: number, to: number) => {
+      const began = performance.now()
+      for (let n = from; n < to; n++) {
+        const id = ids[n % 2]!
+        all.create(id, `${n}`, 'x', 1n << 60n)
+        if (n < 10_000 || n >= 95_000) all.write(id, [`${n}`, 1, 'y'])
+      }
+      return performance.now() - began
+    }
+    cost(0, 5000)
+    const first = cost(5000, 10_000)
+    cost(10_000, 95_000)
+    const last = cost(95_000, 100_000)
+    assert.equal(all.deadlines.size, 100_000)
+    // Far from both: a machine that looks at all of them would take twenty times as long.
+    assert.ok(last < 8 * first + 50, `${last} ms after ${first} ms`)
+  })
+})
+
+describe('a checkpoint', () => {
+  it('stays for its retention after the last program has closed it', () => {
+    const all = new Checkpoints()
+    const id = all.open(1)
+    all.open(1, {}, 2)
+    all.do({ kind: 'close', numbers: [1] })
+    assert.equal(all.deadlines.size, 0)
+    all.table.left([owner(2)])
+    assert.deepEqual(
+      [...all.deadlines].map(({ ttlMs }) => ttlMs),
+      [5],
+    )
+    const old = [...all.deadlines].map(({ number }) => number)
+    assert.equal(all.open(2), id)
+    all.do({ kind: 'expire', deadlines: old })
+    assert.notEqual(all.table.find(id), undefined)
+    all.do({ kind: 'close', numbers: [2] })
+    all.expire()
+    assert.equal(all.table.find(id), undefined)
+    assert.notEqual(all.open(3), id)
+  })
+
+  it('is gone with the last program that has it open if it is unlinked, or has no retention', () => {
+    const all = new Checkpoints()
+    const old = all.open(1)
+    all.do({ kind: 'unlink', name: 'c' })
+    assert.equal(all.do({ kind: 'unlink', name: 'c' }).refusal, 'missing')
+    assert.equal(all.do({ kind: 'retain', checkpoint: old, duration: 1n }).refusal, 'unfit')
+    const other = all.open(2, { retentionDuration: 0n })
+    assert.notEqual(other, old)
+    all.table.left([owner(1)])
+    assert.deepEqual([all.table.find(old), all.table.find(other)], [undefined, undefined])
+    assert.equal(all.create(old, 'a').refusal, 'gone')
+  })
+
+  it('is open again for a program that was taken for gone, and not for what it has closed meanwhile', () => {
+    const all = new Checkpoints()
+    const [id, other] = [all.open(1), all.open(2, {}, 1, 'other')]
+    all.table.left([owner(1)])
+    all.open(3, {}, 1, 'third')
+    assert.equal(all.deadlines.size, 2)
+    all.do({ kind: 'keep', openings: [{ number: 1, checkpoint: id }] })
+    assert.deepEqual(
+      [...all.deadlines].map(({ checkpoint }) => checkpoint === id),
+      [false, false],
+    )
+    all.expire()
+    assert.notEqual(all.table.find(id), undefined)
+    assert.equal(all.table.find(other), undefined)
+  })
+
+  it('has an active replica as long as that is there', () => {
+    const all = new Checkpoints()
+    const id = all.open(1, { creationFlags: CheckpointFlag.ACTIVE_REPLICA | CheckpointFlag.COLLOCATED })
+    all.open(1, { creationFlags: CheckpointFlag.ACTIVE_REPLICA | CheckpointFlag.COLLOCATED }, 2)
+    assert.equal(all.create(id, 'a').refusal, 'missing')
+    all.do({ kind: 'activate', checkpoint: id }, 2)
+    assert.equal(all.create(id, 'a').refusal, undefined)
+    all.table.left([owner(2)])
+    assert.equal(all.create(id, 'b').refusal, 'missing')
+    assert.equal(all.do({ kind: 'activate', checkpoint: all.open(2, {}, 1, 'x') }).refusal, 'unfit')
+  })
+})
+
+/** Any command, with few names, so that they meet. */
+function randomCommand(random: () => number): Wanted {
+  const below = (n: number) => Math.floor(random() * n)
+  const checkpoint = 1 + below(12)
+  const section = bytesOf(['a', 'b', 'c', ''][below(4)]!)
+  const name = ['x', 'y'][below(2)]!
+  const data = bytesOf('.'.repeat(below(60)))
+  const expirationTime = [NEVER_EXPIRES, NS_PER_MS][below(2)]!
+  const number = 1 + below(5)
+  const maxSections = 1 + below(2) * 2
+  const commands: Wanted[] = [
+    { kind: 'open', number: below(1000), name, attributes: { ...ATTRIBUTES, maxSections } },
+    { kind: 'close', numbers: Array.from({ length: 100 }, () => below(1000)) },
+    { kind: 'keep', openings: [{ number, checkpoint }] },
+    { kind: 'unlink', name },
+    { kind: 'retain', checkpoint, duration: BigInt(below(3)) },
+    { kind: 'create', checkpoint, section, expirationTime, data },
+    { kind: 'create', checkpoint, section, expirationTime, data },
+    { kind: 'delete', checkpoint, section },
+    { kind: 'limit', checkpoint, section, expirationTime },
+    { kind: 'write', checkpoint, pieces: [{ section, offset: below(60), data }] },
+    { kind: 'overwrite', checkpoint, section, data },
+    { kind: 'expire', deadlines: [below(40)] },
+  ]
+  return commands[below(commands.length)]!
+}
+
+describe('a snapshot of the checkpoints', () => {
+  it('changes no later answer', () => {
+    let done = 0
+    for (let seed = 1; seed <= 40; seed++) {
+      const random = randomFrom(seed)
+      const [all, copy] = [new Checkpoints(), new Checkpoints()]
+      for (let step = 0; step < 100; step++) {
+        if (random() < 0.2) copy.table.restore(all.table.snapshot())
+        const command = randomCommand(random)
+        const node = random() < 0.5 ? 1 : 2
+        const answer = all.do(command, node)
+        if (answer.refusal === undefined) done++
+        assert.deepEqual(copy.do(command, node), answer)
+        if (random() < 0.05) for (const each of [all, copy]) each.table.left([owner(1), owner(2)])
+        assert.deepEqual(copy.table.snapshot(), all.table.snapshot())
+        assert.deepEqual(copy.deadlines, all.deadlines)
+      }
+    }
+    assert.ok(done > 1000, `only ${done} commands were done`)
+  })
+
+  it('of another version, or cut short, is refused and changes nothing', () => {
+    const all = new Checkpoints()
+    all.create(all.open(1), 'a', 'x')
+    const snapshot = all.table.snapshot()
+    assert.throws(() => all.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => all.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.deepEqual(all.table.snapshot(), snapshot)
+  })
+})
+
+describe('commands about checkpoints', () => {
+  it('that are none are refused, and change nothing', () => {
+    const all = new Checkpoints()
+    all.open(1)
+    const before = all.table.snapshot()
+    const unlink = encodeCheckpointCommand({ kind: 'unlink', name: 'c' })
+    for (const bytes of [unlink.subarray(0, -1), Uint8Array.from([...unlink, 0]), Uint8Array.of(99, 0, 0, 0)]) {
+      assert.throws(() => all.table.apply(bytes, owner(1)), RangeError)
+    }
+    assert.deepEqual(all.table.snapshot(), before)
+  })
+})

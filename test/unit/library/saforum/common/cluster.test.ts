@@ -1,0 +1,54 @@
+// Services of the SA Forum on a daemon of this host.
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../../../src/base/sys/layout.js'
+import { SA_AIS_OK } from '../../../../../src/library/saforum/common/ais.js'
+import { evs_finalize, evs_initialize, evs_join } from '../../../../../src/library/saforum/evs/api.js'
+import { READY, SingleDaemon } from '../../../../support/daemon/single-daemon.js'
+import { Child } from '../../../../support/processes/child.js'
+
+const skip = isSupportedPlatform() ? false : 'needs the binding'
+
+const PROGRAM = fileURLToPath(new URL('../../../../support/saforum/sa-queue-process.js', import.meta.url))
+
+describe('a program on services of the SA Forum', { skip }, () => {
+  it('finds its persistent queue again when it has finalized the service, and ends when it is done', async t => {
+    const prefix = `corosync-sa-queue-${process.pid}-`
+    const daemon = await SingleDaemon.start(prefix)
+    t.after(() => daemon.end())
+    await daemon.child.until(READY)
+    const child = new Child(process.execPath, [PROGRAM], { env: { ...process.env, COROSYNC_IPC_PREFIX: prefix } })
+    t.after(() => child.stop())
+    assert.equal((await child.ended).code, 0, child.stderr)
+    assert.equal(child.stdout, 'open 1, finalize 1\n'.repeat(2))
+  })
+
+  it('can initialize one again after the daemon was restarted, before it has finalized all others', async t => {
+    const prefix = `corosync-sa-${process.pid}-`
+    const { COROSYNC_IPC_PREFIX: before } = process.env
+    process.env.COROSYNC_IPC_PREFIX = prefix
+    t.after(() => {
+      if (before === undefined) delete process.env.COROSYNC_IPC_PREFIX
+      else process.env.COROSYNC_IPC_PREFIX = before
+    })
+    const start = async () => {
+      const daemon = await SingleDaemon.start(prefix)
+      t.after(() => daemon.end())
+      await daemon.child.until(READY)
+      return daemon
+    }
+    const first = await start()
+    const old = await evs_initialize()
+    assert.equal(old.rc, SA_AIS_OK)
+    first.child.kill('SIGKILL')
+    await first.child.ended
+    await start()
+    while ((await evs_join(old.handle!, ['g'])).rc === SA_AIS_OK) await pause(10)
+    const next = await evs_initialize()
+    assert.equal(next.rc, SA_AIS_OK)
+    assert.equal((await evs_join(next.handle!, ['g'])).rc, SA_AIS_OK)
+    for (const { handle } of [old, next]) assert.equal((await evs_finalize(handle!)).rc, SA_AIS_OK)
+  })
+})

@@ -1,0 +1,458 @@
+// Supervised processes: the decisions of the supervisor alone, then real processes, with a map and quorum of the test.
+import assert from 'node:assert/strict'
+import type { ChildProcess } from 'node:child_process'
+import { after, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import type { MapValue } from '../../../../src/engine/config/map.js'
+import { EventStream } from '../../../../src/library/core/event-stream.js'
+import type { QuorumTrackEvent } from '../../../../src/library/core/quorum.js'
+import { startNode } from '../../../../src/library/start.js'
+import { isSupervised, supervised } from '../../../../src/library/supervision/child.js'
+import { STORED_DATA_MAX, storedData } from '../../../../src/library/supervision/messages.js'
+import {
+  ProcessRecovery,
+  type RecoveryAction,
+  type RecoveryRules,
+} from '../../../../src/library/supervision/recovery.js'
+import { type SuperviseOptions, supervise, superviseAs } from '../../../../src/library/supervision/supervise.js'
+import { Child } from '../../../support/processes/child.js'
+import { freeUdpPort } from '../../../support/processes/free-port.js'
+
+const program = (name: string) => fileURLToPath(new URL(`../../../support/saforum/${name}.js`, import.meta.url))
+const SUPERVISED = program('supervised-process')
+
+const RULES: RecoveryRules = {
+  policy: 'restart',
+  needsQuorum: false,
+  intervalMs: 100,
+  startupMs: 1000,
+  graceMs: 50,
+  restarts: 2,
+  withinMs: 10_000,
+  watchesOnRequest: false,
+}
+
+/** Actions in words. */
+const told = (actions: readonly RecoveryAction[]) => actions.map(action => Object.values(action).join(' ')).join(', ')
+
+describe('data that a process stores', () => {
+  it('stay as they are when the program uses its buffer again', () => {
+    const buffer = Buffer.from('stored')
+    const data = storedData('data', buffer)
+    buffer.fill(0)
+    assert.equal(new TextDecoder().decode(data), 'stored')
+  })
+})
+
+describe('the recovery of a process', () => {
+  const begun = (rules: Partial<RecoveryRules> = {}) => {
+    const recovery = new ProcessRecovery({ ...RULES, ...rules })
+    return { recovery, first: told(recovery.begin(0)) }
+  }
+
+  it('warns a silent process, kills it, and starts another one', () => {
+    const { recovery, first } = begun()
+    assert.equal(first, 'start 1')
+    assert.equal(recovery.nextDeadline, 1000)
+    assert.equal(told(recovery.register(10)), 'state running, watch')
+    recovery.alive(60)
+    assert.equal(recovery.nextDeadline, 160)
+    assert.equal(told(recovery.expire(159)), '')
+    assert.equal(told(recovery.expire(160)), 'warn silence')
+    recovery.alive(170)
+    assert.equal(recovery.nextDeadline, 210, 'a late sign changes nothing')
+    assert.equal(told(recovery.expire(210)), 'kill')
+    assert.equal(told(recovery.exited(211)), 'state stopped, start 2 silence')
+  })
+
+  it('does not wait for ever for the first life sign', () => {
+    const { recovery } = begun()
+    assert.equal(told(recovery.expire(1000)), 'warn silence')
+  })
+
+  it('expects no signs where the interval is 0', () => {
+    const { recovery, first } = begun({ intervalMs: 0 })
+    assert.equal(first, 'start 1, state running')
+    assert.equal(told(recovery.register(5)), 'watch')
+    assert.equal(recovery.nextDeadline, Number.POSITIVE_INFINITY)
+    assert.equal(told(recovery.exited(6)), 'state stopped, start 2 exit, state running')
+  })
+
+  it('ends after a failure with the policy quit', () => {
+    const { recovery } = begun({ policy: 'quit' })
+    recovery.register(1)
+    assert.equal(told(recovery.exited(2)), 'state failed, end exit')
+    assert.equal(recovery.isOver, true)
+    assert.equal(told(recovery.stop(3)), '')
+  })
+
+  it('ends with a process that has said so', () => {
+    const { recovery } = begun()
+    recovery.register(1)
+    assert.equal(told(recovery.release()), 'state stopped')
+    assert.equal(told(recovery.expire(5000)), '')
+    assert.equal(told(recovery.exited(5001)), 'end finished')
+  })
+
+  it('ends after too many restarts in a short time, and only then', () => {
+    const { recovery } = begun()
+    for (const now of [0, 9000, 10_000, 19_500]) assert.match(told(recovery.exited(now)), /start/)
+    assert.equal(told(recovery.exited(19_999)), 'state failed, end restarts')
+  })
+
+  it('kills without a warning what has failed for good', () => {
+    const { recovery } = begun()
+    recovery.register(1)
+    assert.equal(told(recovery.fail()), 'state failed, kill')
+    assert.equal(told(recovery.stop(2)), '')
+    assert.equal(told(recovery.exited(3)), 'end failed')
+  })
+
+  it('starts nothing more when it is stopped, whatever was going on', () => {
+    const { recovery } = begun()
+    recovery.register(1)
+    recovery.expire(101)
+    assert.equal(told(recovery.stop(102)), '')
+    assert.equal(told(recovery.exited(103)), 'end stopped')
+    const waiting = begun({ needsQuorum: true })
+    assert.equal(told(waiting.recovery.stop(1)), 'end stopped')
+  })
+
+  it('waits for quorum before each start, and counts no restart for want of it', () => {
+    const { recovery, first } = begun({ needsQuorum: true, restarts: 0 })
+    assert.equal(first, 'state waiting for quorum')
+    assert.equal(told(recovery.quorum(true, 1)), 'start 1')
+    assert.equal(told(recovery.quorum(true, 2)), '')
+    recovery.register(3)
+    assert.equal(told(recovery.quorum(false, 4)), 'warn quorum')
+    assert.equal(told(recovery.quorum(true, 5)), '', 'it has been warned')
+    recovery.quorum(false, 6)
+    assert.equal(told(recovery.exited(7)), 'state stopped, state waiting for quorum')
+    assert.equal(told(recovery.quorum(true, 8)), 'start 2 quorum')
+  })
+
+  it('starts nothing more when nobody knows of quorum', () => {
+    const { recovery } = begun({ needsQuorum: true })
+    recovery.quorum(true, 1)
+    assert.equal(told(recovery.loseSight(2)), 'warn quorum')
+    assert.equal(told(recovery.exited(3)), 'state failed, end quorum')
+    assert.equal(told(begun({ needsQuorum: true }).recovery.loseSight(1)), 'state failed, end quorum')
+  })
+
+  it('leaves a process alone that has finished, also when nobody knows of quorum', () => {
+    const { recovery } = begun({ needsQuorum: true })
+    recovery.quorum(true, 1)
+    recovery.register(2)
+    recovery.release()
+    assert.equal(told(recovery.loseSight(3)), '')
+    assert.equal(told(recovery.exited(4)), 'end finished')
+    const late = begun({ needsQuorum: true, watchesOnRequest: true }).recovery
+    assert.equal(told(late.loseSight(1)), '')
+    assert.equal(told(late.register(2)), 'warn quorum', 'it wants to be watched, and cannot be')
+  })
+
+  it('as in C watches from when it is asked to, and makes that wait for quorum', () => {
+    const { recovery, first } = begun({ needsQuorum: true, watchesOnRequest: true })
+    assert.equal(first, 'start 1')
+    assert.equal(told(recovery.quorum(false, 1)), '')
+    assert.equal(told(recovery.register(2)), 'state waiting for quorum')
+    assert.equal(told(recovery.quorum(true, 3)), 'state running, watch')
+    assert.equal(told(recovery.exited(4)), 'state stopped, start 2 exit')
+    assert.equal(told(recovery.exited(5)), 'end finished', 'it has not asked')
+  })
+})
+
+/** Most of the time is that of programs that start. */
+const TOGETHER = { concurrency: 4 }
+
+describe('a supervised process', TOGETHER, () => {
+  const children: ChildProcess[] = []
+  const programs: Child[] = []
+
+  after(async () => {
+    for (const child of children) {
+      if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL')
+    }
+    for (const each of programs) await each.stop()
+  })
+
+  /** Intervals are long where no silence is wanted: the machine may be busy. */
+  const start = async (deeds: string, options: SuperviseOptions = {}) => {
+    const log: string[] = []
+    let wake = () => {}
+    const note = (line: string) => {
+      log.push(line)
+      wake()
+    }
+    const supervision = await supervise(SUPERVISED, [deeds], {
+      intervalMs: 8000,
+      onStart: child => {
+        children.push(child)
+        child.on('message', message => {
+          if (!('mark' in (message as object)))
+            note(
+              Object.entries(message as object)
+                .flat()
+                .join(' '),
+            )
+        })
+      },
+      onWarning: ({ instance, reason }) => note(`warning ${instance} ${reason}`),
+      onRestart: ({ instance, reason, code, signal }) => note(`restart ${instance} ${reason} ${code ?? signal}`),
+      ...options,
+    })
+    const until = async (line: string) => {
+      while (!log.includes(line)) {
+        await new Promise<void>(resolve => {
+          wake = resolve
+        })
+      }
+    }
+    return { supervision, log, until }
+  }
+
+  const fakeMap = () => {
+    const values = new Map<string, MapValue>()
+    const states: unknown[] = []
+    // With a number behind the process id if this program supervises several processes.
+    const name = (key: string) => key.replace(new RegExp(`^resources\\.process\\.${process.pid}(-\\d)?\\.`), '')
+    const cmap: NonNullable<SuperviseOptions['cmap']> = {
+      set: async (key, value) => {
+        values.set(name(key), value as MapValue)
+        if (key.endsWith('.state')) states.push(value.value)
+      },
+      delete: async key => {
+        values.delete(name(key))
+      },
+    }
+    return { values, states, cmap }
+  }
+
+  it('is started again after a crash, finds what it has stored, and ends when it has finished', async () => {
+    const { values, states, cmap } = fakeMap()
+    const { supervision, log, until } = await start('store,exit,finish', { data: 'a', cmap })
+    await until('restart 2 exit 4')
+    assert.deepEqual(values.get('recovery'), { type: 'str', value: 'restart' })
+    assert.deepEqual(values.get('poll_period'), { type: 'u64', value: 8000n })
+    const updated = values.get('last_updated')
+    assert.ok(updated?.type === 'u64' && updated.value > 0n && updated.value <= process.hrtime.bigint())
+    assert.deepEqual(await supervision.ended, { code: 7, signal: null, reason: 'finished', instance: 3 })
+    assert.deepEqual(log, [
+      'instance 1 data a',
+      'restart 2 exit 4',
+      'instance 2 data ax',
+      'restart 3 exit 3',
+      'instance 3 data ax',
+    ])
+    assert.equal(`${Buffer.from(supervision.data)}`, 'ax')
+    assert.equal(supervision.pid, undefined)
+    assert.deepEqual(states, ['stopped', 'running', 'stopped', 'running', 'stopped', 'running', 'stopped'])
+    assert.equal(values.size, 0, 'the keys are those of the C library, and go with the process')
+  })
+
+  it('is warned and killed when its event loop stands still', async () => {
+    const { supervision, log } = await start('hang,deaf', {
+      intervalMs: 400,
+      graceMs: 50,
+      restartLimit: { restarts: 1, withinMs: 60_000 },
+    })
+    const end = await supervision.ended
+    assert.deepEqual(end, { code: null, signal: 'SIGKILL', reason: 'restarts', instance: 2 })
+    assert.deepEqual(
+      log.filter(line => !line.startsWith('instance')),
+      ['warning 1 silence', 'restart 2 silence SIGTERM', 'warning 2 silence'],
+    )
+  })
+
+  it('is silent when its check says no', async () => {
+    const { supervision } = await start('unwell', { intervalMs: 200, policy: 'quit' })
+    assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGTERM', reason: 'silence', instance: 1 })
+  })
+
+  it('is watched as if options that are null were not there', async () => {
+    const { supervision } = await start('unwell', {
+      ...({ policy: null, intervalMs: null, graceMs: null, quorum: null, cmap: null } as never as SuperviseOptions),
+      restartLimit: { restarts: 0, withinMs: 1000 },
+    })
+    assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGTERM', reason: 'restarts', instance: 1 })
+  })
+
+  it('gives life signs if its check is null', async () => {
+    const { cmap } = fakeMap()
+    let updates = 0
+    const signs = new Promise<string>(resolve => {
+      const { set } = cmap
+      cmap.set = (key, value) => {
+        // The first ones are of the beginning.
+        if (key.endsWith('.last_updated') && ++updates === 4) resolve('alive')
+        return set(key, value)
+      }
+    })
+    const { supervision } = await start('unchecked', { cmap, intervalMs: 2000, policy: 'quit' })
+    assert.equal(await Promise.race([signs, supervision.ended.then(({ reason }) => reason)]), 'alive')
+    await supervision.stop()
+  })
+
+  it('may have an interval without end', async () => {
+    const { values, cmap } = fakeMap()
+    const { supervision } = await start('rest', { cmap, intervalMs: Number.POSITIVE_INFINITY })
+    assert.deepEqual(values.get('poll_period'), { type: 'u64', value: 0n })
+    await supervision.stop()
+  })
+
+  it('ends with the first failure with the policy quit, and its keys stay for the watchdog', async () => {
+    const { values, cmap } = fakeMap()
+    const { supervision } = await start('exit', { policy: 'quit', cmap })
+    assert.deepEqual(await supervision.ended, { code: 3, signal: null, reason: 'exit', instance: 1 })
+    assert.deepEqual(values.get('state'), { type: 'str', value: 'failed' })
+    assert.deepEqual(values.get('recovery'), { type: 'str', value: 'quit' })
+  })
+
+  it('is not started again when it has failed for good', async () => {
+    const { supervision } = await start('fail')
+    assert.deepEqual(await supervision.ended, { code: null, signal: 'SIGKILL', reason: 'failed', instance: 1 })
+  })
+
+  it('runs only while there is quorum, and not when nobody knows', async () => {
+    const stream = new EventStream<QuorumTrackEvent>('quorum', async () => {})
+    const tell = (quorate: boolean) =>
+      stream.push({ type: 'quorum', quorate, ring: { nodeId: 1, seq: 4 }, members: [1] })
+    const { supervision, log, until } = await start('rest,rest', { quorum: { track: async () => stream } })
+    assert.equal(supervision.pid, undefined)
+    tell(true)
+    await until('resting 1')
+    tell(false)
+    await until('warned 1')
+    tell(true)
+    await until('resting 2')
+    assert.ok(log.includes('restart 2 quorum 0'))
+    const error = new Error('the daemon has gone')
+    stream.end(error)
+    assert.deepEqual(await supervision.ended, { code: 0, signal: null, reason: 'quorum', instance: 2, error })
+  })
+
+  it('may stop waiting for quorum, under the names of C', async () => {
+    const stream = new EventStream<QuorumTrackEvent>('quorum', async () => {})
+    const options = { quorum: { track: async () => stream }, onStart: (child: ChildProcess) => children.push(child) }
+    const supervision = await superviseAs(program('sam-stop-process'), [], options, true)
+    assert.deepEqual(await supervision.ended, { code: 7, signal: null, reason: 'finished', instance: 1 })
+  })
+
+  it('has its keys in the map of a node, and says goodbye when it is stopped', async () => {
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }], port: await freeUdpPort() }
+    await using cluster = await startNode({ config, engine: 'dgram' })
+    const { cmap, quorum } = cluster
+    const { supervision, log, until } = await start('rest', { cmap, quorum })
+    await until('resting 1')
+    const keys = async () => {
+      const values: unknown[] = []
+      for await (const [, { value }] of cmap.entries('resources.process.')) values.push(value)
+      return values
+    }
+    assert.ok((await keys()).includes('running'))
+    assert.deepEqual(await supervision.stop(), { code: 0, signal: null, reason: 'stopped', instance: 1 })
+    assert.deepEqual(log.slice(-2), ['warning 1 stopped', 'warned 1'])
+    assert.deepEqual(await keys(), [])
+  })
+
+  it('gets the messages of its supervisor, and goes on while it listens', async () => {
+    const { supervision, log, until } = await start('listen')
+    const child = children.find(({ pid }) => pid === supervision.pid)!
+    child.send('early')
+    await until('heard early')
+    child.send('late')
+    await until('heard late')
+    assert.deepEqual(log, ['instance 1 data ', 'heard early', 'heard late'])
+    await supervision.stop()
+  })
+
+  it('is not stopped by a signal that does not exist, and can be stopped after that', async () => {
+    const { supervision, until } = await start('rest')
+    await until('resting 1')
+    await assert.rejects(async () => supervision.stop('SIGNOT' as 'SIGTERM'), /signal must be a signal/)
+    assert.equal((await supervision.stop()).reason, 'stopped')
+  })
+
+  it('is not started if the keys cannot be written', async () => {
+    const cmap = { set: () => Promise.reject(new Error('no access')), delete: async () => {} }
+    const onStart = () => assert.fail('it was started')
+    await assert.rejects(start('rest', { cmap, onStart }), /no access/)
+  })
+
+  const run = (name: string, ...args: string[]) => {
+    const child = new Child(process.execPath, [program(name), ...args])
+    programs.push(child)
+    return child
+  }
+
+  it('gives its exit code, and gets the signals, of a program that ends with it', async () => {
+    const finished = run('supervisor-process', 'finish')
+    const stopped = run('supervisor-process', 'rest')
+    await stopped.until(/resting/)
+    stopped.kill('SIGTERM')
+    assert.equal((await finished.ended).code, 7)
+    assert.equal((await stopped.ended).code, 0, 'it has said goodbye')
+  })
+
+  it('does not outlive its supervisor', async () => {
+    const supervisor = run('supervisor-process', 'rest')
+    await supervisor.until(/resting/)
+    const pid = Number(/pid (\d+)/.exec(supervisor.stdout)?.[1])
+    const late = setTimeout(() => process.kill(pid, 'SIGKILL'), 10_000)
+    supervisor.kill('SIGKILL')
+    // Both write to the same pipe, which closes when both have ended.
+    assert.ok((await supervisor.ended).afterMs < 10_000)
+    clearTimeout(late)
+  })
+
+  it('can finish and close when its supervisor has ended', async () => {
+    const supervisor = run('supervisor-process', 'close')
+    await supervisor.until(/resting/)
+    supervisor.kill('SIGKILL')
+    await supervisor.ended
+    assert.match(supervisor.stdout, /closed/)
+  })
+
+  it('is watched whatever the functions of its supervisor throw', async () => {
+    const uncaught = new Set<string>()
+    const listeners = process.listeners('uncaughtException')
+    process.removeAllListeners('uncaughtException')
+    process.on('uncaughtException', error => uncaught.add(error.message))
+    const fail = (what: string) => () => {
+      throw new Error(what)
+    }
+    let writes = 0
+    const cmap = {
+      // Those of the beginning must succeed.
+      set: async () => (++writes > 4 ? fail('write')() : undefined),
+      delete: async () => {},
+    }
+    try {
+      const supervision = await supervise(SUPERVISED, ['unwell'], {
+        intervalMs: 200,
+        policy: 'quit',
+        cmap,
+        onStart: fail('start'),
+        onWarning: fail('warning'),
+        onError: fail('error'),
+      })
+      assert.equal((await supervision.ended).reason, 'silence')
+      assert.deepEqual([...uncaught].sort(), ['error', 'start', 'warning'])
+    } finally {
+      process.removeAllListeners('uncaughtException')
+      for (const listener of listeners) process.on('uncaughtException', listener)
+    }
+  })
+
+  it('says clearly what is wrong', async () => {
+    await assert.rejects(supervise('/nowhere/to/be/found.js'), /there is no script \/nowhere/)
+    await assert.rejects(
+      supervise(SUPERVISED, [], { warnSignal: 'SIGNOT' as 'SIGTERM' }),
+      /warnSignal must be a signal/,
+    )
+    await assert.rejects(supervise(SUPERVISED, [], { data: new Uint8Array(STORED_DATA_MAX + 1) }), /data has/)
+    assert.equal(isSupervised(), false)
+    await assert.rejects(supervised({ manual: 'yes' as never }), /manual must be true or false/)
+    await assert.rejects(supervised(), /start it with supervise/)
+  })
+})

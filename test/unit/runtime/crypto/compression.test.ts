@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { PacketCompression } from '../../../../src/engine/knet/types.js'
+import { createCompression } from '../../../../src/runtime/crypto/compression.js'
+import { loadCapture } from '../../../support/captures/captures.js'
+
+const MODELS = ['zlib', 'lz4', 'lz4hc', 'lzo2', 'lzma', 'bzip2', 'zstd']
+const DATA_HEADER = 14
+const MODEL_AT = 8
+const FRAGMENTS_AT = 11
+/** The first bytes of a packet of totem. */
+const TOTEM = [0x70, 0xc0, 0x03]
+
+function create(model: string, level = 0, lines: string[] = []): PacketCompression {
+  const log = (severity: string, _: string, text: string) => lines.push(`${severity} ${text}`)
+  return createCompression({ model, level, threshold: 0, log })
+}
+
+/** Text with repetitions, as services send it. */
+function sample(length: number): Uint8Array {
+  const text = 'totem.interface.0.bindnetaddr\0nodelist.node.1.ring0_addr\0'
+  return Uint8Array.from({ length }, (_, i) => (text.charCodeAt(i % text.length) + (i >> 8)) & 0xff)
+}
+
+function compressed(by: PacketCompression, packet: Uint8Array): Uint8Array {
+  const length = by.compress(packet, 0, packet.length)
+  assert.ok(length > 0 && length < packet.length)
+  return by.result.slice(0, length)
+}
+
+/** Bytes that nothing can compress, the same in every run. */
+function noise(length: number, seed = 1): Uint8Array {
+  let state = seed
+  return Uint8Array.from({ length }, () => {
+    state = (Math.imul(state, 1103515245) + 12345) >>> 0
+    return state >>> 24
+  })
+}
+
+describe('compression of packets', () => {
+  it('reads what the C engine compressed, by every model', () => {
+    const reader = create('none')
+    const seen = new Set<number>()
+    for (const name of ['knet-zlib-2n', 'knet-compressed']) {
+      for (const { frame, payload } of loadCapture(name).datagrams) {
+        const id = payload[MODEL_AT]!
+        if (payload[1] !== 0 || id === 0 || payload[FRAGMENTS_AT] !== 1) continue
+        const length = reader.decompress(id, payload, DATA_HEADER, payload.length - DATA_HEADER)
+        assert.ok(length > payload.length - DATA_HEADER, `${name}, frame ${frame}, model ${id}`)
+        assert.deepEqual([...reader.result.subarray(0, 3)], TOTEM)
+        seen.add(id)
+      }
+    }
+    assert.deepEqual([...seen].sort(), [1, 2, 3, 4, 5, 6, 7])
+  })
+
+  for (const [i, model] of MODELS.entries()) {
+    const id = i + 1
+
+    it(`gives back what it took, up to the largest packet: ${model}`, () => {
+      const [writer, reader] = [create(model), create('none')]
+      assert.deepEqual(writer.outgoing, { id, threshold: 100 })
+      for (const length of [200, 1000, 65536]) {
+        const packet = sample(length)
+        const bytes = compressed(writer, packet)
+        assert.equal(reader.decompress(id, bytes, 0, bytes.length), length)
+        assert.deepEqual(reader.result.slice(0, length), packet)
+      }
+    })
+
+    it(`has nothing to give where a packet would not get shorter: ${model}`, () => {
+      const writer = create(model)
+      for (const length of [1, 101, 65536]) assert.equal(writer.compress(noise(length), 0, length), 0)
+    })
+
+    it(`does not let a few bytes become more than a packet may have: ${model}`, () => {
+      const writer = create(model)
+      const bytes = compressed(writer, new Uint8Array(65537))
+      assert.equal(create('none').decompress(id, bytes, 0, bytes.length), -2)
+    })
+
+    it(`survives bytes that were cut, changed or made up: ${model}`, () => {
+      const reader = create('none')
+      const bytes = compressed(create(model), sample(500))
+      for (let length = 0; length < bytes.length; length++) {
+        assert.ok(reader.decompress(id, bytes.slice(0, length), 0, length) <= 500)
+      }
+      for (let at = 0; at < bytes.length; at++) {
+        for (const change of [1, 0x80, 0xff]) {
+          const changed = bytes.slice()
+          changed[at]! ^= change
+          assert.ok(reader.decompress(id, changed, 0, changed.length) <= 65536)
+        }
+      }
+      for (let seed = 1; seed < 300; seed++) {
+        const made = noise(seed, seed)
+        assert.ok(reader.decompress(id, made, 0, made.length) <= 65536)
+      }
+    })
+  }
+
+  it('replaces a level that does not compress, and says so: 0 of zlib, which is the default of the configuration', () => {
+    const lines: string[] = []
+    assert.ok(create('zlib', 0, lines).outgoing)
+    assert.deepEqual(lines, [
+      'warning compress: Requested compression level (0) did not work, switching to default (-1)',
+    ])
+  })
+
+  it('has no outgoing model when none is configured, and does not know one that does not exist', () => {
+    const compression = create('none')
+    assert.equal(compression.outgoing, undefined)
+    assert.equal(compression.compress(sample(500), 0, 500), 0)
+    for (const id of [0, 8, 255]) assert.equal(compression.decompress(id, sample(500), 0, 500), -1)
+  })
+})

@@ -1,0 +1,167 @@
+// What the log says of nodes that stay apart because their nodelists differ, and of which it says nothing.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { LiveMap } from '../../../../src/engine/services/cmap/live-map.js'
+import { Absences, PATIENCE_MS } from '../../../../src/runtime/executive/absences.js'
+import type { ListedRefusal, MeasuredLink } from '../../../../src/runtime/executive/transport/transport.js'
+import type { MtuReport } from '../../../../src/runtime/observe/explain-mtu.js'
+
+const LATER = 4 * PATIENCE_MS
+
+/** Node 1 of three, alone. */
+class Scene {
+  readonly lines: string[] = []
+  readonly asked: number[] = []
+  members = [1]
+  refusals: Omit<ListedRefusal, 'last' | 'count'>[] = []
+  link: Partial<MeasuredLink> = { down: 'no-answer' }
+  /** Pings that every absent node sends between two looks. */
+  pings = 0
+  answering: readonly number[] = []
+  mtu: MtuReport = { key: 'totem.netmtu', adapts: false, paths: [] }
+  now = 0
+  readonly #absences: Absences
+
+  constructor() {
+    const map = new LiveMap()
+    for (const id of [1, 2, 3]) {
+      map.set(`nodelist.node.${id - 1}.nodeid`, { type: 'u32', value: id })
+      map.set(`nodelist.node.${id - 1}.name`, { type: 'str', value: `n${id}` })
+    }
+    let pings = 0
+    this.#absences = new Absences({
+      nodeId: 1,
+      map,
+      members: () => this.members,
+      mtu: () => this.mtu,
+      log: (level, subsystem, text) => this.lines.push(`${level} ${subsystem} ${text}`),
+      hostsWanted: hosts => this.asked.push(...hosts.map(({ nodeId }) => nodeId)),
+      transport: {
+        addressesOf: nodeId => [`10.0.0.${nodeId}`],
+        refusals: () => this.refusals.map(refusal => ({ ...refusal, count: 1, last: this.now })),
+        readings: () => {
+          pings += this.pings
+          const common = { link: 0, connected: false, pings, pongs: 0, loss: 0, latency: 0, mtu: 1446, shownLoss: 0 }
+          return [2, 3].map(nodeId => ({ ...common, nodeId, ...this.link }))
+        },
+      },
+    })
+  }
+
+  pass(ms: number): string[] {
+    for (const end = this.now + ms; this.now < end; this.now += 1000) {
+      const before = this.asked.length
+      this.#absences.work(this.now)
+      const answering = this.asked.slice(before).filter(nodeId => this.answering.includes(nodeId))
+      if (answering.length > 0) this.#absences.hostsAnswered(answering)
+    }
+    return this.lines.splice(0)
+  }
+}
+
+describe('nodes that stay apart', () => {
+  it('are named once where this node does not list them', () => {
+    const scene = new Scene()
+    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
+    assert.deepEqual(scene.pass(LATER), [
+      'warning TOTEM Node 9 at 10.0.0.9 sends packets, but is missing from the nodelist of this node: compare the nodelist on both nodes.',
+    ])
+    assert.deepEqual(scene.pass(LATER), [])
+  })
+
+  it('are named once where their hosts answer, but nothing comes from them', () => {
+    const scene = new Scene()
+    scene.answering = [3]
+    const lines = scene.pass(LATER)
+    assert.equal(lines.length, 1)
+    assert.match(lines[0]!, /^warning TOTEM Absence explained: Node 3 \(n3\) .*does not list this node/)
+    assert.deepEqual(scene.pass(LATER), [])
+  })
+
+  it('are named with both ids where the lists have different ones', () => {
+    const scene = new Scene()
+    scene.members = [1, 2]
+    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.3', nodeId: 7, listedAs: 3 }]
+    const [line = '', ...more] = scene.pass(LATER)
+    assert.match(line, /Node 3 \(n3\) calls itself node 7, which the nodelist of this node does not have/)
+    assert.deepEqual(more, [])
+  })
+
+  it('are named where they send, but reject what this node sends', () => {
+    const scene = new Scene()
+    scene.members = [1, 2]
+    scene.pings = 5
+    assert.match(scene.pass(LATER).join('\n'), /^warning .* Node 3 \(n3\) .*compare the nodelist on both nodes[^\n]*$/)
+  })
+
+  it('are named again after they were members', () => {
+    const scene = new Scene()
+    scene.members = [1, 2]
+    scene.refusals = [{ cause: 'address', from: '10.0.0.8', nodeId: 3, listedAs: undefined }]
+    assert.equal(scene.pass(LATER).length, 1)
+    scene.members = [1, 2, 3]
+    assert.deepEqual(scene.pass(LATER), [])
+    scene.members = [1, 2]
+    assert.equal(scene.pass(LATER).length, 1)
+  })
+})
+
+describe('no line is written', () => {
+  const cases: readonly [string, (scene: Scene) => void][] = [
+    ['about hosts that are down', () => {}],
+    ['about members', scene => Object.assign(scene, { members: [1, 2, 3], answering: [2, 3] })],
+    [
+      'about hosts on which no daemon runs',
+      scene => Object.assign(scene, { link: { down: 'unreachable' }, answering: [2, 3] }),
+    ],
+  ]
+  for (const [name, arrange] of cases)
+    it(name, () => {
+      const scene = new Scene()
+      arrange(scene)
+      assert.deepEqual(scene.pass(LATER), [])
+    })
+
+  it('about former members that send nothing: their departure has been explained', () => {
+    const scene = new Scene()
+    scene.members = [1, 2, 3]
+    scene.pass(10_000)
+    scene.members = [1]
+    scene.answering = [2, 3]
+    assert.deepEqual(scene.pass(LATER), [])
+  })
+
+  it('about nodes that find each other in time, or a packet that came late', () => {
+    const scene = new Scene()
+    scene.refusals = [{ cause: 'unknown node', from: '10.0.0.9', nodeId: 9, listedAs: undefined }]
+    scene.answering = [2, 3]
+    assert.deepEqual(scene.pass(PATIENCE_MS - 5000), [])
+    scene.refusals = []
+    scene.members = [1, 2, 3]
+    assert.deepEqual(scene.pass(LATER), [])
+  })
+
+  it('for every forged sender', () => {
+    const scene = new Scene()
+    scene.members = [1, 2, 3]
+    scene.refusals = Array.from({ length: 90 }, (_, i) => ({
+      cause: 'unknown node',
+      from: `10.1.0.${i}`,
+      nodeId: 100 + i,
+      listedAs: undefined,
+    }))
+    assert.equal(scene.pass(LATER).length, 16)
+  })
+})
+
+describe('nodes behind a network that drops large packets', () => {
+  it('are never said to send nothing', () => {
+    const scene = new Scene()
+    scene.answering = [2, 3]
+    scene.mtu = { ...scene.mtu, stall: 'recent', paths: [{ nodeId: 3, address: '10.0.0.3', mtu: 1280 }] }
+    assert.deepEqual(scene.pass(LATER), [
+      'warning TOTEM Absence explained: Node 3 (n3) is reached by small packets, but not by large ones: the path MTU is 1280 bytes; see totem.netmtu.',
+    ])
+  })
+})

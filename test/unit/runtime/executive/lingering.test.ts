@@ -1,0 +1,75 @@
+// The token waits for a program that has just had its answer, as long as that is worth it.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Lingering } from '../../../../src/runtime/executive/lingering.js'
+
+/** Each visit of the token brings an answer. */
+class Visits {
+  now = 0
+  performed = 0
+  /** How often a visit brings a second answer, to a request that leaves at once. */
+  seconds = 0
+  /** How long the program takes to ask again; Infinity if it does not. */
+  answerMs = 0.05
+  #asked = 0
+  readonly #lingering = new Lingering({
+    haveAnswers: () => true,
+    haveRequests: () => this.now >= this.#asked,
+    performRequests: () => {
+      this.performed++
+      if (this.seconds === 0) return false
+      this.seconds--
+      this.#asked = this.now + this.answerMs
+      return true
+    },
+    clock: () => {
+      this.now += 0.01
+      return this.now
+    },
+    cores: 2,
+  })
+
+  /** How long the token waits, in each of so many visits. */
+  come(count: number): readonly number[] {
+    return Array.from({ length: count }, () => {
+      const began = this.now
+      this.#asked = began + this.answerMs
+      this.#lingering.tokenCame()
+      return Math.round((this.now - began) * 100) / 100
+    })
+  }
+}
+
+describe('a token on a machine with several cores', () => {
+  it('takes along what a program asks after an answer', () => {
+    const visits = new Visits()
+    for (const ms of visits.come(10)) assert.ok(ms >= 0.05 && ms < 0.1)
+    assert.equal(visits.performed, 10)
+  })
+
+  it('takes along two requests of a program that had its answer at once, and no third', () => {
+    const visits = new Visits()
+    visits.seconds = 5
+    for (const ms of visits.come(2)) assert.ok(ms >= 0.1 && ms < 0.2, `${ms}`)
+    assert.equal(visits.performed, 4)
+  })
+
+  it('waits less and less often for one that does not ask', () => {
+    const visits = new Visits()
+    visits.answerMs = Number.POSITIVE_INFINITY
+    const waits = visits.come(1000).filter(ms => ms > 0)
+    assert.ok(waits.every(ms => ms < 0.25))
+    assert.ok(waits.length < 12, `${waits.length}`)
+  })
+
+  it('goes on waiting if that is mostly worth it', () => {
+    const visits = new Visits()
+    visits.come(20)
+    visits.answerMs = Number.POSITIVE_INFINITY
+    visits.come(2)
+    visits.answerMs = 0.05
+    visits.come(10)
+    assert.equal(visits.performed, 30)
+  })
+})

@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { Errno } from '../../../../../src/base/sys/errno.js'
+import { ErrorQueue } from '../../../../../src/base/sys/error-queue.js'
+import { SOCKADDR_SIZE } from '../../../../../src/base/sys/sockaddr.js'
+import type { KnetEndpointApi } from '../../../../../src/engine/knet/types.js'
+import { KnetErrors } from '../../../../../src/runtime/executive/transport/knet-errors.js'
+import { KNET_PATHS_MAX, KnetPaths } from '../../../../../src/runtime/net/knet-paths.js'
+
+/** What the endpoint is told when the socket reports this error of a datagram on its one path. */
+function told(t: TestContext, errno: number, mtu: number, fromTarget: boolean): string[] {
+  const paths = new KnetPaths(new Uint8Array(KNET_PATHS_MAX * SOCKADDR_SIZE))
+  paths.arrange([{ nodeId: 2, addresses: ['10.0.0.2'] }], [{ address: '10.0.0.1', port: 5405, scope: 0 }])
+  let left = 1
+  t.mock.method(ErrorQueue.prototype, 'next', function (this: ErrorQueue) {
+    this.destination.bytes.set(paths.sockaddrs.subarray(0, SOCKADDR_SIZE))
+    Object.assign(this, { errno, mtu, local: false, fromTarget })
+    return left-- > 0
+  })
+  const errors = new KnetErrors(paths, () => [0])
+  assert.equal(errors.take(3), true)
+  const lines: string[] = []
+  const endpoint: Pick<KnetEndpointApi, 'pathRefused' | 'pathShrunk'> = {
+    pathRefused: (_now, path, why) => lines.push(`path ${path} ${why}`),
+    pathShrunk: (_now, path, size) => lines.push(`path ${path} carries ${size}`),
+  }
+  errors.tell(0, endpoint as KnetEndpointApi)
+  return lines
+}
+
+describe('what a router or a host answers to a datagram', () => {
+  for (const [what, errno, mtu, fromTarget, expected] of [
+    ['nobody listens', Errno.ECONNREFUSED, 0, true, ['path 0 unreachable']],
+    ['a router refuses', Errno.ECONNREFUSED, 0, false, ['path 0 no-route']],
+    ['no route', Errno.EHOSTUNREACH, 0, false, ['path 0 no-route']],
+    ['too large, and what would pass', Errno.EMSGSIZE, 1300, false, ['path 0 carries 1300']],
+    ['too large, and no more', Errno.EMSGSIZE, 0, false, []],
+  ] as const) {
+    it(`reaches the endpoint as it was meant: ${what}`, t => {
+      assert.deepEqual(told(t, errno, mtu, fromTarget), expected)
+    })
+  }
+})

@@ -1,0 +1,340 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { explainAbsence, type JoiningFacts } from '../../../../src/runtime/observe/explain-joining.js'
+import { explainLinks, type MemberLinks } from '../../../../src/runtime/observe/explain-links.js'
+import {
+  explainQuorum,
+  type QuorumFacts,
+  quorumData,
+  type VoteFacts,
+} from '../../../../src/runtime/observe/explain-quorum.js'
+import { explainTimers, type TimerFacts, timerData } from '../../../../src/runtime/observe/explain-timers.js'
+
+const node = (nodeId: number, present: boolean, votes = 1) => ({ nodeId, name: `n${nodeId}`, present, votes })
+
+const NO_FEATURES = {
+  twoNode: false,
+  waitForAll: false,
+  lastManStanding: false,
+  autoTieBreaker: false,
+  allowDownscale: false,
+}
+
+const DEVICE = { name: '', usable: true, registered: false, alive: false, castsVote: false, votes: 1 }
+
+function quorum(total: number, more: Partial<VoteFacts> = {}): QuorumFacts {
+  const votes = { expected: 5, total, needed: 3, features: NO_FEATURES, waiting: false, deciding: [], ...more }
+  return {
+    provider: 'corosync_votequorum',
+    quorate: total >= 3,
+    votes,
+    nodes: [1, 2, 3, 4, 5].map(nodeId => node(nodeId, nodeId <= total)),
+  }
+}
+
+describe('quorum', () => {
+  it('is explained by votes, and by how many may be lost', () => {
+    const { summary, details } = explainQuorum(quorum(4))
+    assert.equal(summary, 'This part is quorate: 4 of 5 expected votes are here, 3 are needed.')
+    assert.ok(details.includes('1 more vote may be lost without losing quorum'))
+  })
+
+  it('that is missing says whom to start', () => {
+    const { summary, details } = explainQuorum(quorum(2))
+    assert.match(summary, /^This part is not quorate/)
+    assert.ok(details.includes('start or reconnect node 3 (n3), node 4 (n4), node 5 (n5)'))
+  })
+
+  it('is not to be had by fewer expected votes while the others may be alive', () => {
+    const facts = quorum(2)
+    const advice = (alive: boolean) =>
+      explainQuorum({ ...facts, nodes: facts.nodes.map(each => ({ ...each, alive: alive && each.nodeId === 4 })) })
+        .details.filter(line => /expected votes/.test(line))
+        .join()
+    assert.match(advice(true), /^do not lower the expected votes: node 4 \(n4\) or its host answers/)
+    assert.match(advice(false), /^only if the absent nodes are off.* corosync-quorumtool -e 2/)
+  })
+
+  it('that waits for all says so', () => {
+    const facts = quorum(4, { features: { ...NO_FEATURES, waitForAll: true }, waiting: true })
+    const { summary, details } = explainQuorum({ ...facts, quorate: false })
+    assert.match(summary, /4 of 5 expected votes are here, and wait_for_all needs all of them\.$/)
+    assert.deepEqual(details.slice(0, 3), [
+      '1 more vote is needed',
+      'wait_for_all: fewer are enough if one of the nodes is already quorate',
+      'start or reconnect node 5 (n5)',
+    ])
+  })
+
+  it('names a device that does not vote, whether its vote is needed or not', () => {
+    const device = { ...DEVICE, name: 'arbiter', registered: true }
+    for (const total of [2, 4]) {
+      const { details } = explainQuorum(quorum(total, { device }))
+      assert.ok(details.includes('the quorum device arbiter (1 votes) does not answer'))
+    }
+  })
+
+  it('names a device whose daemon is not connected, and what can supply its votes', () => {
+    const lines = (votes: number) => explainQuorum(quorum(2, { device: { ...DEVICE, votes } })).details.join('\n')
+    assert.match(
+      lines(1),
+      /1 expected vote belongs to the quorum device, .* not connected to this node: .*corosync-qdevice can/,
+    )
+    assert.match(lines(2), /2 expected votes belong to the quorum device, .* can supply them/)
+    const off = explainQuorum(quorum(2, { device: { ...DEVICE, usable: false } })).details.join('\n')
+    assert.match(off, /the quorum device is disabled/)
+    assert.doesNotMatch(off, /corosync-qdevice/)
+  })
+
+  it('is data for programs, too', () => {
+    const { provider, quorate, expected, total, needed, features, nodes, device } = quorumData(
+      quorum(4, { device: DEVICE }),
+    ) as QuorumFacts & VoteFacts
+    assert.deepEqual([provider, quorate, expected, total, needed], ['corosync_votequorum', true, 5, 4, 3])
+    assert.deepEqual([features, device], [NO_FEATURES, DEVICE])
+    assert.deepEqual(nodes[4], { nodeId: 5, name: 'n5', present: false, votes: 1 })
+  })
+
+  it('is no matter without a provider', () => {
+    assert.match(explainQuorum({ provider: '', quorate: true, nodes: [] }).summary, /no quorum provider/)
+  })
+})
+
+describe('quorum with a tie-breaker', () => {
+  const part = (
+    here: readonly number[],
+    { quorate, expected = 4, ...more }: Partial<VoteFacts> & { readonly quorate: boolean },
+  ) => {
+    const features = { ...NO_FEATURES, autoTieBreaker: true }
+    const needed = Math.floor(expected / 2) + 1
+    const votes = { expected, total: here.length, needed, features, waiting: false, deciding: [1], ...more }
+    const nodes = Array.from({ length: expected }, (_, i) => node(i + 1, here.includes(i + 1)))
+    const { summary, details } = explainQuorum({ provider: 'corosync_votequorum', quorate, votes, nodes })
+    return [summary, ...details].join('\n')
+  }
+
+  it('may go down to half, with the node that decides', () => {
+    const whole = part([1, 2, 3, 4], { quorate: true })
+    assert.match(whole, /^1 more vote may be lost in any case$/m)
+    assert.match(
+      whole,
+      /half of the expected votes \(2\) is enough with node 1 \(n1\), unless 3 or more nodes leave at once/,
+    )
+    const pair = part([1, 2], { quorate: true, expected: 2 })
+    assert.match(pair, /^no vote may be lost, unless this part keeps the tie-breaker$/m)
+  })
+
+  it('is due to that node where half is here', () => {
+    const half = part([1, 2], { quorate: true })
+    assert.match(half, /^This part is quorate: 2 of 4 .* here, and this part has the tie-breaker: node 1 \(n1\)\.$/m)
+    assert.match(half, /^no vote may be lost: losing one more ends quorum$/m)
+    assert.doesNotMatch(half, /are needed/)
+  })
+
+  it('is missed by the half without that node', () => {
+    const half = part([3, 4], { quorate: false })
+    assert.match(half, /half of the expected votes \(2\) is here, but enough only with node 1 \(n1\)$/m)
+    const listed = part([3, 4], { quorate: false, deciding: [2, 3] })
+    assert.match(listed, /is here, but enough only with node 2 \(n2\)$/m)
+  })
+
+  it('takes less than a majority together with that node', () => {
+    assert.match(part([4], { quorate: false }), /half of the expected votes \(2\) is enough with node 1 \(n1\)$/m)
+    assert.match(part([4], { quorate: false, deciding: [] }), /has no effect until this node has been in a majority/)
+  })
+
+  it('is lost when too many go at once', () => {
+    const alone = part([1], { quorate: false, expected: 3 })
+    assert.match(alone, /\(1\) is here with node 1 \(n1\), but too many nodes left at once/)
+  })
+
+  it('takes all votes while all are waited for', () => {
+    assert.doesNotMatch(part([3, 4], { quorate: false, waiting: true }), /auto_tie_breaker/)
+  })
+
+  it('has no half of one vote', () => {
+    assert.doesNotMatch(part([1], { quorate: true, expected: 1 }), /tie.breaker/)
+  })
+})
+
+describe('timers', () => {
+  const facts: TimerFacts = {
+    effective: { token: 3650, consensus: 4380, join: 50 },
+    given: { join: 50 },
+    file: { join: 50 },
+    nodes: 3,
+    rotationMs: 1,
+    latencyMs: 0.2,
+    standstillMs: 0,
+  }
+
+  it('say which failures do not wait for them', () => {
+    const refusing = explainTimers({
+      ...facts,
+      removesEarly: { deadDaemons: true, silentHosts: false, refusingHosts: true },
+    })
+    assert.match(refusing.details.join('\n'), /firewall rejects packets is removed .* may keep its quorum for 8030 ms/)
+    const lines = (deadDaemons: boolean, silentHosts: boolean) =>
+      explainTimers({ ...facts, removesEarly: { deadDaemons, silentHosts } }).details.join('\n')
+    assert.match(lines(true, false), /a dead daemon does not wait/)
+    assert.match(lines(false, true), /may believe in its quorum for 8030 ms/)
+    assert.doesNotMatch(lines(false, false), /totem\.remove_/)
+  })
+
+  it('say where they come from, and when a dead node is noticed', () => {
+    const { summary, details } = explainTimers(facts)
+    assert.equal(summary, 'A dead node is detected after 3650 ms, and the others continue after 8030 ms.')
+    assert.match(details.join('\n'), /join +50 ms +set in the file/)
+    assert.ok(details.includes('advice: none, the timers fit the measurements'))
+  })
+
+  it('that are set at run time are not said to come from the file', () => {
+    const origin = (given: number | undefined, file: TimerFacts['file'], token = (given ?? 3000) + 650) =>
+      explainTimers({
+        ...facts,
+        effective: { token },
+        given: given === undefined ? {} : { token: given },
+        file,
+      }).details[0]?.replace(/^token +\d+ ms +/, '')
+    assert.equal(origin(1000, { token: 1000 }), '1000 set in the file, plus token_coefficient for 3 nodes')
+    const lost = 'lost at the next reload or restart'
+    assert.equal(
+      origin(2000, { token: 1000 }),
+      `2000 set at run time, plus token_coefficient for 3 nodes; ${lost} (the file had 1000)`,
+    )
+    assert.equal(origin(2000, {}), `2000 set at run time, plus token_coefficient for 3 nodes; ${lost}`)
+    assert.match(origin(undefined, { token: 1000 }) ?? '', /^totem\.token \(3000\).*; lost .* \(the file had 1000\)$/)
+    assert.equal(origin(2000, undefined), '2000 set, plus token_coefficient for 3 nodes')
+    assert.match(origin(5, { token: 1000 }, 1650) ?? '', /^5 set at run time, but not in use: see the log; lost/)
+  })
+
+  it('have the defaults of the wire', () => {
+    const token = (wire: string | undefined) => explainTimers({ ...facts, given: {}, file: {}, wire }).details[0]
+    assert.match(token(undefined) ?? '', /totem\.token \(3000\) \+ totem\.token_coefficient/)
+    assert.match(token('2.4') ?? '', /totem\.token \(1000\) \+ totem\.token_coefficient/)
+    assert.match(token('1.4') ?? '', / ms +default$/)
+    const given = { token: 1000 }
+    const old = explainTimers({ ...facts, effective: given, given, file: given, wire: '1.4' })
+    assert.match(old.details[0] ?? '', / ms +set in the file$/)
+  })
+
+  it('are data for programs, too', () => {
+    const { values, rotationMs } = JSON.parse(JSON.stringify(timerData({ ...facts, given: { join: 50, token: 3000 } })))
+    assert.equal(rotationMs, 1)
+    assert.deepEqual(values, [
+      { name: 'token', effectiveMs: 3650, source: 'run time', configuredMs: 3000 },
+      { name: 'consensus', effectiveMs: 4380, source: 'derived' },
+      { name: 'join', effectiveMs: 50, source: 'file', configuredMs: 50, fileMs: 50 },
+    ])
+  })
+
+  it('that are short for what is measured come with advice', () => {
+    assert.match(explainTimers({ ...facts, rotationMs: 400 }).details.join('\n'), /token: 8000/)
+    assert.match(explainTimers({ ...facts, standstillMs: 3000 }).details.join('\n'), /paused for 3000 ms.* token: 6000/)
+  })
+
+  it('are not to be as long as a host that was asleep', () => {
+    const advice = explainTimers({ ...facts, standstillMs: 3_600_000 }).details.at(-1)
+    assert.equal(advice, 'advice: this host was paused for 3600000 ms; find out why')
+  })
+})
+
+describe('a node that does not join', () => {
+  const link = { link: 0, connected: false, mtu: 1446, pingsSent: 4, pongs: 0, pingsHeard: 0 }
+  const facts: JoiningFacts = {
+    nodeId: 3,
+    name: '',
+    addresses: ['10.0.0.3'],
+    links: [link],
+    refusals: [],
+    transport: 'knet',
+    hostAnswers: true,
+  }
+  const refused = (cause: JoiningFacts['refusals'][number]['cause']) => ({
+    ...facts,
+    refusals: [{ cause, from: '10.0.0.3', listedAs: 3, count: 9, last: 0 }],
+  })
+  const cases: readonly [string, JoiningFacts, RegExp][] = [
+    ['has another key', refused('key'), /another key/],
+    ['has the id of this node', refused('own id'), /nodeid as this node/],
+    ['speaks another protocol', refused('version'), /another protocol.*totem\.wire/],
+    [
+      'sends from elsewhere',
+      { ...facts, refusals: [{ cause: 'address', from: '10.0.0.9', nodeId: 3, count: 9, last: 0 }] },
+      /an address that is not in the nodelist/,
+    ],
+    [
+      'has the id of another',
+      { ...facts, refusals: [{ cause: 'address', from: '10.0.0.3', listedAs: 3, nodeId: 2, count: 9, last: 0 }] },
+      /claims to be node 2/,
+    ],
+    [
+      'does not seal, though some of its packets look sealed',
+      {
+        ...facts,
+        refusals: (['key', 'unsealed'] as const).map(cause => ({
+          cause,
+          from: '10.0.0.3',
+          listedAs: 3,
+          count: 9,
+          last: 0,
+        })),
+      },
+      /does not encrypt its packets/,
+    ],
+    ['is not listed here', refused('unknown node'), /is missing from the nodelist of this node/],
+    ['is listed by name', { ...refused('key'), addresses: ['n3'] }, /another key/],
+    [
+      'is not to blame for another that uses its id',
+      { ...facts, refusals: [{ cause: 'address', from: '10.0.0.2', listedAs: 2, nodeId: 3, count: 9, last: 0 }] },
+      /its daemon is not running/,
+    ],
+    ['does not hear this one', { ...facts, links: [{ ...link, pingsHeard: 3 }] }, /receives none from this node/],
+    [
+      'answers, but its ring does not',
+      { ...facts, links: [{ ...link, connected: true }] },
+      /does not take part in forming the ring/,
+    ],
+    [
+      'is held for failed by another',
+      { ...facts, links: [{ ...link, connected: true }], departure: 'refused', refusedBy: 2 },
+      /declared failed by node 2/,
+    ],
+    ['has left in order', { ...facts, departure: 'left' }, /left cleanly, and has sent nothing since\.$/],
+    ['does not run', facts, /its host answers: its daemon is not running/],
+    ['has no host', { ...facts, hostAnswers: false }, /its host does not answer/],
+  ]
+  for (const [name, given, expected] of cases) {
+    it(name, () => assert.match(explainAbsence(given).summary, expected))
+  }
+})
+
+describe('links to members', () => {
+  const nodes = (...states: readonly (readonly [connected: boolean, loss: number])[][]): MemberLinks[] =>
+    states.map((links, i) => ({
+      nodeId: i + 2,
+      name: '',
+      links: links.map(([connected, loss], link) => ({ link, connected, loss })),
+    }))
+  const [up, down] = [[true, 0] as const, [false, 1000] as const]
+
+  it('are no matter while they work', () => {
+    assert.equal(explainLinks(nodes([up, up], [up, up])), undefined)
+    assert.equal(explainLinks(nodes([], [])), undefined)
+  })
+
+  it('that are down are named, and that of this host where it is the same to everybody', () => {
+    const one = explainLinks(nodes([up, up], [up, down]))
+    assert.deepEqual(one?.details, ['link 1 to node 3 is down'])
+    const all = explainLinks(nodes([up, down], [up, down]))
+    assert.match(all?.details.join() ?? '', /^link 1 is down to every node: check this host's interface/)
+  })
+
+  it('that lose packets are named', () => {
+    const lossy = explainLinks(nodes([up, [true, 120]], [up, up]))
+    assert.deepEqual(lossy, {
+      summary: 'The network loses packets.',
+      details: ['link 1 to node 2 loses 12 % of pings'],
+    })
+  })
+})

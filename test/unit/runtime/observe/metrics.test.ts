@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { metricsText } from '../../../../src/runtime/observe/metrics.js'
+import type { NodeSnapshot } from '../../../../src/runtime/observe/snapshot.js'
+import { SNAPSHOT } from '../../../support/tools/snapshot.js'
+
+const FACTS = { residentBytes: 0, loopDelayP99: 0, stalls: 0, changes: new Map(), startedAt: 0 }
+
+describe('rings, as the exporter for clusters counts them', () => {
+  const rings = (node: NodeSnapshot) =>
+    metricsText(node, FACTS, 'text')
+      .split('\n')
+      .filter(line => line.startsWith('ha_cluster_corosync_ring'))
+  const cut = (...links: string[]): NodeSnapshot => ({
+    ...SNAPSHOT,
+    members: [1, 2, 4],
+    links: [2, 3, 4].flatMap(nodeId =>
+      [0, 1].map(link => ({ ...SNAPSHOT.links[0]!, nodeId, link, connected: !links.includes(`${nodeId}/${link}`) })),
+    ),
+  })
+
+  it('are not faulty because a node is switched off', () => {
+    assert.deepEqual(rings(cut('3/0', '3/1')), [
+      'ha_cluster_corosync_ring_errors 0',
+      'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="0",address="10.0.0.1"} 1',
+      'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="1",address="10.0.1.1"} 1',
+    ])
+  })
+
+  it('are faulty once, however many members they do not reach', () => {
+    assert.deepEqual(rings(cut('2/1', '3/0', '4/1')), [
+      'ha_cluster_corosync_ring_errors 1',
+      'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="0",address="10.0.0.1"} 1',
+      'ha_cluster_corosync_rings{ring_id="1",node_id="1",number="1",address="10.0.1.1"} 0',
+    ])
+  })
+})
