@@ -9,8 +9,8 @@ export type { MapType, MapValue } from './engine/config/map.js'
 export type { Availability, AvailabilityOptions } from './library/availability/api.js'
 export type { ModelDescription } from './library/availability/manager/describe-model.js'
 export type { AmfOverview } from './library/availability/manager/overview.js'
-export type { Cluster, ClusterEvents, ProcessGroups } from './library/cluster.js'
-export { type ConnectOptions, connect } from './library/connect.js'
+export type { Cluster } from './library/cluster.js'
+export { connect } from './library/connect.js'
 export type {
   EventChannel,
   PublishOptions,
@@ -66,6 +66,7 @@ export type {
   UncertainEvent,
 } from './library/core/events.js'
 export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './library/core/group.js'
+export type { ClusterEvents, ProcessGroups } from './library/core/handle.js'
 export type {
   Quorum,
   QuorumDecision,
@@ -74,6 +75,7 @@ export type {
   QuorumTrackOptions,
   RingId,
 } from './library/core/quorum.js'
+export type { ByteOptions, JsonOptions } from './library/core/values.js'
 export type {
   ExpectedVotesChange,
   QuorumDevice,
@@ -95,6 +97,7 @@ export {
   managedComponent,
   type QuiescedWork,
 } from './library/managed-component.js'
+export type { ConnectOptions } from './library/remote/connect.js'
 export type { ReplicaObstacle } from './library/replication/machine/blocking-reason.js'
 export type { AppliedCommand } from './library/replication/machine/history.js'
 export type {
@@ -106,7 +109,6 @@ export type {
 } from './library/replication/machine/types.js'
 export { type AnyReplica, type Replica, type ReplicaOptions, replicate } from './library/replication/replicate.js'
 export { type Witness, type WitnessOptions, witness } from './library/replication/witness.js'
-export type { ByteOptions, JsonOptions } from './library/services.js'
 export { ConfigurationError, type StartOptions, startNode } from './library/start.js'
 export { isSupervised, type Supervised, type SupervisedOptions, supervised } from './library/supervision/child.js'
 export {

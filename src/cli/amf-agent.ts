@@ -65,7 +65,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 /** Waits until the cluster has applications for this node. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
   const service = amfServiceOf(cluster)
-  service.host()
+  service.replica.keepRunning()
   const file = amfFilePath({ read: path => readFileSync(path), environment: process.env })
   const own = readModel(file, say)
   if (own === undefined) while (service.manager.state === undefined) await wait()

@@ -5,11 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
-import { hostSocketOf, keepHostSocket } from '../library/coordination/backend/service-backend.js'
-import { usedService } from '../library/coordination/backend/service-replica.js'
+import type { AnyServiceReplica } from '../library/coordination/backend/service-replica.js'
 import { SharingHost } from '../library/coordination/server.js'
 import { nodesInWords } from '../library/core/members.js'
-import { Applications } from '../library/services.js'
+import { EAGER_SERVICES, keepReplica, usedServices } from '../library/services.js'
 import { getopt } from './getopt.js'
 import { doubtLines, onlyNamed, overviewLines } from './services/lines.js'
 import { overviewOf } from './services/overview.js'
@@ -20,7 +19,6 @@ const PROGRAM = 'corosync-services'
 const SERVE = 'serve'
 /** Root and its group. */
 const SOCKET_MODE = '660'
-const USUAL_SERVICES = ['locks', 'maps', 'queues', 'events']
 /** How often the host looks for services that other nodes have begun to use, and tells the daemon what there is. */
 const LOOK_MS = 2000
 
@@ -76,18 +74,20 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
 }
 
 async function serve(cluster: Cluster, chosen: string | undefined, mode: number, terminal: Terminal): Promise<void> {
-  const path = chosen ?? hostSocketOf(cluster)
+  const path = chosen ?? cluster.context.serverSocket
   if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
-  // This program is the host, and has none itself.
-  keepHostSocket(cluster, undefined)
-  const applications = new Applications(cluster)
+  // This process is the server, so it holds the replicas itself.
+  cluster.context.serverSocket = undefined
+  const replicas = new Map<string, AnyServiceReplica>()
+  const replicaOf = async (service: string): Promise<AnyServiceReplica | undefined> => {
+    const replica = await keepReplica(cluster, service)
+    if (replica !== undefined) replicas.set(service, replica)
+    return replica
+  }
   const host = new SharingHost({
     path,
     mode,
-    replicaOf: async service => {
-      await applications.host(service)
-      return usedService(cluster, service)
-    },
+    replicaOf,
     log: line => terminal.err(`${PROGRAM}: ${line}`),
   })
   const stopped = new AbortController()
@@ -101,14 +101,11 @@ async function serve(cluster: Cluster, chosen: string | undefined, mode: number,
     throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)
   })
   terminal.out(`serves programs at ${path}`)
-  // The first start of a service needs all nodes, so these begin before anybody asks.
-  for (const service of USUAL_SERVICES) await applications.host(service)
+  for (const service of EAGER_SERVICES) await replicaOf(service)
   while (!stopped.signal.aborted) {
-    for (const group of await cluster.cpg.groups().catch(() => [])) {
-      if (group.startsWith(SHARED_GROUP_PREFIX)) await applications.host(group.slice(SHARED_GROUP_PREFIX.length))
-    }
+    for (const service of await usedServices(cluster).catch(() => [])) await replicaOf(service)
     // Metrics are no reason to end.
-    await tellSharedCounts(cluster).catch(() => {})
+    await tellSharedCounts(cluster, replicas).catch(() => {})
     await pause(LOOK_MS, undefined, { signal: stopped.signal }).catch(() => {})
   }
   await host.close()
@@ -133,7 +130,7 @@ async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
 }
 
 async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<void> {
-  const overview = onlyNamed(await overviewOf(cluster, new Applications(cluster)), name)
+  const overview = onlyNamed(await overviewOf(cluster), name)
   if (json) terminal.out(JSON.stringify({ schema: 'corosync-services/1', ...overview }, null, 2))
   else for (const line of overviewLines(overview, name)) terminal.out(line)
   const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${line}`)

@@ -5,7 +5,6 @@ import { CsError } from '../base/cs-errors.js'
 import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'
 import { Cluster } from './cluster.js'
 import { connect } from './connect.js'
-import { keepHostSocket } from './coordination/backend/service-backend.js'
 import type { EngineLink, EngineListener } from './core/engine-connection.js'
 import { ClusterError } from './core/errors.js'
 
@@ -13,7 +12,7 @@ export async function clusterOfComponent(): Promise<Cluster> {
   const [, nodeId, path] = /^(\d+) (.+)$/.exec(process.env[NODE_VARIABLE] ?? '') ?? []
   if (path === undefined) return connect()
   const cluster = new Cluster(listener => new AgentLink(Number(nodeId), listener))
-  keepHostSocket(cluster, path)
+  cluster.context.serverSocket = path
   return cluster
 }
 

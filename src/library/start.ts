@@ -18,7 +18,6 @@ import { Cluster } from './cluster.js'
 import { checkAmount, checkFunction, checkOptions, checkText, checkWord, wrongArgument } from './core/arguments.js'
 import type { EngineLink, EngineListener } from './core/engine-connection.js'
 import { ClusterError, EngineError } from './core/errors.js'
-import { keepLog } from './core/log.js'
 import { createDgramLink } from './embedded/dgram-connection.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
@@ -138,7 +137,7 @@ async function onRing(
       throw new EngineError(message, { cause: error })
     }
   })
-  keepLog(cluster, remarks)
+  cluster.context.logger = remarks
   await new Promise<void>((resolve, reject) => {
     cluster.once('ring', () => resolve())
     cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))

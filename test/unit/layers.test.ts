@@ -1,6 +1,5 @@
-// The layering of src/: dependencies point downward only. Reads the import statements of every source file and holds
-// them against the table below. A layer that needs another one gets it here, in a change that says why. Below it, the
-// same for exported names: each means one thing.
+// The layers of src/: imports point downward only, and pure code stays pure. Reads the import statements of every
+// source file and compares them with the tables below. Also checks that each exported name means one thing.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,142 +8,76 @@ import { fileURLToPath } from 'node:url'
 
 const SRC = fileURLToPath(new URL('../../../src/', import.meta.url))
 
-/** The pure files of recorder/. */
-const RECORDINGS = ['recorder/format', 'recorder/payload-hash', 'recorder/reader']
+/** The top folders, bottom to top. */
+const LAYERS = ['base', 'engine', 'runtime', 'library', 'sim', 'daemon', 'cli']
 
 /**
- * What each folder of src/ may import besides itself: folders, or single files of them. `log/types` is the vocabulary
- * of log lines; the rest of log/ writes them, and is not for cores. `config/types` is what a configuration comes to,
- * `config/errors` the words of the C library. A permission that no file uses fails the test, so the table stays true.
+ * What each folder may import, besides itself and base/. A name without a slash stands for the files directly in that
+ * layer, and for all of base/, sim/, daemon/ and cli/. An unused permission fails the test, so the table stays true.
  */
-const ALLOWED: Readonly<Record<string, readonly string[]>> = {
-  wire: [],
-  sys: [],
-  // Replicated state, without what runs it.
-  replica: [],
-  // What the availability manager manages.
-  amf: [],
-  // Locks, maps and queues of programs, as state machines.
-  apps: ['replica/fields', 'replica/passing-bytes'],
-  totem: ['wire'],
-  pg: ['totem', 'wire'],
-  sync: ['totem', 'wire', 'log/types'],
-  // The store of the configuration map, what the table of keys says about it, and the table of exit codes are as pure
-  // as the services.
-  services: [
-    'sync',
-    'pg',
-    'totem',
-    'wire',
-    'log/types',
-    'log/rate-limit',
-    'config/map',
-    'config/keys',
-    'config/exit-codes',
-  ],
-  node: ['services', 'totem', 'wire', 'log/generation-log', 'log/types'],
-  // From above the node only what is as pure as it is and runs on it in every program: the library's replicas, and the
-  // executive's side of a channel.
-  sim: [
-    'replica',
-    'node',
-    'services',
-    'pg',
-    'totem',
-    'wire',
-    'log/types',
-    'config',
-    'knet',
-    'rrp',
-    ...RECORDINGS,
-    'client/replica-core',
-    'client/committed-core',
-    'client/state-machine',
-    'client/errors',
-    'client/events',
-    'executive/channel',
-    'executive/local-members',
-    'ipc/ring-buffer',
-  ],
-
-  // The flight recorder has the layout of libqb's.
-  log: ['wire', 'config/types', 'config/errors'],
-  config: ['amf', 'totem', 'wire', 'log/types'],
-  crypto: ['log/types', 'knet', 'sys'],
-  knet: ['wire', 'log/types', 'log/generation-log', 'log/rate-limit'],
-  rrp: ['totem/sequence'],
-  net: ['wire', 'log', 'config', 'knet', 'sys'],
-  ipc: ['wire', 'log', 'sys'],
-  recorder: ['totem', 'ipc'],
-  observe: ['totem', 'wire/shared-counts'],
-
-  executive: [
-    'node',
-    'services',
-    'totem',
-    'wire',
-    'net',
-    'ipc',
-    'config',
-    'crypto',
-    'knet',
-    'rrp',
-    'log',
-    'observe',
-    'recorder',
-    'sys',
-  ],
-  daemon: ['amf/times', 'executive', 'services', 'wire', 'config', 'log', 'observe', 'recorder', 'sys'],
-  client: [
-    'amf',
-    'apps',
-    'replica',
-    'executive',
-    'node',
-    'services',
-    'totem',
-    'wire',
-    'net',
-    'ipc',
-    'config',
-    'log',
-    'recorder',
-    'sys',
-  ],
-  notifyd: ['client', 'log', 'sys'],
-  cli: [
-    'amf/overview',
-    'client',
-    'notifyd',
-    'daemon',
-    'executive',
-    'services',
-    'config',
-    'log',
-    'observe',
-    'recorder',
-    'sim',
-    'sys',
-    'totem/types',
-    'wire',
-  ],
+// biome-ignore format: a table
+const ALLOWED: Readonly<Record<string, string>> = {
+  'base':                 '',
+  'engine/totem':         '',
+  'engine/pg':            'engine/totem',
+  'engine/sync':          'engine/totem',
+  'engine/rrp':           'engine/totem',
+  'engine/knet':          '',
+  'engine/config':        'engine/totem',
+  'engine/services':      'engine/totem engine/pg engine/sync engine/config',
+  'engine/node':          'engine/totem engine/services',
+  'runtime/log':          'engine/config',
+  'runtime/crypto':       'engine/knet',
+  'runtime/net':          'engine/knet engine/config',
+  'runtime/ipc':          '',
+  'runtime/recorder':     'engine/totem runtime/ipc',
+  'runtime/observe':      'engine/totem',
+  'runtime/executive':    `engine/totem engine/rrp engine/knet engine/config engine/services engine/node
+                           runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
+  'library/codecs':       '',
+  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc',
+  'library/embedded':     `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
+                           runtime/recorder runtime/executive library/core`,
+  'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
+  'library/replication':  'engine/services library/codecs library/core',
+  'library/coordination': 'engine/services library/codecs library/core library/replication',
+  'library/evs':          'engine/services library/codecs library/core',
+  'library/supervision':  'library/core',
+  'library/availability': 'engine/config library/core library/coordination',
+  'library/saforum':      `engine/config engine/services library/codecs library/core library/remote
+                           library/coordination library/evs library/supervision library/availability`,
+  'library':              `engine/config engine/services runtime/log runtime/recorder
+                           runtime/executive library/core library/embedded library/remote
+                           library/coordination library/evs library/availability library/saforum`,
+  'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
+                           engine/node runtime/ipc runtime/recorder runtime/executive library/core
+                           library/replication`,
+  'daemon':               `engine/config engine/services runtime/log runtime/recorder runtime/observe
+                           runtime/executive library/availability`,
+  'cli':                  `engine/totem engine/config engine/services runtime/log runtime/recorder
+                           runtime/observe runtime/executive library/core library/remote
+                           library/coordination library/availability library/saforum library sim daemon`,
 }
 
-/** Entry points at the top of src/ collect what users see and may import anything; nothing may import them. */
-const ENTRY_POINTS = ''
+/** Pure code: no module of Node.js except node:util, no clock, no random source, and no import of code that is not pure. */
+const PURE = [
+  /^base\/(?!sys\/)/,
+  /^engine\//,
+  /^runtime\/(executive\/(mailbox|local-members)|ipc\/ring-buffer|recorder\/(format|payload-hash|reader))$/,
+  /^library\/codecs\//,
+  /^library\/core\/(arguments|errors|events|members)$/,
+  /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
+  /^library\/coordination\/state\//,
+  /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
+  /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
+  /^library\/saforum\/msg\/(commands|flow|groups|queues|requests)$/,
+  /^library\/availability\/manager\//,
+  /^sim\//,
+]
 
-/** Sans-IO: no module of Node at all, so neither clocks nor sockets nor files. */
-const CORES = ['wire', 'replica', 'apps', 'totem', 'pg', 'sync', 'services', 'node', 'rrp', 'sim']
-
-/** Globals by which a core would get at a clock, chance or the process behind its caller's back. */
+/** Globals that give access to a clock, a random source or the process. */
 const AMBIENT =
   /(?<![\w.])(Date\.now|performance\.now|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|process\.(?:env|argv|exit|on|nextTick|hrtime|uptime|stdout|stderr|kill|cwd|platform|memoryUsage))\b/
-
-interface Import {
-  /** Relative to src/, without extension: 'wire/pg'. */
-  readonly file: string
-  readonly target: string
-}
 
 function withoutComments(source: string): string {
   return source.replaceAll(/\/\*[\s\S]*?\*\/|(?<![:'"`])\/\/.*$/gm, '')
@@ -167,28 +100,46 @@ function resolve(file: string, specifier: string): string {
   return join(file, '..', specifier).replace(/\.js$/, '')
 }
 
+/** The row of ALLOWED for a file; '' for the entry points, which may import anything. */
 function folderOf(path: string): string {
-  return path.includes('/') ? path.slice(0, path.indexOf('/')) : ENTRY_POINTS
+  const [layer, folder, more] = path.split('/')
+  if (folder === undefined) return ''
+  return more === undefined || !['engine', 'runtime', 'library'].includes(layer!) ? layer! : `${layer}/${folder}`
 }
 
-/** The permission by which `folder` may import `target`: a folder, or the file itself. */
-function permission(folder: string, target: string): string | undefined {
-  return ALLOWED[folder]?.find(allowed => allowed === folderOf(target) || allowed === target)
-}
+const allowedTo = (folder: string): string[] => ALLOWED[folder]?.match(/\S+/g) ?? []
+const isPure = (file: string) => PURE.some(pattern => pattern.test(file))
 
-/** Why an import is against the rules; undefined when it is not. */
-function objection({ file, target }: Import, specifier: string): string | undefined {
+/** Why an import is against the rules; undefined if it is not. */
+function objection(file: string, specifier: string): string | undefined {
   const folder = folderOf(file)
   if (!specifier.startsWith('.')) {
-    if (CORES.includes(folder)) return 'a core imports no module from outside'
-    if (specifier === 'koffi' && folder !== 'sys') return 'koffi belongs to sys/'
-    return undefined
+    if (isPure(file) && !specifier.startsWith('node:util')) return 'pure code imports no module from outside'
+    return specifier === 'koffi' && !file.startsWith('base/sys/') ? 'koffi belongs to base/sys/' : undefined
   }
+  const target = resolve(file, specifier)
   if (target.startsWith('..')) return 'leads out of src/'
   const other = folderOf(target)
-  if (folder === ENTRY_POINTS || other === folder) return undefined
-  if (ALLOWED[folder] === undefined) return `folder ${folder}/ is not in the table of layers`
-  return permission(folder, target) === undefined ? `${folder}/ must not know ${target}` : undefined
+  if (folder === '' || other === folder || other === 'base') return undefined
+  if (ALLOWED[folder] === undefined) return `${folder}/ is not in the table of layers`
+  return allowedTo(folder).includes(other) ? undefined : `${folder}/ must not know ${target}`
+}
+
+/** The imports that remain in the compiled file. */
+function valueImportsOf(file: string, source: string): string[] {
+  const code = source.replaceAll(/^(?:import|export) type [^'"]*'[^']+'/gm, '').replaceAll(/\bimport\(/g, '(')
+  return importsOf(code).flatMap(specifier => (specifier.startsWith('.') ? [resolve(file, specifier)] : []))
+}
+
+function cycleIn(graph: ReadonlyMap<string, readonly string[]>): string | undefined {
+  const done = new Set<string>()
+  const visit = (name: string, path: readonly string[]): string | undefined => {
+    if (path.includes(name)) return [...path.slice(path.indexOf(name)), name].join(' -> ')
+    if (done.has(name)) return undefined
+    done.add(name)
+    return (graph.get(name) ?? []).map(next => visit(next, [...path, name])).find(Boolean)
+  }
+  return [...graph.keys()].map(name => visit(name, [])).find(Boolean)
 }
 
 function sourceFiles(): string[] {
@@ -203,29 +154,25 @@ describe('the layers of src/', () => {
     source: readFileSync(join(SRC, name), 'utf8'),
   }))
 
-  it('import downward only', () => {
-    let seen = 0
-    const objections: string[] = []
-    for (const { file, source } of files) {
-      for (const specifier of importsOf(source)) {
-        seen++
-        const why = objection({ file, target: resolve(file, specifier) }, specifier)
-        if (why !== undefined) objections.push(`src/${file}.ts imports '${specifier}': ${why}`)
-      }
-    }
+  const valueImports = new Map(files.map(({ file, source }) => [file, valueImportsOf(file, source)]))
+
+  it('import only what the table allows', () => {
+    const objections = files.flatMap(({ file, source }) =>
+      importsOf(source).flatMap(specifier => {
+        const why = objection(file, specifier)
+        return why === undefined ? [] : [`src/${file}.ts imports '${specifier}': ${why}`]
+      }),
+    )
     assert.deepEqual(objections, [])
-    // A parser that finds nothing would pass everything.
-    assert.ok(files.some(({ file }) => file === 'wire/generation3'))
-    assert.ok(seen >= 15, `${seen} imports`)
   })
 
   it('use every permission of the table', () => {
     const used = new Set(
       files.flatMap(({ file, source }) =>
-        importsOf(source).map(each => `${folderOf(file)} -> ${permission(folderOf(file), resolve(file, each))}`),
+        importsOf(source).map(each => `${folderOf(file)} -> ${folderOf(resolve(file, each))}`),
       ),
     )
-    const granted = Object.entries(ALLOWED).flatMap(([folder, all]) => all.map(allowed => `${folder} -> ${allowed}`))
+    const granted = Object.keys(ALLOWED).flatMap(folder => allowedTo(folder).map(other => `${folder} -> ${other}`))
     assert.deepEqual(
       granted.filter(each => !used.has(each)),
       [],
@@ -234,29 +181,37 @@ describe('the layers of src/', () => {
 
   it('are the folders of the table', () => {
     const folders = new Set(files.map(({ file }) => folderOf(file)))
-    folders.delete(ENTRY_POINTS)
+    folders.delete('')
     assert.deepEqual([...folders].sort(), Object.keys(ALLOWED).sort())
   })
 
-  it('have no cycle in the table', () => {
-    const state = new Map<string, 'open' | 'done'>()
-    const visit = (folder: string, path: readonly string[]): void => {
-      assert.notEqual(state.get(folder), 'open', `cycle: ${[...path, folder].join(' -> ')}`)
-      if (state.get(folder) === 'done') return
-      state.set(folder, 'open')
-      for (const other of ALLOWED[folder] ?? []) if (!other.includes('/')) visit(other, [...path, folder])
-      state.set(folder, 'done')
-    }
-    for (const folder of Object.keys(ALLOWED)) visit(folder, [])
+  it('are in order: a folder imports only folders above it in the table', () => {
+    const rows = Object.keys(ALLOWED)
+    assert.deepEqual([...new Set(rows.map(row => row.split('/')[0]))], LAYERS)
+    const upward = rows.flatMap((row, i) => allowedTo(row).filter(other => !rows.slice(0, i).includes(other)))
+    assert.deepEqual(upward, [])
   })
 
-  it('keep clocks, chance and the process out of the cores', () => {
+  it('have no import cycle', () => {
+    assert.equal(cycleIn(valueImports), undefined)
+    assert.equal(cycleIn(new Map(Object.entries({ a: ['b'], b: ['c'], c: ['b'] }))), 'b -> c -> b')
+  })
+
+  it('keep clocks, random sources, the process and impure imports out of pure code', () => {
+    for (const pattern of PURE)
+      assert.ok(
+        files.some(({ file }) => pattern.test(file)),
+        `${pattern} matches no file`,
+      )
     const found = files
-      .filter(({ file }) => CORES.includes(folderOf(file)))
-      .flatMap(({ file, source }) => {
-        const match = AMBIENT.exec(withoutComments(source))
-        return match ? [`src/${file}.ts uses ${match[1]}`] : []
-      })
+      .filter(({ file }) => isPure(file))
+      .flatMap(({ file, source }) => [
+        ...(AMBIENT.exec(withoutComments(source))?.slice(1, 2) ?? []).map(name => `src/${file}.ts uses ${name}`),
+        ...valueImports
+          .get(file)!
+          .filter(target => !isPure(target))
+          .map(target => `src/${file}.ts imports ${target}`),
+      ])
     assert.deepEqual(found, [])
   })
 })
@@ -264,7 +219,7 @@ describe('the layers of src/', () => {
 /** Names that two files of src/ may export, and why nobody takes one for the other. */
 const SHARED_NAMES: Readonly<Record<string, string>> = {
   main: 'the beginning of a program, which its script in bin/ calls',
-  RingId: 'numbers of the wire in wire/, what a program sees in client/: their fields differ',
+  RingId: 'numbers of the wire in base/wire/, what a client sees in library/: their fields differ',
 }
 
 function exportsOf(source: string): string[] {
@@ -311,19 +266,18 @@ describe('the reading of imports', () => {
   })
 
   it('objects to what goes up, out or sideways', () => {
-    const why = (file: string, specifier: string) =>
-      objection({ file, target: resolve(file, specifier) }, specifier) ?? 'fine'
-    assert.equal(why('wire/a', '../totem/b.js'), 'wire/ must not know totem/b')
-    assert.equal(why('services/cpg/a', '../../totem/types.js'), 'fine')
-    assert.equal(why('sync/a', '../log/types.js'), 'fine')
-    assert.equal(why('sync/a', '../log/logger.js'), 'sync/ must not know log/logger')
-    assert.equal(why('totem/a', 'node:fs'), 'a core imports no module from outside')
-    assert.equal(why('sim/a', '../sys/epoll.js'), 'sim/ must not know sys/epoll')
-    assert.equal(why('daemon/a', 'koffi'), 'koffi belongs to sys/')
-    assert.equal(why('sys/a', 'koffi'), 'fine')
-    assert.equal(why('wire/a', '../../test/b.js'), 'leads out of src/')
-    assert.equal(why('wire/a', '../index.js'), 'wire/ must not know index')
-    assert.equal(why('strange/a', '../wire/b.js'), 'folder strange/ is not in the table of layers')
-    assert.equal(why('index', './client/a.js'), 'fine')
+    const why = (file: string, specifier: string) => objection(file, specifier) ?? 'fine'
+    assert.equal(why('base/wire/a', '../../engine/totem/b.js'), 'base/ must not know engine/totem/b')
+    assert.equal(why('engine/services/cpg/a', '../../totem/types.js'), 'fine')
+    assert.equal(why('engine/sync/a', '../../base/log-types.js'), 'fine')
+    assert.equal(why('engine/sync/a', '../../runtime/log/logger.js'), 'engine/sync/ must not know runtime/log/logger')
+    assert.equal(why('library/core/a', '../evs/api.js'), 'library/core/ must not know library/evs/api')
+    assert.equal(why('engine/totem/a', 'node:fs'), 'pure code imports no module from outside')
+    assert.equal(why('daemon/a', 'koffi'), 'koffi belongs to base/sys/')
+    assert.equal(why('base/sys/a', 'koffi'), 'fine')
+    assert.equal(why('base/a', '../../test/b.js'), 'leads out of src/')
+    assert.equal(why('base/a', '../index.js'), 'base/ must not know index')
+    assert.equal(why('strange/a', '../sim/b.js'), 'strange/ is not in the table of layers')
+    assert.equal(why('index', './library/a.js'), 'fine')
   })
 })

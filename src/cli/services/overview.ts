@@ -3,7 +3,6 @@
 
 import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
 import type { Cluster } from '../../library/cluster.js'
-import { usedService } from '../../library/coordination/backend/service-replica.js'
 import { type LockInfo, lockInfosOf } from '../../library/coordination/locks/api.js'
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
@@ -14,7 +13,7 @@ import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
 import type { ChannelTable } from '../../library/saforum/evt/state.js'
 import type { LckTable } from '../../library/saforum/lck/state.js'
 import type { MsgTable } from '../../library/saforum/msg/state.js'
-import type { Applications } from '../../library/services.js'
+import { serviceReplica } from '../../library/services.js'
 import {
   type CheckpointInfo,
   type EventChannelInfo,
@@ -51,16 +50,14 @@ export interface UncertainService {
   readonly reason: string
 }
 
-/** `cluster`: that of `applications`. */
-export async function overviewOf(cluster: Cluster, applications: Applications): Promise<SharedOverview> {
+export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
   const groups = new Map<string, number>()
   for (const { group } of await cluster.cpg.processes()) groups.set(group, (groups.get(group) ?? 0) + 1)
   const uncertain: UncertainService[] = []
   /** Undefined if nobody uses the service, or nothing is known of it. */
   async function read<Table>(service: string): Promise<Table | undefined> {
     if (!groups.has(`${SHARED_GROUP_PREFIX}${service}`)) return undefined
-    await applications.service(service)
-    const replica = usedService(cluster, service)!
+    const replica = (await serviceReplica(cluster, service))!
     try {
       return await replica.sync()
     } catch (error) {

@@ -3,7 +3,7 @@
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, type SharedCounts, sharedCountKey } from '../../base/wire/shared-counts.js'
 import type { Cluster } from '../../library/cluster.js'
-import { usedService } from '../../library/coordination/backend/service-replica.js'
+import type { AnyServiceReplica } from '../../library/coordination/backend/service-replica.js'
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
 import type { QueueTable } from '../../library/coordination/queues/state.js'
@@ -15,11 +15,14 @@ import { messageQueueInfosOf } from './sa-overview.js'
 
 const MS_PER_S = 1000
 
-/** As far as this program knows. */
-function countsOf(cluster: Cluster): SharedCounts {
+/** The running services, by name. */
+type Replicas = ReadonlyMap<string, AnyServiceReplica>
+
+/** From the local state, which may be stale. */
+function countsOf(replicas: Replicas): SharedCounts {
   const counts = Object.fromEntries(SHARED_COUNTS.map(name => [name, 0])) as Record<keyof SharedCounts, number>
   function read<Table>(service: string, count: (table: Table) => void): void {
-    const replica = usedService(cluster, service)
+    const replica = replicas.get(service)
     if (replica !== undefined) count(replica.machine)
   }
   read<LockTable>('locks', table => {
@@ -60,8 +63,8 @@ function entriesOf(table: MapTable): number {
   return table.names.reduce((sum, name) => sum + table.entries(name).size, 0)
 }
 
-export async function tellSharedCounts(cluster: Cluster): Promise<void> {
-  const counts = countsOf(cluster)
+export async function tellSharedCounts(cluster: Cluster, replicas: Replicas): Promise<void> {
+  const counts = countsOf(replicas)
   for (const name of SHARED_COUNTS) await cluster.cmap.set(sharedCountKey(name), { type: 'u32', value: counts[name] })
   await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) })
 }

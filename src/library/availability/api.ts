@@ -5,11 +5,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
 import type { AmfModel } from '../../engine/config/amf/model.js'
-import type { Cluster } from '../cluster.js'
 import type { ReadOptions } from '../coordination/maps/api.js'
+import type { OpenService } from '../coordination/server.js'
 import { checkBoolean, checkOptions, checkText, wrongArgument } from '../core/arguments.js'
 import { ClusterError, EngineError } from '../core/errors.js'
-import { remark } from '../core/log.js'
+import type { ClusterHandle } from '../core/handle.js'
 import { checkName } from '../core/values.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
@@ -52,19 +52,23 @@ export class Availability {
   #lost: Error | undefined
 
   /** Resolves when the manager has a model, if there is one among the options. */
-  static async open(cluster: Cluster, options: AvailabilityOptions): Promise<Availability> {
+  static async open(
+    cluster: ClusterHandle,
+    options: AvailabilityOptions,
+    openService: OpenService,
+  ): Promise<Availability> {
     checkOptions(options, { node: checkName, model: checkModel, socket: checkText })
     const model = options.model === undefined ? undefined : loadAmfModel(options.model)
     const { node } = options
     const problem = node === undefined ? undefined : guardProblem()
     if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
     if (node !== undefined && model !== undefined) checkNode(node, model)
-    const availability = new Availability(cluster, node, options.socket)
+    const availability = new Availability(cluster, node, openService, options.socket)
     await availability.#agent?.listen().catch(({ message }: Error) => {
-      remark(cluster, 'warning', `Only components find the availability manager here: ${message}.`)
+      cluster.context.log('warning', `Only components find the availability manager here: ${message}.`)
     })
     if (model === undefined || (await availability.#load(model))) return availability
-    remark(cluster, 'warning', OTHER_MODEL)
+    cluster.context.log('warning', OTHER_MODEL)
     // Its nodes may be others.
     const inForce = availability.#service.manager.state?.model
     if (node === undefined || inForce === undefined) return availability
@@ -77,13 +81,18 @@ export class Availability {
     }
   }
 
-  private constructor(cluster: Cluster, node: string | undefined, socket: string | undefined) {
+  private constructor(
+    cluster: ClusterHandle,
+    node: string | undefined,
+    openService: OpenService,
+    socket: string | undefined,
+  ) {
     this.#service = amfServiceOf(cluster)
     cluster.once('end', error => {
       this.#lost = error
       this.#closed.abort()
     })
-    this.#agent = node === undefined ? undefined : new AmfAgent(cluster, node, socket)
+    this.#agent = node === undefined ? undefined : new AmfAgent(cluster, node, openService, socket)
   }
 
   /** An agent waits until the nodes are there. */

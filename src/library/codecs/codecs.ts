@@ -2,8 +2,7 @@
 // fields. In: fields of ../replica/fields.ts. Out: typed records. A reader throws for a word that is none; whether the
 // bytes were all there is checked once, at the end. Must not know: what they are for.
 
-import { checkRead, type Owner, readOwner, writeOwner } from '../coordination/state/tickets.js'
-import { FieldReader, FieldWriter } from './fields.js'
+import { checkRead, FieldReader, FieldWriter } from './fields.js'
 
 export interface FieldCodec<Value> {
   /** Bounds what a wrong count can make us allocate. */
@@ -57,7 +56,6 @@ export const VIEW: FieldCodec<Uint8Array> = {
 }
 /** What is read is a copy: the bytes may be a part of something larger. */
 export const BYTES: FieldCodec<Uint8Array> = { ...VIEW, read: fields => fields.bytes().slice() }
-export const OWNER: FieldCodec<Owner> = { leastBytes: 8, write: writeOwner, read: readOwner }
 
 export function wordOf<Word extends string>(words: readonly Word[]): FieldCodec<Word> {
   return {

@@ -1,7 +1,6 @@
 // Little-endian fields of the replicas' messages, one after the other. A reader that runs past the end, or finds a
 // number that cannot be, returns zeros from there on and says so in `isWhole`: decoders check once, at the end.
 
-import type { Fingerprint } from '../replication/consensus/term.js'
 import { passingBytes } from './pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
@@ -32,7 +31,7 @@ export class FieldWriter {
     for (let i = 0; i < 8; i++) this.#bytes[at + i] = DOUBLE[i]!
   }
 
-  fingerprint([first, second]: Fingerprint): void {
+  fingerprint([first, second]: readonly [number, number]): void {
     this.u32(first)
     this.u32(second)
   }
@@ -126,7 +125,7 @@ export class FieldReader {
     return 0
   }
 
-  fingerprint(): Fingerprint {
+  fingerprint(): readonly [number, number] {
     return [this.u32(), this.u32()]
   }
 
@@ -167,4 +166,8 @@ export class FieldReader {
     this.#at += bytes
     return true
   }
+}
+
+export function checkRead(fields: FieldReader): void {
+  if (!fields.isWhole) throw new RangeError('the bytes contradict themselves')
 }

@@ -27,12 +27,14 @@ const UNREAD_BYTES_MAX = 256 << 20
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
 
+/** Starts a service and returns its replica. Undefined for an unknown name. */
+export type OpenService = (service: string) => Promise<AnyServiceReplica | undefined>
+
 export interface SharingHostOptions {
   readonly path: string
   /** Of the socket: who may use the services. */
   readonly mode: number
-  /** Undefined for a service that does not exist. */
-  readonly replicaOf: (service: string) => Promise<AnyServiceReplica | undefined>
+  readonly replicaOf: OpenService
   readonly log: (line: string) => void
 }
 
@@ -145,7 +147,7 @@ class HostedProgram implements StateFollower {
   async #begin({ service }: ProgramFrame & { kind: 'begin' }): Promise<void> {
     try {
       const replica = await this.#serviceOf(service)
-      this.#send({ kind: 'begun', isNeeded: await replica.begin() })
+      this.#send({ kind: 'begun', isNeeded: await replica.forceQuorum() })
     } catch (error) {
       this.#fail(0, error as Error)
     }

@@ -1,7 +1,7 @@
 // The nodes of the configuration, and those of them that keep what programs share (`shared_state`). In: the
 // configuration map of this node, and word of its changes. Out: both lists as of now. Must not know: replicas.
 
-import type { Cluster } from '../cluster.js'
+import type { ClusterHandle } from './handle.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 
 /** Lists stay the same objects until they change. */
@@ -11,25 +11,21 @@ export interface NodeLists {
   readonly voters: readonly number[]
 }
 
-const known = new WeakMap<Cluster, Promise<ConfiguredNodes>>()
-
 export class ConfiguredNodes {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   #lists: NodeLists | undefined
   #isLoading = false
   #isStale = false
   /** By what they are for. */
   readonly #waiting = new Map<string, () => void>()
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
   }
 
   /** One for all replicas of this program, until the cluster is closed. Never rejects. */
-  static of(cluster: Cluster): Promise<ConfiguredNodes> {
-    const nodes = known.get(cluster) ?? new ConfiguredNodes(cluster).#start()
-    known.set(cluster, nodes)
-    return nodes
+  static of(cluster: ClusterHandle): Promise<ConfiguredNodes> {
+    return cluster.context.feature('configured nodes', () => new ConfiguredNodes(cluster).#start())
   }
 
   /** Undefined as long as the map could not be read. */

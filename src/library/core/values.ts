@@ -1,7 +1,7 @@
 // How values and names of programs travel: as JSON, or as the bytes that they are; as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
-import { bytesOf, checkText, isPromise, wrongArgument } from './arguments.js'
+import { bytesOf, checkBoolean, checkOptions, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 
 export interface ValueFormat<Value> {
@@ -36,4 +36,22 @@ export const BYTE_VALUES: ValueFormat<unknown> = {
 export function checkName(name: string, value: unknown): asserts value is string {
   checkText(name, value)
   if (/\p{Surrogate}/u.test(value)) throw wrongArgument(name, 'whole characters', value)
+}
+
+export interface JsonOptions {
+  readonly bytes?: false
+}
+
+/** Values are bytes, and are returned as a Uint8Array. */
+export interface ByteOptions {
+  readonly bytes: true
+}
+
+export type ValueOptions = JsonOptions | ByteOptions
+
+/** Checks the arguments of `map`, `queue` or `channel`, and returns the format that they select. */
+export function valueFormatOf<Value>(name: string, options: ValueOptions = {}): ValueFormat<Value> {
+  checkName('name', name)
+  checkOptions(options, { bytes: checkBoolean })
+  return (options.bytes === true ? BYTE_VALUES : JSON_VALUES) as ValueFormat<Value>
 }

@@ -4,13 +4,12 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
-import type { Cluster } from '../cluster.js'
 import { type Bytes, bytesOf, checkOptions, checkWord, wrongArgument } from '../core/arguments.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
 import type { GroupEvent, MessageEvent } from '../core/events.js'
 import type { Group } from '../core/group.js'
-import { onePerCluster } from '../core/per-cluster.js'
+import type { ClusterHandle } from '../core/handle.js'
 import { type Closable, SharedUse } from '../core/ref-counted.js'
 import {
   Configurations,
@@ -61,7 +60,7 @@ class EvsTraffic implements Closable {
   #begin: () => void = () => {}
   #end: { readonly error: Error | undefined } | undefined
 
-  static async open(cluster: Cluster): Promise<EvsTraffic> {
+  static async open(cluster: ClusterHandle): Promise<EvsTraffic> {
     const traffic = new EvsTraffic()
     const begun = new Promise<void>(resolve => {
       traffic.#begin = resolve
@@ -139,8 +138,8 @@ export class EvsConnection {
   }
 
   /** Rejects as `join` of a process group does. */
-  static async open(cluster: Cluster, listener: EvsListener): Promise<EvsConnection> {
-    const shared = onePerCluster(cluster, 'evs', () => new SharedUse(() => EvsTraffic.open(cluster)))
+  static async open(cluster: ClusterHandle, listener: EvsListener): Promise<EvsConnection> {
+    const shared = cluster.context.feature('evs', () => new SharedUse(() => EvsTraffic.open(cluster)))
     const { kept, release } = await shared.acquire()
     const connection = new EvsConnection(kept, release, listener)
     try {
@@ -223,11 +222,11 @@ export class EvsConnection {
  * that are joined, and further configurations. After an error, `close` makes a new beginning possible.
  */
 export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   #opened: Promise<{ readonly connection: EvsConnection; readonly events: EventStream<OpenGroupEvent> }> | undefined
 
   /** Created by `evs` of a cluster. */
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
   }
 

@@ -6,7 +6,6 @@ import { IpcClient, type IpcClientOptions } from '../../runtime/ipc/client.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { LoopHold } from '../../runtime/ipc/loop-hold.js'
 import { hostSocketDirectory } from '../../runtime/ipc/names.js'
-import type { Cluster } from '../cluster.js'
 import { ConnectionError } from '../core/errors.js'
 import {
   lostError,
@@ -44,17 +43,6 @@ export function daemonOptions({ prefix, sockets, timeoutMs }: DaemonAddress = {}
     timeoutMs: timeoutMs ?? TIMEOUT_MS,
     hold: new LoopHold(),
   }
-}
-
-const holds = new WeakMap<Cluster, LoopHold>()
-
-export function keepLoopHold(cluster: Cluster, hold: LoopHold | undefined): void {
-  if (hold !== undefined) holds.set(cluster, hold)
-}
-
-/** Whether a connection to the daemon keeps the program running, as it does at first. */
-export function holdProgram(cluster: Cluster, isHeld: boolean): void {
-  holds.get(cluster)?.hold(isHeld)
 }
 
 /** Connects; retries while the daemon is not ready. Rejects with ConnectionError. */

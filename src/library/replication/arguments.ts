@@ -1,7 +1,6 @@
 // Checks of what a program passes to `replicate`, before anything is joined.
 
 import { CsError } from '../../base/cs-errors.js'
-import type { Cluster } from '../cluster.js'
 import {
   bytesOf,
   checkAmount,
@@ -14,32 +13,26 @@ import {
 } from '../core/arguments.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClusterError } from '../core/errors.js'
+import type { ClusterHandle } from '../core/handle.js'
 import type { GivenSnapshot, StateMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
-/** Clients of a daemon without a nodelist, which know no node but their own. */
-const unlisted = new WeakSet<Cluster>()
-
-export function keepUnlisted(cluster: Cluster): void {
-  unlisted.add(cluster)
-}
-
 function checkGroup(cluster: unknown, name: unknown): void {
-  const { cpg } = (cluster ?? {}) as Partial<Cluster>
+  const { cpg } = (cluster ?? {}) as Partial<ClusterHandle>
   if (typeof cpg?.join !== 'function') throw wrongArgument('cluster', 'what startNode or connect gave', cluster)
   checkText('name', name)
 }
 
-export function checkWitness(cluster: Cluster, name: string, options: WitnessOptions): void {
+export function checkWitness(cluster: ClusterHandle, name: string, options: WitnessOptions): void {
   checkGroup(cluster, name)
   checkOptions(options, { onChange: checkFunction, onEnd: checkFunction })
   checkNodelist(cluster, 'a witness needs')
 }
 
 /** `words`: who needs it. */
-export function checkNodelist(cluster: Cluster, words: string): void {
-  if (cluster.nodes.length > 0 && !unlisted.has(cluster)) return
+export function checkNodelist(cluster: ClusterHandle, words: string): void {
+  if (cluster.nodes.length > 0 && cluster.context.hasNodelist) return
   throw new ClusterError(CsError.INVALID_PARAM, `${words} a configuration with a nodelist`)
 }
 
@@ -63,7 +56,7 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
 }
 
 /** The nodes of the configuration, of which one at least has to vote. `isCommitted`: a majority is the quorum. */
-export async function configuredKeepers(cluster: Cluster, isCommitted: boolean): Promise<ConfiguredNodes> {
+export async function configuredKeepers(cluster: ClusterHandle, isCommitted: boolean): Promise<ConfiguredNodes> {
   if (!isCommitted) {
     throw new ClusterError(
       CsError.INVALID_PARAM,
@@ -98,7 +91,7 @@ export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot
 }
 
 /** How many nodes must hold the state; 0 without such a rule. */
-export function quorumOf(cluster: Cluster, quorum: number | 'majority' | undefined): number {
+export function quorumOf(cluster: ClusterHandle, quorum: number | 'majority' | undefined): number {
   if (quorum !== 'majority') return quorum ?? 0
   if (cluster.nodes.length === 0) {
     throw new ClusterError(CsError.INVALID_PARAM, "quorum 'majority' needs a configuration with a nodelist")
@@ -107,7 +100,7 @@ export function quorumOf(cluster: Cluster, quorum: number | 'majority' | undefin
 }
 
 /** Two parts of the cluster can never have that many nodes each, and the nodes are known. */
-export function isMajority(cluster: Cluster, quorum: number): boolean {
-  const known = unlisted.has(cluster) ? 0 : cluster.nodes.length
+export function isMajority(cluster: ClusterHandle, quorum: number): boolean {
+  const known = cluster.context.hasNodelist ? cluster.nodes.length : 0
   return known > 0 && quorum * 2 > known
 }

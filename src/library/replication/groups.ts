@@ -5,10 +5,10 @@ import { createHash } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
 import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
-import type { Cluster } from '../cluster.js'
 import { AlreadyJoinedError, ClusterError } from '../core/errors.js'
 import type { Member, SafeGroupEvent } from '../core/events.js'
 import type { Group, SafeJoinOptions } from '../core/group.js'
+import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicatedCore } from './machine/types.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
@@ -25,7 +25,7 @@ export interface ReplicaGroupsOwner {
 
 export class ReplicaGroups {
   readonly #name: string
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #owner: ReplicaGroupsOwner
   #messages: Group<SafeGroupEvent> | undefined
   /** Whoever is only in the other group is no replica. */
@@ -35,7 +35,7 @@ export class ReplicaGroups {
   #unacceptedBytes = 0
   #pumping = false
 
-  constructor(cluster: Cluster, name: string, owner: ReplicaGroupsOwner) {
+  constructor(cluster: ClusterHandle, name: string, owner: ReplicaGroupsOwner) {
     this.#cluster = cluster
     this.#name = name
     this.#owner = owner

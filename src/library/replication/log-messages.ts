@@ -1,15 +1,14 @@
 // What the program's log says about its replicas, beside why they wait (replica-patience.ts). In: what a replica's core
 // has noticed. Out: remarks for the person who has to do something about it.
 
-import type { Cluster } from '../cluster.js'
-import { remark } from '../core/log.js'
+import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicaOutput } from './machine/types.js'
 
 type ReplicaRemarks = Required<Pick<ReplicaOutput, 'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled'>>
 
-export function replicaRemarks(cluster: Cluster, name: string, directory: string | undefined): ReplicaRemarks {
-  const warn = (words: string): void => remark(cluster, 'warning', words)
-  const note = (words: string): void => remark(cluster, 'notice', words)
+export function replicaRemarks(cluster: ClusterHandle, name: string, directory: string | undefined): ReplicaRemarks {
+  const warn = (words: string): void => cluster.context.log('warning', words)
+  const note = (words: string): void => cluster.context.log('notice', words)
   return {
     ignored: ({ nodeId, pid }) =>
       warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is no replica. The replicas ignore it.`),

@@ -6,13 +6,12 @@
 import { randomInt } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
-import type { Cluster } from '../cluster.js'
 import { type Bytes, bytesOf, checkWhole, U32_MAX } from '../core/arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../core/assembly.js'
 import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClosedError, ClusterError, callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
-import { remark } from '../core/log.js'
+import type { ClusterHandle } from '../core/handle.js'
 import { checkReplicate, checkSnapshot, configuredKeepers, isMajority, quorumOf } from './arguments.js'
 import { ReplicaChanges } from './changes.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
@@ -71,7 +70,7 @@ const COMMAND_OVERHEAD_BYTES = 1024
 
 /** Joins the replicas of that name. Resolves when all replicas know; the state may arrive later (see `active`). */
 export async function replicate<Result>(
-  cluster: Cluster,
+  cluster: ClusterHandle,
   name: string,
   machine: StateMachine<Result, GivenSnapshot>,
   options: ReplicaOptions = {},
@@ -93,7 +92,7 @@ export async function replicate<Result>(
 
 export class Replica<Result> {
   readonly name: string
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #machine: StateMachine<Result, GivenSnapshot>
   readonly #options: ReplicaOptions
   readonly #directory: ReplicaDirectory | undefined
@@ -109,7 +108,7 @@ export class Replica<Result> {
 
   /** Created by `replicate`. */
   constructor(
-    cluster: Cluster,
+    cluster: ClusterHandle,
     name: string,
     machine: StateMachine<Result, GivenSnapshot>,
     options: ReplicaOptions,
@@ -162,7 +161,7 @@ export class Replica<Result> {
     return new ReplicaPatience(this.#core, {
       quorumTimeoutMs,
       replicas: () => this.#groups.replicas,
-      report: (level, words) => remark(this.#cluster, level, `The replicas '${this.name}' ${words}.`),
+      report: (level, words) => this.#cluster.context.log(level, `The replicas '${this.name}' ${words}.`),
     })
   }
 

@@ -3,10 +3,9 @@
 // what that means for users, in docs/library.md.
 
 import { randomInt } from 'node:crypto'
-import type { Cluster } from '../cluster.js'
 import { ClosedError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
-import { remark } from '../core/log.js'
+import type { ClusterHandle } from '../core/handle.js'
 import { checkWitness } from './arguments.js'
 import { ReplicaChanges } from './changes.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
@@ -27,7 +26,7 @@ export interface WitnessOptions {
 const NO_MACHINE = { apply: () => undefined, snapshot: () => new Uint8Array(), restore: () => {} }
 
 /** Votes for the replicas of that name, which have a majority as quorum. Resolves when they know. */
-export async function witness(cluster: Cluster, name: string, options: WitnessOptions = {}): Promise<Witness> {
+export async function witness(cluster: ClusterHandle, name: string, options: WitnessOptions = {}): Promise<Witness> {
   checkWitness(cluster, name, options)
   const joined = new Witness(cluster, name, options)
   await joined.join()
@@ -44,7 +43,7 @@ export class Witness {
   #failure: Error | undefined
 
   /** Created by `witness`. */
-  constructor(cluster: Cluster, name: string, options: WitnessOptions) {
+  constructor(cluster: ClusterHandle, name: string, options: WitnessOptions) {
     this.name = name
     this.#options = options
     this.#groups = new ReplicaGroups(cluster, name, {
@@ -70,7 +69,7 @@ export class Witness {
     this.#patience = new ReplicaPatience(this.#core, {
       quorumTimeoutMs: Number.POSITIVE_INFINITY,
       replicas: () => this.#groups.replicas,
-      report: (level, words) => remark(cluster, level, `The replicas '${name}' ${words}.`),
+      report: (level, words) => cluster.context.log(level, `The replicas '${name}' ${words}.`),
     })
     this.#changes = new ReplicaChanges(this.#core, (state, members) => options.onChange?.(state, members, this))
   }

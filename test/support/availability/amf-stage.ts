@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { AmfAgent } from '../../../src/library/availability/agent/agent.js'
 import type { Cluster } from '../../../src/library/cluster.js'
+import { keepReplica } from '../../../src/library/services.js'
 import { fakeCluster, turn } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 import { amfModel, readModel, type ShortModel } from './amf-models.js'
@@ -31,7 +32,10 @@ export class AmfStage {
     const ids = Array.from({ length: nodes }, (_, i) => i + 1)
     this.#clusters = ids.map(id => fakeCluster(this.cpg, id, { configured: ids }).cluster)
     this.cpg.reconfigure([ids])
-    this.agents = this.#clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, this.socketOf(i + 1)))
+    this.agents = this.#clusters.map(
+      (cluster, i) =>
+        new AmfAgent(cluster, `n${i + 1}`, service => keepReplica(cluster, service), this.socketOf(i + 1)),
+    )
     const configured =
       typeof model === 'function'
         ? readModel(model(program => this.#commandOf(program)))

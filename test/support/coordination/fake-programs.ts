@@ -1,8 +1,7 @@
 // Three nodes on a fake ring, for what programs share.
 
 import type { Cluster } from '../../../src/library/cluster.js'
-import { usedService } from '../../../src/library/coordination/backend/service-replica.js'
-import { saServiceOf } from '../../../src/library/lazy-services.js'
+import { keepReplica } from '../../../src/library/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 
@@ -19,9 +18,7 @@ export interface Programs {
 
 /** Keeps the state of a service of the SA Forum there, and resolves when there is one. */
 export async function hosted(cluster: Cluster, service: string): Promise<void> {
-  const state = await saServiceOf(cluster, service)
-  state!.host()
-  await usedService(cluster, service)!.sync()
+  await (await keepReplica(cluster, service))!.sync()
 }
 
 /** `use`: begins with a service on each of them. */

@@ -5,10 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster.js'
-import { keepHostSocket } from '../../../src/library/coordination/backend/service-backend.js'
-import { usedService } from '../../../src/library/coordination/backend/service-replica.js'
 import { SharingHost, type SharingHostOptions } from '../../../src/library/coordination/server.js'
-import { Applications } from '../../../src/library/services.js'
+import { keepReplica } from '../../../src/library/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 
@@ -39,14 +37,10 @@ export class SharedHosts {
 
   #optionsOf(node: number): SharingHostOptions {
     const { cluster } = fakeCluster(this.cpg, node)
-    const applications = new Applications(cluster)
     return {
       path: this.pathOf(node),
       mode: 0o600,
-      replicaOf: async service => {
-        await applications.host(service)
-        return usedService(cluster, service)
-      },
+      replicaOf: service => keepReplica(cluster, service),
       log: line => this.log.push(line),
     }
   }
@@ -63,7 +57,7 @@ export class SharedHosts {
     const own = new FakeCpg()
     const { cluster } = fakeCluster(own, node)
     own.reconfigure([[node]])
-    keepHostSocket(cluster, this.pathOf(node))
+    cluster.context.serverSocket = this.pathOf(node)
     return cluster
   }
 

@@ -2,8 +2,9 @@
 // verdict.
 
 import assert from 'node:assert/strict'
+import { openMap } from '../../../src/library/coordination/maps/api.js'
 import { ClusterError } from '../../../src/library/core/errors.js'
-import type { Applications } from '../../../src/library/services.js'
+import type { ClusterHandle } from '../../../src/library/core/handle.js'
 import { checkLinearizable, type ObjectStep, type Operation } from '../../../src/sim/checker/linearizable.js'
 import type { Prng } from '../../../src/sim/prng.js'
 
@@ -39,19 +40,19 @@ export class SharedRegisters {
     }
   }
 
-  read(applications: Applications, key: string): Promise<void> {
+  read(handle: ClusterHandle, key: string): Promise<void> {
     return this.#call(
       key,
       state => ({ state, output: state }),
       async () => {
-        this.#lastSeen = await applications.map<number>(MAP).get(key)
+        this.#lastSeen = await openMap<number>(handle, MAP).get(key)
         return textOf(this.#lastSeen)
       },
     )
   }
 
-  change(applications: Applications, key: string, prng: Prng): Promise<void> {
-    const map = applications.map<number>(MAP)
+  change(handle: ClusterHandle, key: string, prng: Prng): Promise<void> {
+    const map = openMap<number>(handle, MAP)
     const value = ++this.#values * 1000
     const roll = prng.float()
     if (roll < 0.4) {
@@ -76,12 +77,12 @@ export class SharedRegisters {
     )
   }
 
-  count(applications: Applications, key: string): Promise<void> {
+  count(handle: ClusterHandle, key: string): Promise<void> {
     const next = (state: string): string => `${Number(state) + 1}`
     return this.#call(
       key,
       state => ({ state: next(state), output: next(state) }),
-      async () => textOf(await applications.map<number>(MAP).update(key, n => (n ?? 0) + 1)),
+      async () => textOf(await openMap<number>(handle, MAP).update(key, n => (n ?? 0) + 1)),
     )
   }
 

@@ -6,9 +6,12 @@
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { LockInfo } from '../../../src/library/coordination/locks/api.js'
+import { lockServiceOf } from '../../../src/library/coordination/locks/api.js'
 import { LockKind } from '../../../src/library/coordination/locks/state.js'
+import { mapServiceOf, openMap } from '../../../src/library/coordination/maps/api.js'
+import { jobsOf, openQueue } from '../../../src/library/coordination/queues/api.js'
 import { ClusterError } from '../../../src/library/core/errors.js'
-import type { Applications } from '../../../src/library/services.js'
+import type { ClusterHandle } from '../../../src/library/core/handle.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 import type { ListedNodes } from '../library/listed-nodes.js'
@@ -80,7 +83,7 @@ export class SharingHistory {
   /** Fences of those that hold a lock alone. */
   readonly #exclusive = new Set<number>()
   /** Numbers of programs. */
-  readonly #programsOf = new Map<Applications, number>()
+  readonly #programsOf = new Map<ClusterHandle, number>()
   readonly #resources = new Map<string, SharedResource>()
   #registers = new SharedRegisters()
   readonly #jobs = new SharedJobs()
@@ -135,7 +138,7 @@ export class SharingHistory {
       listed: this.#listed,
       isAgreedOnly: this.#isAgreedOnly,
     })
-    this.#programsOf.set(program.applications, this.#programsOf.size + 1)
+    this.#programsOf.set(program.handle, this.#programsOf.size + 1)
     this.#open(program).then(
       () => {
         this.#tell(`node ${program.nodeId} has the state`)
@@ -148,8 +151,8 @@ export class SharingHistory {
   }
 
   /** Resolves when it has the state of all services. */
-  async #open({ applications, node }: QuickCluster): Promise<void> {
-    const { locks, maps, jobs } = applications
+  async #open({ handle, node }: QuickCluster): Promise<void> {
+    const [locks, maps, jobs] = [lockServiceOf(handle), mapServiceOf(handle), jobsOf(handle)]
     const opened = {
       locks: () => locks.list(LockKind.LOCK),
       maps: () => maps.table(),
@@ -311,11 +314,11 @@ export class SharingHistory {
       elect: () => this.#elect(program),
       list: () => this.#list(program),
       announce: () => this.#announce(program),
-      read: () => this.#registers.read(program.applications, this.#prng.pick(KEYS)),
-      change: () => this.#registers.change(program.applications, this.#prng.pick(KEYS), this.#prng),
-      count: () => this.#registers.count(program.applications, this.#prng.pick(KEYS)),
-      put: () => this.#jobs.put(program.applications.queue(QUEUE)),
-      take: () => this.#jobs.work(program.applications.queue(QUEUE), this.#prng, () => this.#pause()),
+      read: () => this.#registers.read(program.handle, this.#prng.pick(KEYS)),
+      change: () => this.#registers.change(program.handle, this.#prng.pick(KEYS), this.#prng),
+      count: () => this.#registers.count(program.handle, this.#prng.pick(KEYS)),
+      put: () => this.#jobs.put(openQueue(program.handle, QUEUE)),
+      take: () => this.#jobs.work(openQueue(program.handle, QUEUE), this.#prng, () => this.#pause()),
     }
     this.#running.set(program, (this.#running.get(program) ?? 0) + 1)
     while (!this.#isOver && program.node.alive) {
@@ -333,7 +336,7 @@ export class SharingHistory {
     const prng = this.#prng
     const name = prng.pick(LOCKS)
     const isShared = name === SHARED_LOCK && prng.chance(0.5)
-    const lock = await program.applications.locks.lock(name, {
+    const lock = await lockServiceOf(program.handle).lock(name, {
       shared: isShared,
       ...(prng.chance(0.3) && { waitMs: prng.int(200) }),
       ...(prng.chance(0.3) && { ttlMs: 1 + prng.int(300) }),
@@ -344,7 +347,7 @@ export class SharingHistory {
   }
 
   async #elect(program: QuickCluster): Promise<void> {
-    const lead = await program.applications.locks.elect(LEAD, this.#prng.chance(0.3) ? { waitMs: 50 } : {})
+    const lead = await lockServiceOf(program.handle).elect(LEAD, this.#prng.chance(0.3) ? { waitMs: 50 } : {})
     await this.#use(program, LEAD, lead, lead.term, false)
     await this.#giveBack(program, lead, () => lead.resign())
   }
@@ -381,7 +384,7 @@ export class SharingHistory {
   /** What a program believes to hold, the others know. */
   async #list(program: QuickCluster): Promise<void> {
     const before = [...this.#heldBy(program)]
-    const infos = await this.#allLocks(program.applications)
+    const infos = await this.#allLocks(program.handle)
     const fences = new Set(infos.flatMap(({ holders }) => holders.map(({ fence }) => fence)))
     for (const { name, holders } of infos) {
       const isAlone = name !== SHARED_LOCK || holders.some(({ fence }) => this.#exclusive.has(fence))
@@ -393,14 +396,15 @@ export class SharingHistory {
     }
   }
 
-  async #allLocks({ locks }: Applications): Promise<readonly LockInfo[]> {
+  async #allLocks(handle: ClusterHandle): Promise<readonly LockInfo[]> {
+    const locks = lockServiceOf(handle)
     return [...(await locks.list(LockKind.LOCK)), ...(await locks.list(LockKind.ELECTION))]
   }
 
   /** An entry that ends with its program. */
-  async #announce({ applications }: QuickCluster): Promise<void> {
-    const at = this.#programsOf.get(applications)!
-    await applications.map<number>(PRESENCE).set(`${at}`, at, { ephemeral: true })
+  async #announce({ handle }: QuickCluster): Promise<void> {
+    const at = this.#programsOf.get(handle)!
+    await openMap<number>(handle, PRESENCE).set(`${at}`, at, { ephemeral: true })
   }
 
   // The end.
@@ -414,29 +418,30 @@ export class SharingHistory {
     await this.#until(isIdle, 'programs wait for ever')
     // The majority may have been missing for so long that nobody waits for it at first.
     await this.#finished(this.#open(program))
-    await this.#finished(this.#judge(program.applications))
+    await this.#finished(this.#judge(program.handle))
     this.#registers.judge()
     this.counts.answered += this.#registers.answered
     this.counts.jobs += this.#jobs.done
   }
 
-  async #judge(applications: Applications): Promise<void> {
+  async #judge(handle: ClusterHandle): Promise<void> {
     if (this.#services.includes('locks')) {
-      assert.deepEqual(await this.#allLocks(applications), [], 'something stays locked')
-      await this.#judgeFences(applications)
+      assert.deepEqual(await this.#allLocks(handle), [], 'something stays locked')
+      await this.#judgeFences(handle)
     }
     if (this.#services.includes('maps')) {
-      for (const key of KEYS) await this.#registers.read(applications, key)
-      const present = new Set(this.#programs.map(program => this.#programsOf.get(program.applications)))
-      for (const at of (await applications.map<number>(PRESENCE).entries()).values()) {
+      for (const key of KEYS) await this.#registers.read(handle, key)
+      const present = new Set(this.#programs.map(program => this.#programsOf.get(program.handle)))
+      for (const at of (await openMap<number>(handle, PRESENCE).entries()).values()) {
         assert.ok(present.has(at), `the entry of program ${at} has outlived it`)
       }
     }
-    if (this.#services.includes('queues')) await this.#jobs.finish(applications.queue(QUEUE))
+    if (this.#services.includes('queues')) await this.#jobs.finish(openQueue(handle, QUEUE))
   }
 
   /** Whoever gets a lock now can use what it protects. */
-  async #judgeFences({ locks }: Applications): Promise<void> {
+  async #judgeFences(handle: ClusterHandle): Promise<void> {
+    const locks = lockServiceOf(handle)
     for (const name of LOCKS) {
       const lock = await locks.lock(name)
       assert.ok(this.#resourceOf(name).write(lock.fence, lock), `fence ${lock.fence} is lower than an earlier one`)

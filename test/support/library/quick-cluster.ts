@@ -8,6 +8,7 @@ import type { CpgListener, CpgMembershipChange } from '../../../src/engine/servi
 import { CPG_DELIVER_INITIAL_TOTEM_CONF } from '../../../src/engine/services/cpg/types.js'
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import type { Cluster } from '../../../src/library/cluster.js'
+import { ClusterContext } from '../../../src/library/core/context.js'
 import { ClosedError, ClusterError } from '../../../src/library/core/errors.js'
 import {
   type Member,
@@ -17,7 +18,6 @@ import {
   toMemberChange,
 } from '../../../src/library/core/events.js'
 import type { SafeJoinOptions } from '../../../src/library/core/group.js'
-import { Applications } from '../../../src/library/services.js'
 import type { FakeConnection, FakeCpg, FakeNode } from './fake-cpg.js'
 import { type ListedNodes, ListedNodesMap } from './listed-nodes.js'
 
@@ -189,7 +189,8 @@ export class QuickCluster extends EventEmitter {
   readonly nodes: readonly number[]
   /** What the configuration of its node says. */
   readonly listed: ListedNodesMap
-  readonly applications: Applications
+  readonly context = new ClusterContext()
+  readonly handle = this as unknown as Cluster
   readonly #groups: QuickGroup[] = []
   #isOver = false
 
@@ -214,8 +215,7 @@ export class QuickCluster extends EventEmitter {
     this.node = cpg.start(nodeId)
     this.nodes = options.nodes
     this.listed = new ListedNodesMap(options.listed)
-    this.listed.serve(this as unknown as Cluster)
-    this.applications = new Applications(this as unknown as Cluster)
+    this.listed.serve(this.handle)
   }
 
   get nodeId(): number {

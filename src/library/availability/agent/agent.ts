@@ -4,8 +4,8 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import type { Cluster } from '../../cluster.js'
-import { remark } from '../../core/log.js'
+import type { OpenService } from '../../coordination/server.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { nodeDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AGENT_CLOSE_MS } from '../manager/times.js'
@@ -22,7 +22,7 @@ const AGAIN_MS = 1000
 const LOOK_MS = 20
 
 export class AmfAgent {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #node: string
   readonly #service: AmfService
   readonly #components: NodeComponents
@@ -48,16 +48,16 @@ export class AmfAgent {
   #refusal: string | undefined
 
   /** `path`: of a socket for programs that are no components of this agent, from `listen` on. */
-  constructor(cluster: Cluster, node: string, path?: string) {
+  constructor(cluster: ClusterHandle, node: string, openService: OpenService, path?: string) {
     this.#cluster = cluster
     this.#node = node
     this.#ringChange = new RingChangeTime(cluster)
-    const sharing = cluster.engine === 'daemon' ? undefined : new NodeSharing(cluster)
+    const sharing = cluster.engine === 'daemon' ? undefined : new NodeSharing(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
     cluster.once('end', () => this.#components.close())
     this.#service = amfServiceOf(cluster)
     this.#service.listen(this.#listener)
-    this.#service.host()
+    this.#service.replica.keepRunning()
   }
 
   /** Resolves when they can connect. Rejects if the socket cannot be opened. */
@@ -131,7 +131,7 @@ export class AmfAgent {
   }
 
   #remark(level: 'info' | 'warning', words: string): void {
-    remark(this.#cluster, level, `The agent of node '${this.#node}' says: ${words}.`)
+    this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
   }
 
   /** After everything that the manager has decided. */

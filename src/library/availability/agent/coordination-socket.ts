@@ -1,12 +1,10 @@
-// What programs share, for the components of a node that is inside this program. A daemon's components connect to that.
-// In: the node's cluster. Out: a socket, and the environment variable that tells components where it is.
+// The coordination server for the components of an embedded node. Components of a daemon use corosync-services instead.
+// In: the node's cluster handle. Out: a socket, and the environment variable that names it.
 
 import { join } from 'node:path'
-import type { Cluster } from '../../cluster.js'
-import { usedService } from '../../coordination/backend/service-replica.js'
+import type { OpenService } from '../../coordination/server.js'
 import { SharingHost } from '../../coordination/server.js'
-import { remark } from '../../core/log.js'
-import { applicationsOf } from '../../services.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 
 /** The node's id and the path of the socket. */
@@ -14,21 +12,18 @@ export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
 const OWN_USER_ONLY = 0o600
 
 export class NodeSharing {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #folder = createSocketFolder()
   readonly #host: SharingHost
   #listening: Promise<void> | undefined
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle, openService: OpenService) {
     this.#cluster = cluster
     this.#host = new SharingHost({
       path: this.#path,
       mode: OWN_USER_ONLY,
-      replicaOf: async service => {
-        await applicationsOf(cluster).host(service)
-        return usedService(cluster, service)
-      },
-      log: line => remark(cluster, 'warning', line),
+      replicaOf: openService,
+      log: line => cluster.context.log('warning', line),
     })
   }
 

@@ -6,7 +6,7 @@
 // the defaults of three nodes: token 3650 ms, consensus 4380 ms, so components end 10.9 s after the last sign of life,
 // and others take over after 11.5 s.
 
-import type { Cluster } from '../../cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 
 export interface LeaseTimes {
   /** From one sign of life to the next. */
@@ -39,12 +39,12 @@ export function leaseTimesOf(ringChangeMs: number, commandMs: number): LeaseTime
 }
 
 export class RingChangeTime {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   /** Token timeout and consensus, as this node uses them now. */
   ms = RING_CHANGE_MS
   #following: Promise<void> | undefined
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
   }
 

@@ -5,10 +5,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
-import type { Cluster } from '../../cluster.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { ClusterError } from '../../core/errors.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, amfCommand } from '../manager/manager.js'
 import { readPlainText, writePlainText } from '../manager/plain-text.js'
 import type { AmfOwner } from '../manager/state.js'
@@ -24,20 +23,20 @@ export interface AmfListener {
 }
 
 export class AmfService {
-  readonly #replica: ServiceReplica<AmfManager, AmfAnswer>
+  readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #listeners = new Set<AmfListener>()
   #isActive = false
   /** The cluster has ended. */
   #isOver = false
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     cluster.once('end', () => {
       this.#isOver = true
     })
     const changed = () => {
       for (const listener of this.#listeners) listener.changed()
     }
-    this.#replica = new ServiceReplica(cluster, SERVICE, () => new AmfManager(changed), {
+    this.replica = new ServiceReplica(cluster, SERVICE, () => new AmfManager(changed), {
       replaced: changed,
       activeChanged: isActive => {
         this.#isActive = isActive
@@ -46,11 +45,6 @@ export class AmfService {
       // It was told before that nothing is committed here.
       ended: () => {},
     })
-  }
-
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
-    this.#replica.host()
   }
 
   listen(listener: AmfListener): void {
@@ -64,7 +58,7 @@ export class AmfService {
 
   /** Resolves when the command is committed. */
   submit(command: AmfCommand): Promise<AmfAnswer> {
-    return this.#replica.submit(amfCommand(command, Date.now()))
+    return this.replica.submit(amfCommand(command, Date.now()))
   }
 
   /** Resolves when the manager has a model. False: it is another one, which some program has given it before. */
@@ -100,17 +94,17 @@ export class AmfService {
 
   /** Resolves when the manager has everything that was decided anywhere before. */
   sync(): Promise<AmfManager> {
-    return this.#replica.sync()
+    return this.replica.sync()
   }
 
   /** Resolves when the manager has a state, which may be out of date. */
   open(): Promise<AmfManager> {
-    return this.#replica.open()
+    return this.replica.open()
   }
 
   /** As far as this node knows. */
   get manager(): AmfManager {
-    return this.#replica.machine
+    return this.replica.machine
   }
 
   /** Commands are committed here. */
@@ -120,7 +114,7 @@ export class AmfService {
 
   /** This program, as the manager names it. */
   get self(): AmfOwner {
-    return this.#replica.self
+    return this.replica.self
   }
 }
 
@@ -130,6 +124,6 @@ function isPassing(error: unknown): boolean {
   return error instanceof ClusterError && passing.includes(error.number)
 }
 
-export function amfServiceOf(cluster: Cluster): AmfService {
-  return onePerCluster(cluster, SERVICE, () => new AmfService(cluster))
+export function amfServiceOf(cluster: ClusterHandle): AmfService {
+  return cluster.context.feature(SERVICE, () => new AmfService(cluster))
 }

@@ -1,8 +1,8 @@
 // A service of which programs hold something: the replica with its state, what this program claims, and a watch over
 // programs that hang. In: claims. Out: commands of the service. Which ones, the service says (see ClaimKind).
 
-import type { Cluster } from '../../cluster.js'
 import { OwnershipLostError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { unlessAborted, type WaitOptions } from '../../core/wait-options.js'
 import type { Ticket } from '../state/tickets.js'
 import { type Claim, type ClaimRequest, Claims } from './claims.js'
@@ -56,7 +56,7 @@ export class ClaimService<
     this.replica.submitIfOpen(this.#kind.expire(tickets)).catch(() => {})
   })
 
-  constructor(cluster: Cluster, kind: ClaimKind<Table, Request, Held, Answer>) {
+  constructor(cluster: ClusterHandle, kind: ClaimKind<Table, Request, Held, Answer>) {
     this.#kind = kind
     this.replica = new ServiceReplica(cluster, kind.service, () => kind.create(this.#output), {
       replaced: () => this.#replaced(),

@@ -4,9 +4,9 @@
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
-import type { Cluster } from '../../cluster.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/replicate.js'
 import type { OwnedMachine } from '../state/connections.js'
@@ -24,7 +24,7 @@ import type { ServiceBackend } from './service-backend.js'
 
 export interface HostLinkOptions<Result> {
   /** The link ends with it. */
-  readonly cluster: Cluster
+  readonly cluster: ClusterHandle
   readonly path: string
   readonly service: string
   readonly machine: OwnedMachine<Result>

@@ -4,8 +4,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
-import type { Cluster } from '../../cluster.js'
 import { ClosedError, ConnectionLostError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { checkNodelist } from '../../replication/arguments.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { type Replica, replicate } from '../../replication/replicate.js'
@@ -20,7 +20,7 @@ import {
 import type { Owner, Ticket } from '../state/tickets.js'
 import { beginByOrder, orderHost } from './force-quorum.js'
 import { HostLink } from './server-connection.js'
-import { hostSocketOf, type ServiceBackend } from './service-backend.js'
+import type { ServiceBackend } from './service-backend.js'
 
 const MICROSECONDS_PER_MS = 1000
 const HOST_AGAIN_MS = 1000
@@ -53,13 +53,6 @@ export interface StateListener {
 // biome-ignore lint/suspicious/noExplicitAny: who passes commands on does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
 
-const services = new WeakMap<Cluster, Map<string, AnyServiceReplica>>()
-
-/** The service of that name, if this program has begun to use it. */
-export function usedService(cluster: Cluster, kind: string): AnyServiceReplica | undefined {
-  return services.get(cluster)?.get(kind)
-}
-
 /** A program of this machine that is no replica itself, and follows the state. */
 export interface StateFollower extends MachineFollower {
   /** The state is a later one. */
@@ -69,7 +62,7 @@ export interface StateFollower extends MachineFollower {
 }
 
 export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #kind: string
   readonly #create: () => Machine
   readonly #listener: StateListener
@@ -91,14 +84,12 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   #isEnding = false
   #awaitingEnd: (() => void)[] = []
 
-  constructor(cluster: Cluster, kind: string, create: () => Machine, listener: StateListener) {
+  constructor(cluster: ClusterHandle, kind: string, create: () => Machine, listener: StateListener) {
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.#cluster = cluster
     this.#kind = kind
     this.#create = create
     this.#listener = listener
-    const known = services.get(cluster) ?? new Map()
-    services.set(cluster, known.set(kind, this))
   }
 
   /** As far as this replica has got. */
@@ -187,8 +178,8 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   }
 
   /** An administrator's order: continues without the nodes that are missing. False if there is no need. */
-  async begin(): Promise<boolean> {
-    const path = hostSocketOf(this.#cluster)
+  async forceQuorum(): Promise<boolean> {
+    const path = this.#cluster.context.serverSocket
     const isNeeded = path === undefined ? undefined : await orderHost(path, this.#kind)
     if (isNeeded !== undefined) return isNeeded
     await this.#open()
@@ -196,7 +187,7 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   }
 
   /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
+  keepRunning(): void {
     if (!this.#isHost) this.#cluster.once('end', () => this.#stopHosting())
     this.#isHost = true
     this.#open().catch(error => this.#hostAgain(error))
@@ -205,7 +196,7 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   #hostAgain(error: unknown): void {
     if (!this.#isHost || error instanceof ClosedError) return
     clearTimeout(this.#hosting)
-    this.#hosting = setTimeout(() => this.host(), HOST_AGAIN_MS).unref()
+    this.#hosting = setTimeout(() => this.keepRunning(), HOST_AGAIN_MS).unref()
   }
 
   #stopHosting(): void {
@@ -239,7 +230,7 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   /** Undefined if this machine has no host of shared services. */
   async #startLink(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
     for (let waitedMs = 0; ; waitedMs += HOST_ENDING_MS) {
-      const path = hostSocketOf(this.#cluster)
+      const path = this.#cluster.context.serverSocket
       if (path === undefined) return undefined
       const link = await this.#openLink(machine, path)
       if (link !== 'ending') return link

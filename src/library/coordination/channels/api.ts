@@ -3,14 +3,14 @@
 
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
-import type { Cluster } from '../../cluster.js'
 import { checkBoolean, checkFunction, checkOptions, U32_MAX } from '../../core/arguments.js'
 import { ClosedError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
-import { remark } from '../../core/log.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import type { ValueFormat } from '../../core/values.js'
+import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { clock, dateOf } from '../backend/service-replica.js'
 import { MapService } from '../maps/api.js'
@@ -73,14 +73,28 @@ class ChannelGroup {
 }
 
 /** The channels that this program uses. */
+export function channelServiceOf(cluster: ClusterHandle): ChannelService {
+  return cluster.context.feature('channels', () => new ChannelService(cluster))
+}
+
+export async function openChannel<Value>(
+  cluster: ClusterHandle,
+  name: string,
+  options?: ValueOptions,
+): Promise<EventChannel<Value>> {
+  const format = valueFormatOf<Value>(name, options)
+  const service = channelServiceOf(cluster)
+  return new EventChannel(service, name, format, await service.open(name))
+}
+
 export class ChannelService {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly retained: MapService
   readonly #incarnation = randomInt(U32_MAX)
   readonly #groups = new Map<string, ChannelGroup>()
   #last = 0
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
     this.retained = new MapService(cluster, 'events')
   }
@@ -96,8 +110,7 @@ export class ChannelService {
   /** `channel`: has had an event that it cannot read. */
   warn(channel: string, { nodeId, pid }: Member, error: unknown): void {
     const { message } = error as Error
-    remark(
-      this.#cluster,
+    this.#cluster.context.log(
       'warning',
       `An event of process ${pid} on node ${nodeId} on '${channel}' is lost: ${message}.`,
     )

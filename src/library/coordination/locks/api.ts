@@ -1,14 +1,14 @@
 // Locks and elections for programs. In: calls. Out: locks and leads, with a signal that aborts when they are lost. Who
 // holds what is decided by ../../apps/locks.ts, on a majority of the nodes.
 
-import type { Cluster } from '../../cluster.js'
 import { checkBoolean, checkOptions } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import { type ClaimKind, ClaimService } from '../backend/claim-service.js'
 import type { Claim, ClaimRequest } from '../backend/claims.js'
-import { clock, dateOf } from '../backend/service-replica.js'
+import { clock, dateOf, type ServiceReplica } from '../backend/service-replica.js'
 import {
   acquireCommand,
   expireCommand,
@@ -131,11 +131,15 @@ interface Follower {
   term: number | undefined
 }
 
+export function lockServiceOf(cluster: ClusterHandle): LockService {
+  return cluster.context.feature('locks', () => new LockService(cluster))
+}
+
 export class LockService {
   readonly #service: ClaimService<LockTable, Request, LockTicket, LockAnswer>
   readonly #followers = new Set<Follower>()
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     this.#service = new ClaimService(cluster, {
       ...LOCKS,
       changed: ticket => this.#changed(ticket),
@@ -146,8 +150,8 @@ export class LockService {
     })
   }
 
-  host(): void {
-    this.#service.replica.host()
+  get replica(): ServiceReplica<LockTable, LockAnswer> {
+    return this.#service.replica
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
@@ -165,8 +169,8 @@ export class LockService {
   }
 
   /** Those that are held, with those that wait for them. */
-  async list(wanted: LockKindCode): Promise<readonly LockInfo[]> {
-    return lockInfosOf(await this.#service.replica.sync(), wanted)
+  async list(kind: LockKindCode = LockKind.LOCK): Promise<readonly LockInfo[]> {
+    return lockInfosOf(await this.#service.replica.sync(), kind)
   }
 
   async leader(name: string): Promise<Leader | undefined> {

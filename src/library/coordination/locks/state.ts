@@ -3,9 +3,8 @@
 // away. Each grant has a higher number than all before it, the fence: a resource that refuses lower ones is never
 // changed by a former holder. Must not know: clocks of this host, how commands get here.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import {
-  checkRead,
   expireTicketsCommand,
   type Owner,
   readExpired,

@@ -2,10 +2,10 @@
 // every change is committed by a majority of them.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Cluster } from '../../cluster.js'
 import { checkBoolean, checkFunction, checkOptions } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
-import { checkName, type ValueFormat } from '../../core/values.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { OverdueWatch } from '../backend/expiry.js'
 import { clock, ServiceReplica } from '../backend/service-replica.js'
@@ -53,16 +53,24 @@ interface Watcher {
   readonly end: (error: Error) => void
 }
 
+export function mapServiceOf(cluster: ClusterHandle): MapService {
+  return cluster.context.feature('maps', () => new MapService(cluster, 'maps'))
+}
+
+export function openMap<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): SharedMap<Value> {
+  return new SharedMap(mapServiceOf(cluster), name, valueFormatOf<Value>(name, options))
+}
+
 export class MapService {
-  readonly #replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
+  readonly replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
   readonly #overdue: OverdueWatch<SharedEntry>
   readonly #watchers = new Set<Watcher>()
 
-  constructor(cluster: Cluster, kind = 'maps') {
+  constructor(cluster: ClusterHandle, kind: string) {
     this.#overdue = new OverdueWatch(entries => {
-      this.#replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
+      this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
     })
-    this.#replica = new ServiceReplica(
+    this.replica = new ServiceReplica(
       cluster,
       kind,
       () => new MapTable((before, after) => this.#changed(before, after)),
@@ -78,13 +86,9 @@ export class MapService {
     )
   }
 
-  host(): void {
-    this.#replica.host()
-  }
-
   /** `isLocal`: as far as this node knows. */
   async table(isLocal = false): Promise<MapTable> {
-    return isLocal ? this.#replica.open() : this.#replica.sync()
+    return isLocal ? this.replica.open() : this.replica.sync()
   }
 
   /** False if the entry is not the expected one. */
@@ -97,11 +101,11 @@ export class MapService {
   ): Promise<boolean> {
     const isEphemeral = ephemeral === true
     const request = { map, key, value, expected, isEphemeral, ttlMs: ttlMs ?? 0, clock: clock() }
-    return (await this.#replica.submit(changeCommand(request))).isDone
+    return (await this.replica.submit(changeCommand(request))).isDone
   }
 
   async clear(map: string): Promise<void> {
-    await this.#replica.submit(clearCommand(map))
+    await this.replica.submit(clearCommand(map))
   }
 
   watch(watcher: Watcher): void {
@@ -114,7 +118,7 @@ export class MapService {
 
   #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
     if (before !== undefined) this.#overdue.delete(before)
-    if (after !== undefined) this.#overdue.add(after, this.#replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
+    if (after !== undefined) this.#overdue.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
     const { map, key } = (after ?? before)!
     for (const watcher of this.#watchers) {
       if (watcher.map === map && key.startsWith(watcher.prefix)) this.#tell(watcher, before, after)

@@ -2,9 +2,9 @@
 // each change of an entry. Each change gives the entry a higher version than all before it, so that a program can ask
 // for a change of what it has seen. Must not know: what the bytes mean, clocks of this host.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { keptBytes } from '../../codecs/pooled-bytes.js'
-import { checkRead, type Owner, readOwner, type Ticket, TicketBook, writeOwner } from '../state/tickets.js'
+import { type Owner, readOwner, type Ticket, TicketBook, writeOwner } from '../state/tickets.js'
 
 export interface SharedEntry extends Ticket {
   readonly map: string

@@ -2,10 +2,11 @@
 // what is in ../../apps/queues.ts, equal on all nodes; every step is committed by a majority of them.
 
 import { CsError } from '../../../base/cs-errors.js'
-import type { Cluster } from '../../cluster.js'
 import { checkOptions } from '../../core/arguments.js'
 import { ClusterError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import type { ValueFormat } from '../../core/values.js'
+import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import { type ClaimKind, ClaimService } from '../backend/claim-service.js'
 import type { Claim, ClaimRequest } from '../backend/claims.js'
@@ -63,8 +64,12 @@ const JOBS: ClaimKind<QueueTable, Request, JobTicket, QueueAnswer> = {
   missing: ({ queue }) => [`there was no job in '${queue}'`],
 }
 
-export function createJobs(cluster: Cluster): Jobs {
-  return new ClaimService(cluster, JOBS)
+export function jobsOf(cluster: ClusterHandle): Jobs {
+  return cluster.context.feature('queues', () => new ClaimService(cluster, JOBS))
+}
+
+export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {
+  return new JobQueue(jobsOf(cluster), name, valueFormatOf<Value>(name, options))
 }
 
 export class Job<Value> {

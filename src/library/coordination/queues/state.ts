@@ -3,9 +3,8 @@
 // that it is done; otherwise it comes back, before all that are younger. Must not know: what the jobs are, clocks of
 // this host.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import {
-  checkRead,
   expireTicketsCommand,
   type Owner,
   readExpired,

@@ -2,7 +2,8 @@
 // leaves, all that it has is freed at one place in the order. Here is what all kinds of tickets have in common: where
 // they are kept, how they are written, and the commands that end them. Must not know: what the tickets are for.
 
-import { type FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { FieldCodec } from '../../codecs/codecs.js'
+import { checkRead, type FieldReader, FieldWriter } from '../../codecs/fields.js'
 
 /** A replica: a program, or a daemon that acts for the programs of its host. */
 export interface Owner {
@@ -142,10 +143,6 @@ export function readExpired<Kept extends TimedTicket>(
   return { clock, tickets: tickets.flatMap(ticket => ticket ?? []) }
 }
 
-export function checkRead(fields: FieldReader): void {
-  if (!fields.isWhole) throw new RangeError('the bytes contradict themselves')
-}
-
 export function writeTicket(fields: FieldWriter, ticket: TimedTicket): void {
   writeOwner(fields, ticket.owner)
   fields.u53(ticket.number)
@@ -174,3 +171,5 @@ export function writeOwner(fields: FieldWriter, { nodeId, pid }: Owner): void {
 export function readOwner(fields: FieldReader): Owner {
   return { nodeId: fields.u32(), pid: fields.u32() }
 }
+
+export const OWNER: FieldCodec<Owner> = { leastBytes: 8, write: writeOwner, read: readOwner }

@@ -2,9 +2,8 @@
 
 import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
-import type { Cluster } from '../../cluster.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
-import { remark } from '../../core/log.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { ReplicaDirectory } from './directory.js'
 import { DirectoryFiles } from './files.js'
 
@@ -23,7 +22,7 @@ export interface DiskOptions {
 
 /** Undefined when the replica keeps its state in memory alone. */
 export async function openReplicaDirectory(
-  cluster: Cluster,
+  cluster: ClusterHandle,
   name: string,
   { directory, fsync = false }: DiskOptions,
   isMajority: boolean,
@@ -43,7 +42,7 @@ export async function openReplicaDirectory(
     throw new ReplicaFilesError(csErrorOfErrno(-errno), `${directory} cannot be used: ${message}`, { cause: error })
   })
   for (const { name: file, bytes } of opened.torn) {
-    remark(cluster, 'notice', `The last ${bytes} bytes of ${directory}/${file} were not finished, and are cut off.`)
+    cluster.context.log('notice', `The last ${bytes} bytes of ${directory}/${file} were not finished, and are cut off.`)
   }
   return opened
 }

@@ -76,7 +76,7 @@ export async function saCkptInitialize(
     const { cluster, release } = await acquireCluster(true)
     const state = ckptStateOf(cluster)
     // A majority of the nodes has to keep the checkpoints, whoever uses them.
-    state.host()
+    state.replica.keepRunning()
     return endingWith(cluster, new CheckpointSession(state, ckptCallbacks ?? {}, release))
   })
   return handle === undefined ? result : { ...result, ckptHandle: handle }

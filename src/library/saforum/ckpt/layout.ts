@@ -9,7 +9,6 @@ import {
   encodeWith,
   FLAG,
   listOf,
-  OWNER,
   optional,
   recordOf,
   TEXT,
@@ -19,6 +18,7 @@ import {
   VIEW,
   variantOf,
 } from '../../codecs/codecs.js'
+import { OWNER } from '../../coordination/state/tickets.js'
 
 /** Times are nanoseconds. */
 const ATTRIBUTES = recordOf({

@@ -2,10 +2,9 @@
 // node measures when sections and checkpoints expire. If others took the program for gone, for example because its node
 // was cut off, it says again what it has open. Must not know: handles and error codes, except that of a missing quorum.
 
-import type { Cluster } from '../../cluster.js'
 import { OverdueWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
@@ -24,7 +23,7 @@ type Untimed<Command> = Command extends unknown ? Omit<Command, 'clock'> : never
 export type CheckpointRequest = Untimed<CheckpointCommand>
 
 export class CheckpointState {
-  readonly #replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
+  readonly replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
   readonly #overdue: OverdueWatch<CheckpointDeadline>
   /** Numbers of checkpoints by those of openings; 0 while the answer is on its way. */
   readonly #openings = new Map<number, number>()
@@ -33,17 +32,17 @@ export class CheckpointState {
   #phase: 'idle' | 'active' | 'interrupted' = 'idle'
   readonly #waiting = new Set<() => void>()
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     this.#overdue = new OverdueWatch(deadlines => {
       const numbers = deadlines.map(({ number }) => number)
-      this.#replica.submitIfOpen(commandOf({ kind: 'expire', deadlines: numbers })).catch(() => {})
+      this.replica.submitIfOpen(commandOf({ kind: 'expire', deadlines: numbers })).catch(() => {})
     })
     const output = {
       began: (deadline: CheckpointDeadline) =>
-        this.#overdue.add(deadline, this.#replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
+        this.#overdue.add(deadline, this.replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
     }
-    this.#replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output), {
+    this.replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output), {
       replaced: () => {},
       activeChanged: isActive => {
         this.#turn(isActive ? 'active' : 'interrupted')
@@ -56,29 +55,24 @@ export class CheckpointState {
     })
   }
 
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
-    this.#replica.host()
-  }
-
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is cut off. */
   async change(request: CheckpointRequest): Promise<CheckpointAnswer> {
     // Before anything else: the program may use its buffers again.
     const command = commandOf(request)
     await this.#resumed()
-    return this.#replica.submit(command)
+    return this.replica.submit(command)
   }
 
   /** `isLocal`: as far as this node knows, also when it is cut off. */
   async table(isLocal: boolean): Promise<CheckpointTable> {
     if (isLocal && this.#phase === 'interrupted') return this.known()
     await this.#resumed()
-    return this.#replica.sync()
+    return this.replica.sync()
   }
 
   /** As far as this node knows. */
   known(): Promise<CheckpointTable> {
-    return this.#replica.open()
+    return this.replica.open()
   }
 
   /** `opening` is to be closed, also if the answer is a refusal or an error. */
@@ -100,7 +94,7 @@ export class CheckpointState {
     const isWanted = this.#openings.has(number)
     if (isWanted) this.#openings.set(number, answer.checkpoint)
     // The program has closed it, or was taken for gone, before it had the answer.
-    if (this.#replica.machine.isOpen(this.#replica.self, number) !== isWanted) this.#keep()
+    if (this.replica.machine.isOpen(this.replica.self, number) !== isWanted) this.#keep()
     return answer
   }
 
@@ -109,7 +103,7 @@ export class CheckpointState {
     const numbers = openings.filter(number => this.#openings.delete(number))
     if (numbers.length === 0 || this.#phase !== 'active') return
     try {
-      await this.#replica.submit(commandOf({ kind: 'close', numbers }))
+      await this.replica.submit(commandOf({ kind: 'close', numbers }))
     } catch {
       this.#keep()
     }
@@ -120,7 +114,7 @@ export class CheckpointState {
     if (this.#phase !== 'active' || this.#lastOpening === 0) return
     const openings = Array.from(this.#openings, ([number, checkpoint]) => ({ number, checkpoint }))
     try {
-      await this.#replica.submit(commandOf({ kind: 'keep', openings }))
+      await this.replica.submit(commandOf({ kind: 'keep', openings }))
     } catch {
       setTimeout(() => this.#keep(), KEEP_AGAIN_MS).unref()
     }
@@ -152,6 +146,6 @@ function commandOf(request: CheckpointRequest): Uint8Array {
 }
 
 /** A program has one for each cluster. */
-export function ckptStateOf(cluster: Cluster): CheckpointState {
-  return onePerCluster(cluster, SERVICE, () => new CheckpointState(cluster))
+export function ckptStateOf(cluster: ClusterHandle): CheckpointState {
+  return cluster.context.feature(SERVICE, () => new CheckpointState(cluster))
 }

@@ -4,11 +4,10 @@
 
 import { uptime } from 'node:os'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
-import type { Cluster } from '../../cluster.js'
 import { ClosedError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
 import type { Group } from '../../core/group.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { type Closable, SharedUse } from '../../core/ref-counted.js'
 import { NodeDirectory } from './node-directory.js'
 import {
@@ -53,12 +52,12 @@ export class Memberships implements Closable {
   /** Why the view is not kept up to date any more. */
   error: Error | undefined
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: ClusterHandle) {
     this.#names = new NodeDirectory(cluster, () => this.#describe())
   }
 
   /** Resolves when the members are known. Rejects as `join` of a group does. */
-  static async open(cluster: Cluster): Promise<Memberships> {
+  static async open(cluster: ClusterHandle): Promise<Memberships> {
     const memberships = new Memberships(cluster)
     try {
       await memberships.#start(cluster)
@@ -90,7 +89,7 @@ export class Memberships implements Closable {
     await Promise.allSettled([this.#names.stop(), this.#group?.leave()])
   }
 
-  async #start(cluster: Cluster): Promise<void> {
+  async #start(cluster: ClusterHandle): Promise<void> {
     const known = new Promise<void>(resolve => {
       this.#firstView = resolve
     })
@@ -165,6 +164,6 @@ export class Memberships implements Closable {
 }
 
 /** One for all who use it in this program: a process can be in a group once. */
-export function membershipsOf(cluster: Cluster): SharedUse<Memberships> {
-  return onePerCluster(cluster, 'memberships', () => new SharedUse(() => Memberships.open(cluster)))
+export function membershipsOf(cluster: ClusterHandle): SharedUse<Memberships> {
+  return cluster.context.feature('memberships', () => new SharedUse(() => Memberships.open(cluster)))
 }

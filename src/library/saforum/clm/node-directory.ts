@@ -4,13 +4,13 @@
 
 import { isIP } from 'node:net'
 import { RELOAD_KEY } from '../../../engine/services/cfg/reload.js'
-import type { Cluster } from '../../cluster.js'
 import type { MapChange } from '../../core/cmap.js'
 import type { Tracking } from '../../core/event-stream.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from '../../core/node-keys.js'
 
 export class NodeDirectory {
-  readonly #cluster: Cluster
+  readonly #cluster: ClusterHandle
   readonly #changed: () => void
   #listed = new Map<number, NodeKeys>()
   #addresses = new Map<number, string>()
@@ -18,7 +18,7 @@ export class NodeDirectory {
   #trackings: readonly Tracking<MapChange>[] = []
 
   /** `changed`: names may differ from now on. */
-  constructor(cluster: Cluster, changed: () => void) {
+  constructor(cluster: ClusterHandle, changed: () => void) {
     this.#cluster = cluster
     this.#changed = changed
   }

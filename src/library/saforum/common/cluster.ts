@@ -4,16 +4,14 @@
 // that are initialized again get another one.
 
 import { existsSync } from 'node:fs'
-import type { Cluster } from '../../cluster.js'
-import { connect } from '../../connect.js'
-import { hostSocketOf } from '../../coordination/backend/service-backend.js'
+import { ClusterHandle } from '../../core/handle.js'
 import { SharedUse } from '../../core/ref-counted.js'
-import { holdProgram } from '../../remote/daemon-access.js'
+import { connectHandle } from '../../remote/connect.js'
 import type { SaSession } from './session.js'
 
-let chosen: Cluster | undefined
+let chosen: ClusterHandle | undefined
 const own = new SharedUse(async () => {
-  const cluster = await connect()
+  const cluster = await connectHandle(ClusterHandle)
   const connection = { cluster, isOver: false, users: 0, hasState: false, close: () => cluster.close() }
   cluster.once('end', () => {
     connection.isOver = true
@@ -25,7 +23,7 @@ const own = new SharedUse(async () => {
  * Services that are initialized from now on use this cluster, for example one with the engine inside the program.
  * Undefined: the daemon of this host, as without this call.
  */
-export function saUseCluster(cluster: Cluster | undefined): void {
+export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster
 }
 
@@ -35,37 +33,34 @@ let closeUnused: (() => Promise<void>) | undefined
 /** To be released once. `hasState`: of a service whose state has to outlive its handles. Rejects as `connect` does. */
 export async function acquireCluster(
   hasState = false,
-): Promise<{ readonly cluster: Cluster; release(): Promise<void> }> {
+): Promise<{ readonly cluster: ClusterHandle; release(): Promise<void> }> {
   if (chosen !== undefined) return { cluster: chosen, release: async () => {} }
   const { kept, release } = await own.acquire()
   const { cluster } = kept
   kept.users++
   kept.hasState ||= hasState
-  holdProgram(cluster, true)
+  cluster.context.loopHold?.hold(true)
   closeUnused?.()
   closeUnused = undefined
   const releaseOrKeep = async () => {
     const isLast = --kept.users === 0
     // The host of shared services keeps the state for all programs of this machine.
-    if (!isLast || !kept.hasState || kept.isOver || existsSync(hostSocketOf(cluster) ?? '')) return release()
-    holdProgram(cluster, false)
+    if (!isLast || !kept.hasState || kept.isOver || existsSync(cluster.context.serverSocket ?? '')) return release()
+    cluster.context.loopHold?.hold(false)
     closeUnused = release
   }
   return { cluster, release: releaseOrKeep }
 }
 
-/** By the cluster that they use. */
-const sessions = new WeakMap<Cluster, Set<SaSession>>()
-
-/** The session is told when its cluster has ended. */
-export function endingWith<Session extends SaSession>(cluster: Cluster, session: Session): Session {
-  const using = sessions.get(cluster) ?? new Set()
-  if (!sessions.has(cluster)) {
-    sessions.set(cluster, using)
+/** Notifies the session when its cluster closes. */
+export function endingWith<Session extends SaSession>(cluster: ClusterHandle, session: Session): Session {
+  const using = cluster.context.feature('sa sessions', () => {
+    const sessions = new Set<SaSession>()
     cluster.once('end', () => {
-      for (const each of using) each.lose()
+      for (const each of sessions) each.lose()
     })
-  }
+    return sessions
+  })
   using.add(session)
   session.onFinalize(() => {
     using.delete(session)

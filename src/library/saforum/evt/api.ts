@@ -81,7 +81,7 @@ export async function saEvtInitialize(
     const { cluster, release } = await acquireCluster(true)
     const state = evtStateOf(cluster)
     // A majority of the nodes has to keep the channels, whoever uses them.
-    state.host()
+    state.replica.keepRunning()
     const limits = await unreadEventLimits(cluster)
     return endingWith(cluster, new EvtSession(state, evtCallbacks ?? {}, limits, release))
   })

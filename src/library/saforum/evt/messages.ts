@@ -2,8 +2,8 @@
 // Out: bytes, and events back. Little-endian. A number of 64 bits has its higher half first. Must not know: which
 // channels there are.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { checkRead, type Owner, readOwner, type Ticket, writeOwner } from '../../coordination/state/tickets.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { type Owner, readOwner, type Ticket, writeOwner } from '../../coordination/state/tickets.js'
 
 export const EVT_PRIORITIES = 4
 export const EVT_MAX_DATA_BYTES = 64 << 10

@@ -3,11 +3,10 @@
 // the node has been cut off, the others have closed its channels, and they are opened again. Must not know: handles.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Cluster } from '../../cluster.js'
 import { OverdueWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import {
@@ -41,7 +40,7 @@ const RETRY_MS = 100
 const EXPIRED_AT_ONCE = 10_000
 
 export class EvtState {
-  readonly #replica: ServiceReplica<ChannelTable, EvtAnswer>
+  readonly replica: ServiceReplica<ChannelTable, EvtAnswer>
   readonly #overdue = new OverdueWatch<ServiceEvent>(events => this.#expire(events))
   /** When the time of a retained event is over, by the clock of this host. */
   readonly #ends = new WeakMap<ServiceEvent, number>()
@@ -57,26 +56,21 @@ export class EvtState {
   #updating: Promise<void> | undefined
   #last = 0
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterHandle) {
     const create = () =>
       new ChannelTable({
         published: event => this.#published(event),
         forgotten: event => this.#forgotten(event),
         closed: open => {
-          const user = this.#replica.isOwn(open) ? this.#users.get(open.number) : undefined
+          const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
           if (user !== undefined) this.#doubt([user])
         },
       })
-    this.#replica = new ServiceReplica(cluster, 'sa events', create, {
+    this.replica = new ServiceReplica(cluster, 'sa events', create, {
       replaced: () => this.#doubt(this.#users.values()),
       activeChanged: isActive => (isActive ? this.#resume() : this.#interrupt()),
       ended: () => this.#ended(),
     })
-  }
-
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
-    this.#replica.host()
   }
 
   /** Undefined if there is no such channel. To be followed by `use` at once, or by `close`. */
@@ -130,19 +124,19 @@ export class EvtState {
 
   /** Resolves when this node has all events that were published anywhere before. */
   async sync(): Promise<void> {
-    await this.#call(() => this.#replica.sync())
+    await this.#call(() => this.replica.sync())
   }
 
   /** In the order in which they were published. */
   *retained(channel: number): Iterable<ServiceEvent> {
     const now = performance.now()
-    for (const event of this.#replica.machine.retained(channel)) {
+    for (const event of this.replica.machine.retained(channel)) {
       if (now < (this.#ends.get(event) ?? Number.POSITIVE_INFINITY)) yield event
     }
   }
 
   #submit(command: Uint8Array): Promise<EvtAnswer> {
-    return this.#call(() => this.#replica.submit(command))
+    return this.#call(() => this.replica.submit(command))
   }
 
   async #call<Result>(call: () => Promise<Result>): Promise<Result> {
@@ -160,7 +154,7 @@ export class EvtState {
   #published(event: ServiceEvent): void {
     if (event.ttlMs > 0) {
       this.#ends.set(event, performance.now() + event.ttlMs)
-      this.#overdue.add(event, this.#replica.isOwn(event) ? 0 : OWNER_FIRST_MS)
+      this.#overdue.add(event, this.replica.isOwn(event) ? 0 : OWNER_FIRST_MS)
     }
     for (const user of this.#byChannel.get(event.channel) ?? []) user.published(event)
   }
@@ -173,7 +167,7 @@ export class EvtState {
   #expire(events: readonly ServiceEvent[]): void {
     for (let at = 0; at < events.length; at += EXPIRED_AT_ONCE) {
       const command = expireEventsCommand(events.slice(at, at + EXPIRED_AT_ONCE))
-      this.#replica.submitIfOpen(command).catch(() => {})
+      this.replica.submitIfOpen(command).catch(() => {})
     }
   }
 
@@ -186,7 +180,7 @@ export class EvtState {
   }
 
   #isKnown({ number }: OpenedChannel): boolean {
-    return this.#replica.machine.hasOpen(this.#replica.self, number)
+    return this.replica.machine.hasOpen(this.replica.self, number)
   }
 
   #interrupt(): void {
@@ -240,7 +234,7 @@ export class EvtState {
     this.#doubtful.clear()
     if (closed.length + lost.length === 0) return
     try {
-      await this.#replica.submitIfOpen(changeOpensCommand(closed, lost))
+      await this.replica.submitIfOpen(changeOpensCommand(closed, lost))
     } catch {
       for (const number of closed) this.#closed.add(number)
       for (const user of lost) if (this.#users.has(user.number)) this.#doubtful.add(user)
@@ -250,8 +244,8 @@ export class EvtState {
 }
 
 /** The only one of this program for a cluster. */
-export function evtStateOf(cluster: Cluster): EvtState {
-  return onePerCluster(cluster, 'sa events', () => new EvtState(cluster))
+export function evtStateOf(cluster: ClusterHandle): EvtState {
+  return cluster.context.feature('sa events', () => new EvtState(cluster))
 }
 
 /** What may or may not have happened is a timeout in the SA Forum's words (spec: ais 1.2). */

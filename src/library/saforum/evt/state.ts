@@ -2,15 +2,8 @@
 // 5.3 to 5.5). In: commands in their order, owners that have left. Out: answers, and every event that is published, in
 // the one order of all nodes. Must not know: subscriptions, clocks of this host.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import {
-  checkRead,
-  type Owner,
-  readOwner,
-  type Ticket,
-  TicketBook,
-  writeOwner,
-} from '../../coordination/state/tickets.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { type Owner, readOwner, type Ticket, TicketBook, writeOwner } from '../../coordination/state/tickets.js'
 import {
   decodeServiceEvent,
   EvtCommand,

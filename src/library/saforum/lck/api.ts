@@ -151,7 +151,7 @@ export async function saLckInitialize(
     const { cluster, release } = await acquireCluster(true)
     const state = lckStateOf(cluster)
     // A majority of the nodes has to keep the locks, whoever uses them.
-    state.host()
+    state.replica.keepRunning()
     return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, release))
   })
   return handle === undefined ? result : { ...result, lckHandle: handle }

@@ -2,12 +2,11 @@
 // are held or waited for. In: calls of ./lck.ts. Out: results, or an SaError; word of those that wait for a lock. The
 // shared state decides (../../apps/lck.ts), not the messages: after each interruption, everything is looked up in it.
 
-import type { Cluster } from '../../cluster.js'
 import { type Claim, type ClaimRequest, Claims } from '../../coordination/backend/claims.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import {
   SA_AIS_ERR_BAD_HANDLE,
   SA_AIS_ERR_INTERRUPT,
@@ -87,12 +86,12 @@ function nextId(nodeId: number): bigint {
   }
 }
 
-export function lckStateOf(cluster: Cluster): LckState {
-  return onePerCluster(cluster, SERVICE, () => new LckState(cluster))
+export function lckStateOf(cluster: ClusterHandle): LckState {
+  return cluster.context.feature(SERVICE, () => new LckState(cluster))
 }
 
 export class LckState {
-  readonly #replica: ServiceReplica<LckTable, LckAnswer>
+  readonly replica: ServiceReplica<LckTable, LckAnswer>
   readonly #claims: Claims<WantedLck, LckLock>
   readonly #opened = new Map<number, OpenedLck>()
   /** By the number in the shared state. */
@@ -105,8 +104,8 @@ export class LckState {
   #isTidying = false
   #cutOff: NodeJS.Timeout | undefined
 
-  constructor(cluster: Cluster) {
-    this.#replica = new ServiceReplica(cluster, SERVICE, () => this.#createTable(), {
+  constructor(cluster: ClusterHandle) {
+    this.replica = new ServiceReplica(cluster, SERVICE, () => this.#createTable(), {
       replaced: () => this.#replaced(),
       activeChanged: (isActive, reason) => this.#setActive(isActive, reason),
       ended: error => {
@@ -117,19 +116,14 @@ export class LckState {
     this.#claims = new Claims({
       ask: (number, lock, isPatient) => this.#ask(number, lock, isPatient),
       find: number => {
-        const lock = this.#replica.machine.find(this.#replica.self, number)
+        const lock = this.replica.machine.find(this.replica.self, number)
         return lock?.isGranted === false ? 'waiting' : lock
       },
-      sync: () => this.#replica.sync(),
-      free: numbers => this.#replica.submitIfOpen(unlockLckCommand(numbers)),
+      sync: () => this.replica.sync(),
+      free: numbers => this.replica.submitIfOpen(unlockLckCommand(numbers)),
       nameOf: ({ opened }) => `the lock of '${opened.name}'`,
       missing: ({ opened }) => [`the lock of '${opened.name}' was not granted`],
     })
-  }
-
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
-    this.#replica.host()
   }
 
   connect(blocked: LckUser['blocked']): LckUser {
@@ -174,7 +168,7 @@ export class LckState {
   /** To be waited for with `granted`. */
   want(opened: OpenedLck, wish: LckWish): WantedLck {
     const lock: WantedLck = {
-      id: nextId(this.#replica.self.nodeId),
+      id: nextId(this.replica.self.nodeId),
       opened,
       wish,
       state: this,
@@ -226,7 +220,7 @@ export class LckState {
   async #free(number: number): Promise<LckAnswer> {
     const command = unlockLckCommand([number])
     try {
-      return await this.#replica.submit(command)
+      return await this.replica.submit(command)
     } catch (error) {
       const answer = await this.#submit(command)
       return error instanceof ResultUnknownError ? 'done' : answer
@@ -245,7 +239,7 @@ export class LckState {
     const answer = await this.#submitOpened(opened, () => {
       // While the resource was opened again, the program may have given up. Nobody would end a request that waits.
       if (this.#locks.get(number) !== lock) throw new SaError(SA_AIS_ERR_INTERRUPT)
-      return this.#replica.submit(command)
+      return this.replica.submit(command)
     })
     if (answer === 'granted' || answer === 'waiting') return true
     if (answer === 'full') throw new SaError(SA_AIS_ERR_NO_RESOURCES)
@@ -267,7 +261,7 @@ export class LckState {
   async #submit(command: Uint8Array): Promise<LckAnswer> {
     for (;;) {
       try {
-        return await this.#replica.submit(command)
+        return await this.replica.submit(command)
       } catch (error) {
         // Without a majority, the next attempt is refused.
         if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw errorOf(error)
@@ -278,13 +272,13 @@ export class LckState {
   #createTable(): LckTable {
     return new LckTable({
       changed: lock => {
-        if (this.#replica.isOwn(lock)) this.#claims.changed(lock.number)
+        if (this.replica.isOwn(lock)) this.#claims.changed(lock.number)
       },
       openChanged: (open, isOpen) => {
-        if (this.#replica.isOwn(open) && this.#opened.has(open.number) !== isOpen) this.#tidy()
+        if (this.replica.isOwn(open) && this.#opened.has(open.number) !== isOpen) this.#tidy()
       },
       blocked: (holder, waiter) => {
-        if (this.#replica.isOwn(holder)) this.#tell(holder, waiter)
+        if (this.replica.isOwn(holder)) this.#tell(holder, waiter)
       },
     })
   }
@@ -297,7 +291,7 @@ export class LckState {
 
   #replaced(): void {
     this.#claims.replaced()
-    const missed = [...this.#replica.machine.blockedBy(this.#replica.self, this.#toldOf)]
+    const missed = [...this.replica.machine.blockedBy(this.replica.self, this.#toldOf)]
     for (const [holder, waiter] of missed) this.#tell(holder, waiter)
     this.#tidy()
   }
@@ -327,13 +321,13 @@ export class LckState {
     // What changes in the same moment goes together.
     await Promise.resolve()
     this.#isTidying = false
-    const there = new Set(this.#replica.machine.opensOf(this.#replica.self).map(({ number }) => number))
+    const there = new Set(this.replica.machine.opensOf(this.replica.self).map(({ number }) => number))
     const unwanted = [...there].filter(number => !this.#opened.has(number))
     const missing = [...this.#opened.values()].filter(({ isOpen, number }) => isOpen && !there.has(number))
     const commands = missing.map(opened => openCommand(opened, true))
     if (unwanted.length > 0) commands.push(closeLckCommand(unwanted))
     try {
-      await Promise.all(commands.map(command => this.#replica.submitIfOpen(command)))
+      await Promise.all(commands.map(command => this.replica.submitIfOpen(command)))
     } catch {
       setTimeout(() => this.#tidy(), TIDY_AGAIN_MS).unref()
     }

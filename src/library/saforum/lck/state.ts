@@ -9,14 +9,13 @@ import {
   encodeWith,
   FLAG,
   listOf,
-  OWNER,
   recordOf,
   TEXT,
   U32,
   U53,
   U64,
 } from '../../codecs/codecs.js'
-import { type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { OWNER, type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitingLine } from '../../coordination/state/wait-queue.js'
 import { type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
 import {

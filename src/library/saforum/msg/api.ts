@@ -95,7 +95,7 @@ export async function saMsgInitialize(
   const { handle, ...result } = await MSG_SERVICE.initialize(version, async () => {
     const { cluster, release } = await acquireCluster(true)
     const state = msgStateOf(cluster)
-    state.host()
+    state.replica.keepRunning()
     return endingWith(cluster, new MsgSession(state, msgCallbacks ?? {}, release))
   })
   return handle === undefined ? result : { ...result, msgHandle: handle }

@@ -2,8 +2,9 @@
 // Out: the most urgent one first, within a priority in their order; how full each area is. What is done with a queue
 // costs the same however many messages it has. Must not know: who asks, groups.
 
-import { FLAG, listOf, OWNER, optional, recordOf, TEXT, U32, U53, U64 } from '../../codecs/codecs.js'
+import { FLAG, listOf, optional, recordOf, TEXT, U32, U53, U64 } from '../../codecs/codecs.js'
 import type { Owner } from '../../coordination/state/tickets.js'
+import { OWNER } from '../../coordination/state/tickets.js'
 import { MSG_MESSAGE, type MsgAttributes, type MsgMessage } from './commands.js'
 
 /** Messages in their order. Two stacks: an array would move all messages when it loses the first one. */

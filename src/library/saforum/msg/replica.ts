@@ -2,11 +2,10 @@
 // closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch. Time is that of
 // each node's own clock, from when it has heard of the beginning: a little longer, and never shorter.
 
-import type { Cluster } from '../../cluster.js'
 import { OverdueWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
-import { onePerCluster } from '../../core/per-cluster.js'
+import type { ClusterHandle } from '../../core/handle.js'
 import { MsgCalls } from './calls.js'
 import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
 import type { MsgGroup } from './groups.js'
@@ -30,7 +29,7 @@ export interface MsgWatcher {
 }
 
 export class MsgState {
-  readonly #replica: ServiceReplica<MsgTable, MsgAnswer>
+  readonly replica: ServiceReplica<MsgTable, MsgAnswer>
   readonly #calls: MsgCalls
   readonly #watchers = new Set<MsgWatcher>()
   /** Full queues and groups, as the watchers know them. */
@@ -39,8 +38,8 @@ export class MsgState {
   #lastConnection = firstNumberOf(process.pid)
 
   /** Created by `msgStateOf`. */
-  constructor(cluster: Cluster) {
-    this.#replica = new ServiceReplica(cluster, 'sa messages', () => this.#createTable(), {
+  constructor(cluster: ClusterHandle) {
+    this.replica = new ServiceReplica(cluster, 'sa messages', () => this.#createTable(), {
       replaced: () => this.#replaced(),
       activeChanged: isActive => this.#calls.activeChanged(isActive),
       ended: error => {
@@ -49,27 +48,22 @@ export class MsgState {
       },
     })
     this.#calls = new MsgCalls({
-      submit: command => this.#replica.submit(command),
-      sync: () => this.#replica.sync(),
-      epoch: () => this.table.epochOf(this.#replica.self),
-      find: number => this.table.request(this.#replica.self, number),
+      submit: command => this.replica.submit(command),
+      sync: () => this.replica.sync(),
+      epoch: () => this.table.epochOf(this.replica.self),
+      find: number => this.table.request(this.replica.self, number),
     })
   }
 
   /** As far as this node knows. */
   get table(): MsgTable {
-    return this.#replica.machine
-  }
-
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
-  host(): void {
-    this.#replica.host()
+    return this.replica.machine
   }
 
   /** With everything that was answered anywhere before. On a node that is cut off: what that knows. */
   async read(): Promise<MsgTable> {
-    const known = await this.#replica.open()
-    return this.#calls.isActive ? this.#replica.sync().catch(() => known) : known
+    const known = await this.replica.open()
+    return this.#calls.isActive ? this.replica.sync().catch(() => known) : known
   }
 
   /** Everything of a connection is closed with it. */
@@ -94,7 +88,7 @@ export class MsgState {
   opened(id: number, open: number): MsgQueue | undefined {
     const queue = this.table.queueById(id)
     const opener = queue?.opener
-    return opener?.open === open && this.#replica.isOwn({ ...opener, number: open }) ? queue : undefined
+    return opener?.open === open && this.replica.isOwn({ ...opener, number: open }) ? queue : undefined
   }
 
   /** Call what it returns to end it. */
@@ -106,10 +100,10 @@ export class MsgState {
   #createTable(): MsgTable {
     const table: MsgTable = new MsgTable({
       answered: request => {
-        if (this.#replica.isOwn(request)) this.#calls.answered(request.number)
+        if (this.replica.isOwn(request)) this.#calls.answered(request.number)
       },
       arrived: ({ opener }) => {
-        if (opener === undefined || !this.#replica.isOwn({ ...opener, number: opener.open })) return
+        if (opener === undefined || !this.replica.isOwn({ ...opener, number: opener.open })) return
         for (const watcher of this.#watchers) watcher.arrived(opener.open)
       },
       queueChanged: queue => {
@@ -132,7 +126,7 @@ export class MsgState {
 
   #expire(queues: readonly MsgQueue[]): void {
     const header = { number: 0, epoch: 0, connection: 0, clock: clock(), taken: [] }
-    this.#replica.submitIfOpen(encodeMsgCommand(header, { kind: 'expireQueues', queues })).catch(() => {})
+    this.replica.submitIfOpen(encodeMsgCommand(header, { kind: 'expireQueues', queues })).catch(() => {})
   }
 
   #replaced(): void {
@@ -178,6 +172,6 @@ function capacityOf(destination: MsgQueue | MsgGroup, priority: number): Capacit
 }
 
 /** The one of this process. */
-export function msgStateOf(cluster: Cluster): MsgState {
-  return onePerCluster(cluster, 'sa messages', () => new MsgState(cluster))
+export function msgStateOf(cluster: ClusterHandle): MsgState {
+  return cluster.context.feature('sa messages', () => new MsgState(cluster))
 }

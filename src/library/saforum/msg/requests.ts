@@ -2,8 +2,8 @@
 // perhaps not got (spec: ais 6.5). In: requests by owner and number, answers. Out: the same request again is answered
 // as before. A message that was given to a program stays here until that has it. Must not know: queues.
 
-import { type Decoded, OWNER, optional, recordOf, U32, U53 } from '../../codecs/codecs.js'
-import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
+import { type Decoded, optional, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { OWNER, type Owner, ownerKey } from '../../coordination/state/tickets.js'
 import { MSG_ANSWER, type MsgAnswer } from './commands.js'
 
 const REQUEST = {

@@ -5,8 +5,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { doubtLines, overviewLines } from '../../../../src/cli/services/lines.js'
 import { overviewOf } from '../../../../src/cli/services/overview.js'
 import type { Cluster } from '../../../../src/index.js'
-import { usedService } from '../../../../src/library/coordination/backend/service-replica.js'
-import { Applications } from '../../../../src/library/services.js'
+import { serviceReplica } from '../../../../src/library/services.js'
 import * as sa from '../../../../src/sa.js'
 import { SharedHosts } from '../../../support/coordination/shared-hosts.js'
 import { quiesce } from '../../../support/library/fake-cluster.js'
@@ -16,17 +15,13 @@ const LONG = 100n * sa.SA_TIME_ONE_SECOND
 const { SA_LCK_EX_LOCK_MODE: EX, SA_LCK_PR_LOCK_MODE: PR } = sa
 const TIME = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d\\.\\d{3}Z'
 
-const SERVICES = ['locks', 'maps', 'queues', 'events', 'sa checkpoints', 'sa events', 'sa locks', 'sa messages']
-
 /** A host on each of three nodes. It has begun these services. */
 async function threeHosts(t: TestContext, ...services: readonly string[]) {
   const { cpg, shared, run } = await SharedHosts.start(t)
   const begin = async (node: number) => {
     const cluster = shared.program(node)
-    const applications = new Applications(cluster)
     for (const service of services) {
-      await applications.service(service)
-      await usedService(cluster, service)!.sync()
+      await (await serviceReplica(cluster, service))!.sync()
     }
     await cluster.close()
   }
@@ -35,7 +30,7 @@ async function threeHosts(t: TestContext, ...services: readonly string[]) {
   const list = async (program: Cluster) => {
     const processes = services.map(service => ({ group: `corosync-ts ${service}`, nodeId: 1, pid: 1 }))
     t.mock.method(program.cpg, 'processes', async () => processes)
-    const overview = await run(overviewOf(program, new Applications(program)))
+    const overview = await run(overviewOf(program))
     await run(program.close())
     return overview
   }
@@ -122,8 +117,9 @@ describe('the list of what programs share', { timeout: 60_000 }, () => {
   it('begins no service that nobody uses', async t => {
     const { list, program } = await threeHosts(t)
     const cluster = program(1)
+    const { mock } = t.mock.method(cluster.context, 'feature')
     assert.deepEqual([...overviewLines(await list(cluster), undefined)], ['nothing is shared'])
-    for (const service of SERVICES) assert.equal(usedService(cluster, service), undefined)
+    assert.equal(mock.callCount(), 0)
   })
 
   it('has what this node knows while it is cut off, and says so', async t => {

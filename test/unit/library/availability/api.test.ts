@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { keepLog } from '../../../../src/library/core/log.js'
 import { amfModel } from '../../../support/availability/amf-models.js'
 import { fakeCluster, settled, turn } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -90,7 +89,7 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     const clusters = [1, 2].map(id => fakeCluster(cpg, id, { configured: [1, 2] }).cluster)
     cpg.reconfigure([[1, 2]])
     const lines: string[] = []
-    for (const cluster of clusters) keepLog(cluster, ({ message }) => lines.push(message))
+    for (const cluster of clusters) cluster.context.logger = ({ message }) => lines.push(message)
     const opening = clusters.map(cluster => cluster.availability({ node: 'n1', model: MODEL }))
     const agents = await settled(cpg, Promise.all(opening))
     const owner = () => settled(cpg, agents[0]!.manager()).then(({ state }) => state!.nodes.get('safAmfNode=n1')!.owner)

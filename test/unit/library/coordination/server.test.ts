@@ -7,7 +7,6 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { HostLink } from '../../../../src/library/coordination/backend/server-connection.js'
 import { decodeFrame, encodeFrame, type HostFrame } from '../../../../src/library/coordination/backend/server-frames.js'
-import { keepHostSocket } from '../../../../src/library/coordination/backend/service-backend.js'
 import { type AnyServiceReplica, ServiceReplica } from '../../../../src/library/coordination/backend/service-replica.js'
 import type { Lock } from '../../../../src/library/coordination/locks/api.js'
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
@@ -134,7 +133,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(new Promise<void>(resolve => dying.listen(pathOf(4), resolve)))
     const next = new SharingHost({ ...options[0]!, path: pathOf(4) })
     t.after(() => next.close())
-    keepHostSocket(a, pathOf(4))
+    a.context.serverSocket = pathOf(4)
     const again = new Promise<Lock>((resolve, reject) => {
       held.signal.addEventListener('abort', () => a.lock('printer').then(resolve, reject))
     })
@@ -192,7 +191,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(new Promise<void>(resolve => other.listen(pathOf(4), resolve)))
     t.after(() => other.close())
     const a = program(1)
-    keepHostSocket(a, pathOf(4))
+    a.context.serverSocket = pathOf(4)
     frames.push({ kind: 'welcome', self: { nodeId: 1, pid: 2 ** 31 }, snapshot: new Uint8Array([9, 0, 0, 0]) })
     await assert.rejects(run(a.lock('printer')), /the locks are of version 9, not 1/)
     await run(a.close())
@@ -300,7 +299,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await late.listen()
     t.after(() => late.close())
     const [a, b] = [program(1), program(1)]
-    keepHostSocket(a, pathOf(4))
+    a.context.serverSocket = pathOf(4)
     const again = a.lock('printer').catch(error => {
       assert.match(error.message, /it is not ready/)
       return a.lock('printer')
@@ -316,7 +315,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await other.listen()
     t.after(() => other.close())
     const programs = [1, 2, 3, 4].map(() => program(1))
-    for (const cluster of programs) keepHostSocket(cluster, pathOf(4))
+    for (const cluster of programs) cluster.context.serverSocket = pathOf(4)
     programs.push(...[1, 2, 3, 4].map(() => program(1)))
     const locks = await run(Promise.allSettled(programs.map(cluster => cluster.lock('printer', { waitMs: 0 }))))
     assert.equal(locks.filter(({ status }) => status === 'fulfilled').length, 1)
@@ -326,7 +325,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
   it('leaves no listeners behind in programs when it ends', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     const a = program(1)
-    keepHostSocket(a, pathOf(4))
+    a.context.serverSocket = pathOf(4)
     const before = a.listenerCount('end')
     for (let i = 0; i < 3; i++) {
       const host = new SharingHost({ ...options[0]!, path: pathOf(4) })
@@ -355,7 +354,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       await new Promise(resolve => setImmediate(resolve))
     }
     for (let i = 0; i < 5; i++) {
-      replica.host()
+      replica.keepRunning()
       await pass()
     }
     attempts = 0

@@ -11,7 +11,7 @@ import { MapService, SharedMap } from '../../../../src/library/coordination/maps
 import { changeCommand, MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { JSON_VALUES, type ValueFormat } from '../../../../src/library/core/values.js'
-import { saServiceOf } from '../../../../src/library/lazy-services.js'
+import { serviceReplica } from '../../../../src/library/services.js'
 import { threePrograms } from '../../../support/coordination/fake-programs.js'
 import { SharingModel } from '../../../support/coordination/sharing-model.js'
 import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
@@ -33,7 +33,7 @@ describe('a node', () => {
   it('does not mind a group whose name is that of no service', async () => {
     const { a } = await locks()
     for (const name of ['constructor', 'toString', '__proto__', 'other'])
-      assert.equal(await saServiceOf(a, name), undefined)
+      assert.equal(await serviceReplica(a, name), undefined)
   })
 })
 

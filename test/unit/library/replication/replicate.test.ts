@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClosedError, NoQuorumError, QueueFullError } from '../../../../src/library/core/errors.js'
-import { keepLog } from '../../../../src/library/core/log.js'
 import type { StateMachine } from '../../../../src/library/replication/machine/types.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../src/library/replication/replicate.js'
 import { type FakeCluster, fakeCluster, quiesce, settled } from '../../../support/library/fake-cluster.js'
@@ -158,7 +157,7 @@ describe('a replica', () => {
   it('ignores a member of its group that is no replica, and says so in the log', async () => {
     const { cpg, nodes } = clusters(2)
     const lines: string[] = []
-    keepLog(nodes[0]!.cluster, ({ level, message }) => lines.push(`${level} ${message}`))
+    nodes[0]!.cluster.context.logger = ({ level, message }) => lines.push(`${level} ${message}`)
     const a = await replica(cpg, nodes[0]!)
     const plain = await settled(cpg, nodes[1]!.cluster.cpg.join('counter', { onEvent() {} }))
     assert.equal(await settled(cpg, a.replica.submit('1')), 1)
@@ -177,7 +176,7 @@ describe('a replica', () => {
     it(`ignores such a member that was there before the first replica, on a node ${where} it`, async () => {
       const { cpg, nodes } = clusters(3)
       const lines: string[] = []
-      keepLog(nodes[1]!.cluster, ({ level, message }) => lines.push(`${level} ${message}`))
+      nodes[1]!.cluster.context.logger = ({ level, message }) => lines.push(`${level} ${message}`)
       await settled(cpg, nodes[nodeId - 1]!.cluster.cpg.join('counter', { onEvent() {} }))
       const b = await replica(cpg, nodes[1]!)
       assert.equal(await settled(cpg, b.replica.submit('1')), 1)

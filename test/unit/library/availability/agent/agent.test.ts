@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
 import type { Cluster } from '../../../../../src/library/cluster.js'
+import { keepReplica } from '../../../../../src/library/services.js'
 import { amfModel } from '../../../../support/availability/amf-models.js'
 import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -57,7 +58,9 @@ describe('the availability manager on three nodes', { timeout: 60_000 }, () => {
       category: 'local',
       component: (unit: string) => `saAmfCompInstantiateCmd=${PROGRAM}\nsaAmfCompCmdEnv {\nUNIT=${unit}\n}`,
     })
-    const agents = clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`))
+    const agents = clusters.map(
+      (cluster, i) => new AmfAgent(cluster, `n${i + 1}`, service => keepReplica(cluster, service)),
+    )
     const loading = agents.map(agent => agent.load(model))
     await until(['u1 1'])
     await Promise.all(loading)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster.js'
-import { usedService } from '../../../../../src/library/coordination/backend/service-replica.js'
+import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
 import { SharedHosts } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
@@ -62,5 +62,5 @@ describe('locks of which a node is missing', () => {
 })
 
 function begin(cluster: Cluster): Promise<boolean> {
-  return usedService(cluster, 'locks')!.begin()
+  return lockServiceOf(cluster).replica.forceQuorum()
 }

@@ -1,0 +1,30 @@
+// The state that the library keeps for one cluster handle, hidden from applications. Features reach it through
+// `cluster.context`, so the handle does not have to know them.
+
+import type { LogLevel } from '../../base/log-types.js'
+import type { LogRecord } from '../../runtime/log/record.js'
+
+export class ClusterContext {
+  /** The `log` option of `startNode` or `connect`. */
+  logger: ((record: LogRecord) => void) | undefined
+  /** False for a client of a daemon without a nodelist, which knows only its own node. */
+  hasNodelist = true
+  /**
+   * The socket of the coordination server on this host, which may not be running. Undefined if the node is embedded,
+   * if this process is the server, and after the cluster has closed.
+   */
+  serverSocket: string | undefined
+  /** Controls whether the connections to a daemon keep the process running, as they do at first. */
+  loopHold: { hold(isHeld: boolean): void } | undefined
+  readonly #features = new Map<string, unknown>()
+
+  log(level: LogLevel, message: string): void {
+    this.logger?.({ timeMs: Date.now(), level, subsystem: 'CPG', message })
+  }
+
+  /** The only instance of a feature, created at its first use. A process can join each group only once. */
+  feature<Feature>(name: string, create: () => Feature): Feature {
+    if (!this.#features.has(name)) this.#features.set(name, create())
+    return this.#features.get(name) as Feature
+  }
+}

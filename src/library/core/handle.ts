@@ -1,0 +1,188 @@
+// The handle that all features build on: ring membership, process groups, and the clients of cmap, cfg and quorum.
+// The node is embedded in this process or is the daemon of this host. In: events of the engine connection. Out: groups
+// and ring changes. It knows no feature; `Cluster` (../cluster.ts) adds those.
+
+// The declaration of the class needs the types of Node.js, even in projects whose settings list no types.
+/// <reference types="node" preserve="true" />
+
+import { EventEmitter } from 'node:events'
+import type { RingIdentity } from '../../engine/totem/types.js'
+import { ClusterConfiguration } from './cfg.js'
+import { ConfigurationMap } from './cmap.js'
+import { ClusterContext } from './context.js'
+import type { EngineKind, EngineLink, EngineListener } from './engine-connection.js'
+import { AlreadyJoinedError, ClosedError, ClusterError, ConnectionLostError } from './errors.js'
+import type { GroupMember, Member, RingEvent, SafeGroupEvent } from './events.js'
+import { Group, type JoinOptions, type SafeJoinOptions } from './group.js'
+import { GroupDirectory } from './group-directory.js'
+import { Quorum } from './quorum.js'
+import type { ServiceAccess } from './service-client.js'
+import { VoteQuorum } from './votequorum.js'
+
+/** Opens the connection to the node, with the handle as its listener. */
+export type AttachEngine = (listener: EngineListener) => EngineLink
+/** Called when an embedded node has formed its first ring. */
+type StartHook = (cluster: ClusterHandle, services: ServiceAccess) => void
+
+export interface ClusterEvents {
+  /** The ring has changed. */
+  ring: [event: RingEvent]
+  /** The node has stopped. The argument is the reason, unless the application called `close`. */
+  end: [error: Error | undefined]
+}
+
+/** Closed process groups of this node. */
+export interface ProcessGroups {
+  /**
+   * Joins a group, and resolves when the join is delivered. Rejects with AlreadyJoinedError for a second join.
+   */
+  join(name: string, options: SafeJoinOptions): Promise<Group<SafeGroupEvent>>
+  join(name: string, options?: JoinOptions): Promise<Group>
+  /**
+   * Names of all groups in the cluster. Bytes that are not valid UTF-8 appear as U+DC80 to U+DCFF; `join` accepts them.
+   */
+  groups(): Promise<readonly string[]>
+  /** All members of a group, on all nodes. This process need not be a member. */
+  members(name: string): Promise<readonly Member[]>
+  /** All members of all groups. */
+  processes(): Promise<readonly GroupMember[]>
+}
+
+export class ClusterHandle extends EventEmitter<ClusterEvents> {
+  readonly cpg: ProcessGroups
+  /** The configuration map of this node. */
+  readonly cmap: ConfigurationMap
+  /** The statistics of this node. */
+  readonly stats: ConfigurationMap
+  readonly cfg: ClusterConfiguration
+  readonly quorum: Quorum
+  /** Available if the quorum provider is corosync_votequorum; otherwise calls reject. */
+  readonly votequorum: VoteQuorum
+  /** @internal */
+  readonly context = new ClusterContext()
+  readonly #directory: GroupDirectory
+  readonly #link: EngineLink
+  readonly #onStart: StartHook | undefined
+  readonly #groups = new Set<Group<SafeGroupEvent>>()
+  #ring: RingEvent = { type: 'ring', ring: { nodeId: 0, seq: 0 }, members: [] }
+  #end: { readonly error: Error | undefined } | undefined
+  #closing: Promise<void> | undefined
+
+  /** Created by `startNode` and `connect`. */
+  constructor(attach: AttachEngine, onStart?: StartHook) {
+    super()
+    this.#onStart = onStart
+    this.cpg = {
+      join: ((name: string, options?: JoinOptions | SafeJoinOptions) =>
+        this.#join(name, options ?? {})) as ProcessGroups['join'],
+      groups: () => this.#directory.groups(),
+      members: name => this.#directory.members(name),
+      processes: () => this.#directory.processes(),
+    }
+    this.#link = attach({
+      rung: this.#serviceGroups,
+      ringChanged: (ring, members) => this.#ringChanged(ring, members),
+      ended: error => this.#ended(error),
+    })
+    const { services } = this.#link
+    this.cmap = new ConfigurationMap('default', services)
+    this.stats = new ConfigurationMap('stats', services)
+    this.cfg = new ClusterConfiguration(services)
+    this.quorum = new Quorum(services)
+    this.votequorum = new VoteQuorum(services)
+    this.#directory = new GroupDirectory(services)
+  }
+
+  /** `error` is undefined if the application has closed the cluster. */
+  #closeServices(error: Error | undefined): void {
+    const reason = error === undefined || error instanceof ClusterError ? error : new ConnectionLostError(error.message)
+    const { cmap, stats, cfg, quorum, votequorum } = this
+    for (const service of [cmap, stats, cfg, quorum, votequorum, this.#directory]) service.close(reason)
+  }
+
+  /**
+   * Where the node runs: `native` in a worker thread, `dgram` in this thread over node:dgram, `daemon` in the daemon
+   * of this host, and `agent` in the process that has started this one as a component.
+   */
+  get engine(): EngineKind {
+    return this.#link.engine
+  }
+
+  get nodeId(): number {
+    return this.#link.nodeId
+  }
+
+  /** Node ids of the configuration. */
+  get nodes(): readonly number[] {
+    return this.#link.configuredNodeIds
+  }
+
+  /** Node ids of the ring, ascending. */
+  get members(): readonly number[] {
+    return this.#ring.members
+  }
+
+  get ring(): RingIdentity {
+    return this.#ring.ring
+  }
+
+  /**
+   * Leaves every group. An embedded node leaves the ring and stops; a daemon keeps running. Queued messages are not
+   * sent.
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    this.#closeServices(undefined)
+    for (const group of this.#groups) group.close()
+    this.#groups.clear()
+    if (this.#end === undefined) await this.#link.stop()
+  }
+
+  async #join(name: string, options: JoinOptions | SafeJoinOptions): Promise<Group<SafeGroupEvent>> {
+    if (this.#end !== undefined) throw this.#end.error ?? new ClosedError('the cluster')
+    if (this.#closing !== undefined) throw new ClosedError('the cluster')
+    for (const group of this.#groups) {
+      if (group.name === name && !group.released) throw new AlreadyJoinedError(name)
+    }
+    const group = new Group<SafeGroupEvent>(this.#link, name, options)
+    this.#groups.add(group)
+    try {
+      await group.start()
+    } catch (error) {
+      this.#groups.delete(group)
+      throw error
+    }
+    return group
+  }
+
+  readonly #serviceGroups = (): void => {
+    for (const group of this.#groups) {
+      group.service()
+      if (group.finished) this.#groups.delete(group)
+    }
+  }
+
+  #ringChanged(ring: RingIdentity, members: readonly number[]): void {
+    const isFirst = this.#ring.ring.seq === 0
+    if (isFirst && this.engine !== 'daemon') this.#onStart?.(this, this.#link.services)
+    this.#ring = { type: 'ring', ring, members }
+    this.emit('ring', this.#ring)
+  }
+
+  #ended(error: Error | undefined): void {
+    this.#end = { error }
+    // Coordination services close with the cluster, even if the server keeps running.
+    this.context.serverSocket = undefined
+    this.#closeServices(error)
+    for (const group of this.#groups) group.cut(error ?? new ClosedError('the cluster'))
+    this.emit('end', error)
+  }
+}
