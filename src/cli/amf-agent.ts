@@ -69,7 +69,7 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
   const file = amfFilePath({ read: path => readFileSync(path), environment: process.env })
   const own = readModel(file, say)
   if (own === undefined) while (service.manager.state === undefined) await wait()
-  else if (!(await service.loadPatiently(own))) {
+  else if (!(await service.loadWhenQuorate(own))) {
     const advice = `'corosync-amf load ${file}' puts it in force`
     say('warning', `${file} differs from the applications that the cluster runs, which stay: ${advice}.`)
   }

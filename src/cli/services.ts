@@ -6,13 +6,13 @@ import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import type { AnyServiceReplica } from '../library/coordination/backend/service-replica.js'
-import { SharingHost } from '../library/coordination/server.js'
+import { CoordinationServer } from '../library/coordination/server.js'
 import { nodesInWords } from '../library/core/members.js'
 import { EAGER_SERVICES, keepReplica, usedServices } from '../library/services.js'
 import { getopt } from './getopt.js'
 import { doubtLines, onlyNamed, overviewLines } from './services/lines.js'
 import { overviewOf } from './services/overview.js'
-import { forgetSharedCounts, tellSharedCounts } from './services/shared-counts.js'
+import { deleteSharedCounts, publishSharedCounts } from './services/shared-counts.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
@@ -84,7 +84,7 @@ async function serve(cluster: Cluster, chosen: string | undefined, mode: number,
     if (replica !== undefined) replicas.set(service, replica)
     return replica
   }
-  const host = new SharingHost({
+  const host = new CoordinationServer({
     path,
     mode,
     replicaOf,
@@ -105,12 +105,12 @@ async function serve(cluster: Cluster, chosen: string | undefined, mode: number,
   while (!stopped.signal.aborted) {
     for (const service of await usedServices(cluster).catch(() => [])) await replicaOf(service)
     // Metrics are no reason to end.
-    await tellSharedCounts(cluster, replicas).catch(() => {})
+    await publishSharedCounts(cluster, replicas).catch(() => {})
     await pause(LOOK_MS, undefined, { signal: stopped.signal }).catch(() => {})
   }
   await host.close()
   if (lost !== undefined) throw new Failure(`${PROGRAM}: ${lost.message}`)
-  await forgetSharedCounts(cluster).catch(() => {})
+  await deleteSharedCounts(cluster).catch(() => {})
 }
 
 async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {

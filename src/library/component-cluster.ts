@@ -5,19 +5,19 @@ import { CsError } from '../base/cs-errors.js'
 import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'
 import { Cluster } from './cluster.js'
 import { connect } from './connect.js'
-import type { EngineLink, EngineListener } from './core/engine-connection.js'
+import type { EngineConnection, EngineListener } from './core/engine-connection.js'
 import { ClusterError } from './core/errors.js'
 
 export async function clusterOfComponent(): Promise<Cluster> {
   const [, nodeId, path] = /^(\d+) (.+)$/.exec(process.env[NODE_VARIABLE] ?? '') ?? []
   if (path === undefined) return connect()
-  const cluster = new Cluster(listener => new AgentLink(Number(nodeId), listener))
+  const cluster = new Cluster(listener => new AgentConnection(Number(nodeId), listener))
   cluster.context.serverSocket = path
   return cluster
 }
 
 /** To a node that offers nothing but what programs share (node-sharing.ts). */
-class AgentLink implements EngineLink {
+class AgentConnection implements EngineConnection {
   readonly engine = 'agent'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]

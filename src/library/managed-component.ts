@@ -3,7 +3,7 @@
 
 import { CsError } from '../base/cs-errors.js'
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../engine/config/amf/model.js'
-import { ComponentLink } from './availability/agent/component-connection.js'
+import { ComponentConnection } from './availability/agent/component-connection.js'
 import {
   AGENT_VARIABLE,
   attributesInText,
@@ -62,7 +62,7 @@ export class ManagedComponent {
   readonly name: string
   readonly #handlers: Partial<ComponentHandlers> = {}
   readonly #lost = new AbortController()
-  #link: Promise<ComponentLink> | undefined
+  #link: Promise<ComponentConnection> | undefined
   #cluster: Promise<Cluster> | undefined
   #isEnding = false
 
@@ -112,8 +112,8 @@ export class ManagedComponent {
     await (await this.#link).request({ ask: 'reportError', component: this.name, recovery, reason })
   }
 
-  async #register(): Promise<ComponentLink> {
-    const link = await ComponentLink.open({
+  async #register(): Promise<ComponentConnection> {
+    const link = await ComponentConnection.open({
       called: (invocation, _, call) => this.#called(link, invocation, call),
       membersChanged: () => {},
       lost: () => this.#orphaned(),
@@ -127,7 +127,7 @@ export class ManagedComponent {
     return link
   }
 
-  async #called(link: ComponentLink, invocation: number, call: ComponentCall): Promise<void> {
+  async #called(link: ComponentConnection, invocation: number, call: ComponentCall): Promise<void> {
     const isQuiescing = call.call === 'set' && call.to === 'quiescing'
     if (isQuiescing) link.answer(invocation)
     const error = await this.#perform(call)

@@ -16,12 +16,12 @@ import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
 import { checkAmount, checkFunction, checkOptions, checkText, checkWord, wrongArgument } from './core/arguments.js'
-import type { EngineLink, EngineListener } from './core/engine-connection.js'
+import type { EngineConnection, EngineListener } from './core/engine-connection.js'
 import { ClusterError, EngineError } from './core/errors.js'
-import { createDgramLink } from './embedded/dgram-connection.js'
+import { createDgramConnection } from './embedded/dgram-connection.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
-import { WorkerLink } from './embedded/worker-connection.js'
+import { WorkerConnection } from './embedded/worker-connection.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
@@ -106,10 +106,10 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   const problem = nativeProblem()
   if (problem !== undefined) return { problem }
   const recording = recordingOf(start)
-  let link: WorkerLink | undefined
+  let link: WorkerConnection | undefined
   try {
     return await onRing(start, recording, listener => {
-      link = new WorkerLink(start.setup, listener, start.log, recording)
+      link = new WorkerConnection(start.setup, listener, start.log, recording)
       return link
     })
   } catch (error) {
@@ -120,13 +120,13 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
 
 function startDgram(start: Start): Promise<Cluster> {
   const recording = recordingOf(start)
-  return onRing(start, recording, listener => createDgramLink(start.setup, listener, start.log, recording))
+  return onRing(start, recording, listener => createDgramConnection(start.setup, listener, start.log, recording))
 }
 
 async function onRing(
   { remarks }: Start,
   recording: EngineRecording | undefined,
-  attach: (listener: EngineListener) => EngineLink,
+  attach: (listener: EngineListener) => EngineConnection,
 ): Promise<Cluster> {
   const cluster = new Cluster(listener => {
     try {

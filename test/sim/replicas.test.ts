@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it, mock } from 'node:test'
 import { createGeneration3 } from '../../src/base/wire/generation3.js'
 import type { CpgListener } from '../../src/engine/services/cpg/types.js'
-import { ReplicaCore } from '../../src/library/replication/optimistic/replica.js'
+import { OptimisticReplica } from '../../src/library/replication/optimistic/replica.js'
 import { factoryFor } from '../../src/sim/run.js'
 import { generateScenario, type ReplicaPlan, type Scenario } from '../../src/sim/scenario.js'
 import type { SimNodeFactory } from '../../src/sim/sim-node.js'
@@ -99,7 +99,7 @@ function foundWithCopies(age: number): string | undefined {
   const copies = new WeakMap<AuditedMachine, AuditedMachine>()
   let submitting: AuditedMachine | undefined
   const { propose } = AuditedMachine.prototype
-  const { submit } = ReplicaCore.prototype
+  const { submit } = OptimisticReplica.prototype
   const proposing = mock.method(
     AuditedMachine.prototype,
     'propose',
@@ -114,9 +114,12 @@ function foundWithCopies(age: number): string | undefined {
     },
   )
   const answering = mock.method(
-    ReplicaCore.prototype,
+    OptimisticReplica.prototype,
     'submit',
-    function (this: ReplicaCore<Applied>, ...[data, resolve, reject]: Parameters<ReplicaCore<Applied>['submit']>) {
+    function (
+      this: OptimisticReplica<Applied>,
+      ...[data, resolve, reject]: Parameters<OptimisticReplica<Applied>['submit']>
+    ) {
       const early = copies.get(submitting!)!.apply(data)
       submit.call(this, data, age === 1 ? () => {} : () => resolve(early), reject)
       if (age === 1) resolve(early)

@@ -59,7 +59,9 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/availability library/saforum library sim daemon`,
 }
 
-/** Pure code: no module of Node.js except node:util, no clock, no random source, and no import of code that is not pure. */
+/**
+ * Pure code: no module of Node.js except node:util, no clock, no random source, and no import of code that is not pure.
+ */
 const PURE = [
   /^base\/(?!sys\/)/,
   /^engine\//,

@@ -63,13 +63,13 @@ function entriesOf(table: MapTable): number {
   return table.names.reduce((sum, name) => sum + table.entries(name).size, 0)
 }
 
-export async function tellSharedCounts(cluster: Cluster, replicas: Replicas): Promise<void> {
+export async function publishSharedCounts(cluster: Cluster, replicas: Replicas): Promise<void> {
   const counts = countsOf(replicas)
   for (const name of SHARED_COUNTS) await cluster.cmap.set(sharedCountKey(name), { type: 'u32', value: counts[name] })
   await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) })
 }
 
 /** There is no host any more. */
-export async function forgetSharedCounts(cluster: Cluster): Promise<void> {
+export async function deleteSharedCounts(cluster: Cluster): Promise<void> {
   await cluster.cmap.delete(SHARED_TIME_KEY)
 }

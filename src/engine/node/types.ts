@@ -3,7 +3,7 @@
 
 import type { LogSink } from '../../base/log-types.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
-import type { CfgHost } from '../services/cfg/types.js'
+import type { CfgEnvironment } from '../services/cfg/types.js'
 import type { LiveMap } from '../services/cmap/live-map.js'
 import type { AddressesOf } from '../services/cmap/member-keys.js'
 import type { HostReadings } from '../services/host-readings.js'
@@ -61,7 +61,7 @@ export interface NodeOptions {
   /** The configuration map; services read it and write their state to it. Left out: an empty one. */
   readonly map?: LiveMap
   /** What administrators' orders are carried out by. Left out: they are logged and nothing happens. */
-  readonly host?: CfgHost | undefined
+  readonly host?: CfgEnvironment | undefined
   /** What services know of the host. Left out: nothing; nobody monitors it, and missed turns are not noticed. */
   readonly readings?: HostReadings | undefined
   /** Addresses of a node in the order of its links, as text; for the map. Left out: none are known. */

@@ -24,13 +24,13 @@ import type { Grounds } from './gather-sets.js'
 /**
  * After this many rounds any absent node is let in, whatever the grounds: eight minutes with the defaults of 3 nodes.
  */
-export const PATIENCE_ROUNDS = 64
+export const READMIT_ROUNDS = 64
 /** After this many rounds a call for another member counts as one for this node. Doubled with every attempt. */
 export const CIRCLE_ROUNDS = 3
 
 export class Absent {
   #grounds: ReadonlyMap<Processor, Grounds> = new Map()
-  #patientUntil = 0
+  #readmitAt = 0
   #formedAt = 0
   #roundMs = 0
   /** For nodes that are still absent: how many of their calls for other members this node has answered. */
@@ -41,7 +41,7 @@ export class Absent {
    * of the agreement that follows.
    */
   formed(grounds: ReadonlyMap<Processor, Grounds>, now: number, roundMs: number): void {
-    this.#patientUntil = now + PATIENCE_ROUNDS * roundMs
+    this.#readmitAt = now + READMIT_ROUNDS * roundMs
     this.#formedAt = now
     this.#roundMs = roundMs
     this.#grounds = grounds
@@ -59,7 +59,7 @@ export class Absent {
   /** A packet of an outsider came, but not a join: whether to try to form a ring with it. */
   admits(processor: Processor, members: readonly Processor[], now: number): boolean {
     const why = this.#grounds.get(processor)
-    if (why === undefined || why.kind === 'silent' || now >= this.#patientUntil) return true
+    if (why === undefined || why.kind === 'silent' || now >= this.#readmitAt) return true
     if (why.kind === 'yielded') return false
     if (why.kind === 'told') return !members.includes(why.by)
     return !why.whom.some(other => members.includes(other))
@@ -89,6 +89,6 @@ export class Absent {
     // It lists a member of this ring as failed, and clears that list only when it installs a ring of its own. Until
     // then an answer would break up this ring once for every join, in vain.
     if (join.failedList.some(other => members.includes(other))) return false
-    return why.kind !== 'told' || !members.includes(why.by) || now >= this.#patientUntil
+    return why.kind !== 'told' || !members.includes(why.by) || now >= this.#readmitAt
   }
 }

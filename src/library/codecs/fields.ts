@@ -1,7 +1,7 @@
 // Little-endian fields of the replicas' messages, one after the other. A reader that runs past the end, or finds a
 // number that cannot be, returns zeros from there on and says so in `isWhole`: decoders check once, at the end.
 
-import { passingBytes } from './pooled-bytes.js'
+import { pooledBytes } from './pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
@@ -16,7 +16,7 @@ export class FieldWriter {
   #length = 0
 
   constructor(capacity = DEFAULT_CAPACITY) {
-    this.#bytes = passingBytes(capacity)
+    this.#bytes = pooledBytes(capacity)
   }
 
   u32(value: number): void {

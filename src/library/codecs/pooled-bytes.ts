@@ -15,7 +15,7 @@ export function keptBytes(part: Uint8Array): Uint8Array {
 }
 
 /** All zero. */
-export function passingBytes(length: number): Uint8Array {
+export function pooledBytes(length: number): Uint8Array {
   if (length > PIECE_BYTES_MAX) return new Uint8Array(length)
   if (used + length > BLOCK_BYTES) {
     block = new ArrayBuffer(BLOCK_BYTES)

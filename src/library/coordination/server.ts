@@ -7,13 +7,13 @@ import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
 import {
+  CLIENT_FRAME_BYTES_MAX,
+  type ClientFrame,
   decodeFrame,
   encodeFrame,
   FrameReader,
-  HOST_VERSION,
-  type HostFrame,
-  PROGRAM_FRAME_BYTES_MAX,
-  type ProgramFrame,
+  SERVER_VERSION,
+  type ServerFrame,
 } from './backend/server-frames.js'
 import type { AnyServiceReplica, StateFollower } from './backend/service-replica.js'
 import { FIRST_CONNECTION } from './state/connections.js'
@@ -30,7 +30,7 @@ const BYTES_AHEAD = 16 << 20
 /** Starts a service and returns its replica. Undefined for an unknown name. */
 export type OpenService = (service: string) => Promise<AnyServiceReplica | undefined>
 
-export interface SharingHostOptions {
+export interface CoordinationServerOptions {
   readonly path: string
   /** Of the socket: who may use the services. */
   readonly mode: number
@@ -38,14 +38,14 @@ export interface SharingHostOptions {
   readonly log: (line: string) => void
 }
 
-export class SharingHost {
-  readonly #options: SharingHostOptions
+export class CoordinationServer {
+  readonly #options: CoordinationServerOptions
   readonly #server: Server
-  readonly #programs = new Set<HostedProgram>()
+  readonly #programs = new Set<ServedClient>()
   /** Another host on this machine must not give the same numbers: its programs would be the same owners. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
-  constructor(options: SharingHostOptions) {
+  constructor(options: CoordinationServerOptions) {
     this.#options = options
     this.#server = createServer(socket => this.#accept(socket))
   }
@@ -70,7 +70,7 @@ export class SharingHost {
   }
 
   #accept(socket: Socket): void {
-    const program = new HostedProgram(socket, ++this.#lastConnection, this.#options)
+    const program = new ServedClient(socket, ++this.#lastConnection, this.#options)
     this.#programs.add(program)
     socket.on('close', () => this.#programs.delete(program))
   }
@@ -90,11 +90,11 @@ export function isServed(path: string): Promise<boolean> {
 }
 
 /** One program's use of one service. */
-class HostedProgram implements StateFollower {
+class ServedClient implements StateFollower {
   readonly #socket: Socket
   readonly #connection: number
-  readonly #options: SharingHostOptions
-  readonly #frames = new FrameReader(PROGRAM_FRAME_BYTES_MAX)
+  readonly #options: CoordinationServerOptions
+  readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
   #replica: AnyServiceReplica | undefined
   #isOpening = false
   #stateBytes = 0
@@ -102,7 +102,7 @@ class HostedProgram implements StateFollower {
   #commands = 0
   #commandBytes = 0
 
-  constructor(socket: Socket, connection: number, options: SharingHostOptions) {
+  constructor(socket: Socket, connection: number, options: CoordinationServerOptions) {
     this.#socket = socket
     this.#connection = connection
     this.#options = options
@@ -117,7 +117,7 @@ class HostedProgram implements StateFollower {
 
   #take(chunk: Uint8Array): void {
     try {
-      for (const bytes of this.#frames.take(chunk)) this.#handle(decodeFrame(bytes) as ProgramFrame | undefined)
+      for (const bytes of this.#frames.take(chunk)) this.#handle(decodeFrame(bytes) as ClientFrame | undefined)
     } catch (error) {
       this.#drop((error as Error).message)
     }
@@ -128,7 +128,7 @@ class HostedProgram implements StateFollower {
     this.#socket.destroy()
   }
 
-  #handle(frame: ProgramFrame | undefined): void {
+  #handle(frame: ClientFrame | undefined): void {
     if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
     else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
@@ -144,7 +144,7 @@ class HostedProgram implements StateFollower {
   }
 
   /** The service may have no state yet, so nobody can open it. */
-  async #begin({ service }: ProgramFrame & { kind: 'begin' }): Promise<void> {
+  async #begin({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
     try {
       const replica = await this.#serviceOf(service)
       this.#send({ kind: 'begun', isNeeded: await replica.forceQuorum() })
@@ -160,7 +160,7 @@ class HostedProgram implements StateFollower {
     return replica
   }
 
-  async #submit(replica: AnyServiceReplica, { number, command }: ProgramFrame & { kind: 'submit' }): Promise<void> {
+  async #submit(replica: AnyServiceReplica, { number, command }: ClientFrame & { kind: 'submit' }): Promise<void> {
     this.#count(1, command.length)
     try {
       await replica.submitFor(this.#connection, number, command)
@@ -179,9 +179,9 @@ class HostedProgram implements StateFollower {
     else if (!isAhead && this.#socket.isPaused()) this.#socket.resume()
   }
 
-  async #open({ version, service }: ProgramFrame & { kind: 'open' }): Promise<void> {
-    if (version !== HOST_VERSION) {
-      const reason = `it speaks version ${version} to the host, which speaks version ${HOST_VERSION}`
+  async #open({ version, service }: ClientFrame & { kind: 'open' }): Promise<void> {
+    if (version !== SERVER_VERSION) {
+      const reason = `it speaks version ${version} to the host, which speaks version ${SERVER_VERSION}`
       this.#fail(0, new Error(`the host of shared services has refused this program: ${reason}`))
       this.#drop(reason)
       return
@@ -231,7 +231,7 @@ class HostedProgram implements StateFollower {
     this.#send({ kind: 'failed', number, error })
   }
 
-  #send(frame: HostFrame): void {
+  #send(frame: ServerFrame): void {
     if (this.#socket.destroyed) return
     if ('snapshot' in frame) this.#stateBytes = frame.snapshot.length
     this.#socket.write(encodeFrame(frame))

@@ -23,7 +23,7 @@ import { formatIp } from '../../engine/config/ip.js'
 import { checkBoolean, checkText, checkWhole, checkWord, U32_MAX } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
-import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { type ServiceAccess, ServiceClient } from './service-client.js'
 
 /**
  * `request`: programs that follow shutdowns may refuse. `regardless`: they are asked, but cannot refuse. `immediate`:
@@ -39,12 +39,12 @@ export interface ShutdownQuestion {
 }
 
 export class ClusterConfiguration {
-  readonly #link: ServiceLink
+  readonly #client: ServiceClient
   #questions: EventStream<ShutdownQuestion> | undefined
 
   /** Made by `connect`. */
   constructor(access: ServiceAccess) {
-    this.#link = new ServiceLink('cfg', access, {
+    this.#client = new ServiceClient('cfg', access, {
       event: (buf, off, len) => this.#asked(buf, off, len),
       lost: error => this.#questions?.end(error),
     })
@@ -52,7 +52,7 @@ export class ClusterConfiguration {
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
-    return this.#link.open()
+    return this.#client.open()
   }
 
   async localNodeId(): Promise<number> {
@@ -70,7 +70,7 @@ export class ClusterConfiguration {
   async nodeStatus(nodeId: number): Promise<NodeStatus> {
     checkWhole('nodeId', nodeId, 0, U32_MAX)
     const what = `asking for the state of node ${nodeId}`
-    return sound(readNodeStatus(await this.#link.call(what, cfgNodeStatusRequest(nodeId))), what)
+    return sound(readNodeStatus(await this.#client.call(what, cfgNodeStatusRequest(nodeId))), what)
   }
 
   /** The addresses of a node, one per link; by default of this node. Rejects with NOT_EXIST if it is unknown. */
@@ -111,7 +111,7 @@ export class ClusterConfiguration {
       const limit = `the reason has at most ${CFG_REASON_LENGTH_MAX} bytes, not ${bytes.length}`
       throw callError(CsError.NAME_TOO_LONG, `killing node ${nodeId}`, limit)
     }
-    await this.#link.call(`killing node ${nodeId}`, cfgKillRequest(nodeId, bytes))
+    await this.#client.call(`killing node ${nodeId}`, cfgKillRequest(nodeId, bytes))
   }
 
   /**
@@ -147,7 +147,7 @@ export class ClusterConfiguration {
   close(error?: ClusterError): void {
     this.#questions?.end(error)
     this.#questions = undefined
-    this.#link.close(error)
+    this.#client.close(error)
   }
 
   #asked(buf: Uint8Array, off: number, len: number): void {
@@ -163,11 +163,11 @@ export class ClusterConfiguration {
   }
 
   #bare(id: number, what: string): Promise<Uint8Array> {
-    return this.#link.call(what, cfgRequest(id))
+    return this.#client.call(what, cfgRequest(id))
   }
 
   #word(id: number, word: number, what: string): Promise<Uint8Array> {
-    return this.#link.call(what, cfgWordRequest(id, word))
+    return this.#client.call(what, cfgWordRequest(id, word))
   }
 }
 

@@ -46,7 +46,7 @@ import {
 } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
-import { callOn, type ServiceAccess, ServiceLink } from './service-client.js'
+import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
 
 /** A change of a key. */
 export interface MapChange {
@@ -83,13 +83,13 @@ const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDL
 const STEP_MAX = 0x7fffffff
 
 export class ConfigurationMap {
-  readonly #link: ServiceLink
+  readonly #client: ServiceClient
   readonly #trackings = new Map<number, EventStream<MapChange>>()
   #serial = 0
 
   /** Created by `connect`. */
   constructor(map: keyof typeof CmapMapId, access: ServiceAccess) {
-    this.#link = new ServiceLink(
+    this.#client = new ServiceClient(
       'cmap',
       access,
       {
@@ -106,7 +106,7 @@ export class ConfigurationMap {
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
-    return this.#link.open()
+    return this.#client.open()
   }
 
   /** The value of a key; undefined if the key does not exist. */
@@ -114,7 +114,7 @@ export class ConfigurationMap {
     checkKey(key)
     for (let room = ROOM; ; ) {
       try {
-        const answer = readCmapGetAnswer(await this.#link.call(`get ${key}`, cmapGetRequest(key, room)))
+        const answer = readCmapGetAnswer(await this.#client.call(`get ${key}`, cmapGetRequest(key, room)))
         if (answer === undefined) throw callError(CsError.MESSAGE_ERROR, `get ${key}`)
         if (room > 0) return received(key, answer)
         room = answer.length
@@ -137,13 +137,13 @@ export class ConfigurationMap {
     checkKey(key)
     const stored = typedValue(value)
     if (!isMapValue(stored)) throw callError(CsError.INVALID_PARAM, `set ${key}`, valueLimit(stored))
-    await this.#link.call(`set ${key}`, cmapSetRequest(key, typeNumber(stored), storable(stored)), KEYS_LIMIT)
+    await this.#client.call(`set ${key}`, cmapSetRequest(key, typeNumber(stored), storable(stored)), KEYS_LIMIT)
   }
 
   /** Deletes a key. Rejects with NOT_EXIST if it does not exist, ACCESS if programs may not delete it. */
   async delete(key: string): Promise<void> {
     checkKey(key)
-    await this.#link.call(`delete ${key}`, cmapDeleteRequest(key))
+    await this.#client.call(`delete ${key}`, cmapDeleteRequest(key))
   }
 
   /** Adds one to an integer; it wraps at the width of its type. */
@@ -159,7 +159,7 @@ export class ConfigurationMap {
   async adjust(key: string, step: number): Promise<void> {
     checkKey(key)
     checkWhole('step', step, -STEP_MAX - 1, STEP_MAX)
-    await this.#link.call(`adjust ${key}`, cmapAdjustRequest(key, step))
+    await this.#client.call(`adjust ${key}`, cmapAdjustRequest(key, step))
   }
 
   /** Keys that start with `prefix`, in byte order. Keys that are added or deleted meanwhile may or may not appear. */
@@ -196,13 +196,13 @@ export class ConfigurationMap {
     let handle: Uint8Array | undefined
     const stream = new EventStream<MapChange>(what, async () => {
       if (handle === undefined) return
-      await this.#link.call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle))
+      await this.#client.call(`end of ${what}`, cmapHandleRequest(CmapRequest.trackDelete, handle))
       this.#trackings.delete(serial)
     })
     this.#trackings.set(serial, stream)
     try {
       const request = cmapTrackRequest(key, mask, instance)
-      handle = readCmapHandleAnswer(await this.#link.call(what, request, TRACKERS_LIMIT))
+      handle = readCmapHandleAnswer(await this.#client.call(what, request, TRACKERS_LIMIT))
     } catch (error) {
       this.#trackings.delete(serial)
       throw error
@@ -214,7 +214,7 @@ export class ConfigurationMap {
   close(error?: ClusterError): void {
     for (const stream of this.#trackings.values()) stream.end(error)
     this.#trackings.clear()
-    this.#link.close(error)
+    this.#client.close(error)
   }
 
   async *#iterate(prefix: string): AsyncGenerator<CmapEntry, void, undefined> {
@@ -222,19 +222,19 @@ export class ConfigurationMap {
     if (prefix.length > CMAP_KEY_LENGTH_MAX)
       throw callError(CsError.NAME_TOO_LONG, `iterating over ${prefix}`, keyLimit(prefix))
     const what = `iterating over '${prefix}'`
-    const handle = readCmapHandleAnswer(await this.#link.call(what, cmapIterationRequest(prefix), ITERATORS_LIMIT))
+    const handle = readCmapHandleAnswer(await this.#client.call(what, cmapIterationRequest(prefix), ITERATORS_LIMIT))
     if (handle === undefined) throw callError(CsError.MESSAGE_ERROR, what)
     try {
       const next = cmapHandleRequest(CmapRequest.iterNext, handle)
       for (;;) {
-        const entry = readCmapIterNextAnswer(await this.#link.call(what, next))
+        const entry = readCmapIterNextAnswer(await this.#client.call(what, next))
         if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
         yield entry
       }
     } catch (error) {
       if (!isCode(error, CsError.NO_SECTIONS)) throw error
     } finally {
-      await this.#link.call(what, cmapHandleRequest(CmapRequest.iterFinalize, handle)).catch(() => {})
+      await this.#client.call(what, cmapHandleRequest(CmapRequest.iterFinalize, handle)).catch(() => {})
     }
   }
 

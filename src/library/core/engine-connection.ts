@@ -2,7 +2,7 @@
 // node:dgram, or in a daemon of this host.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
-import type { MemberChannel } from './member-connection.js'
+import type { MemberConnection } from './member-connection.js'
 import type { ServiceAccess } from './service-client.js'
 
 export interface EngineListener {
@@ -20,7 +20,7 @@ export interface EngineListener {
  */
 export type EngineKind = 'native' | 'dgram' | 'daemon' | 'agent'
 
-export interface EngineLink {
+export interface EngineConnection {
   readonly engine: EngineKind
   readonly nodeId: number
   /** Node ids of the configuration, this one included. */
@@ -28,7 +28,7 @@ export interface EngineLink {
   /** The way to the node's services. */
   readonly services: ServiceAccess
   /** A channel for a new member that is about to join. */
-  open(): MemberChannel
+  open(): MemberConnection
   /** The program is done: a node of its own leaves the ring in order and ends. */
   stop(): Promise<void>
 }

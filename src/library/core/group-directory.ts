@@ -18,7 +18,7 @@ import { checkText } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import type { GroupMember, Member } from './events.js'
 import { toMember } from './events.js'
-import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { type ServiceAccess, ServiceClient } from './service-client.js'
 
 /** What an iteration goes over. */
 const Iteration = { NAMES: 1, ALL: 3 } as const
@@ -26,15 +26,15 @@ const Iteration = { NAMES: 1, ALL: 3 } as const
 const ITERATIONS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${ITERATIONS_MAX} iterations, its limit` }
 
 export class GroupDirectory {
-  readonly #link: ServiceLink
+  readonly #client: ServiceClient
 
   constructor(access: ServiceAccess) {
-    this.#link = new ServiceLink('cpg', access)
+    this.#client = new ServiceClient('cpg', access)
   }
 
   /** Connects now, and not at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
-    return this.#link.open()
+    return this.#client.open()
   }
 
   async groups(): Promise<readonly string[]> {
@@ -52,22 +52,22 @@ export class GroupDirectory {
       const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${name.length}`
       throw callError(CsError.NAME_TOO_LONG, `the members of '${group}'`, limit)
     }
-    return readMembership(await this.#link.call(`the members of '${group}'`, membershipRequest(name))).map(toMember)
+    return readMembership(await this.#client.call(`the members of '${group}'`, membershipRequest(name))).map(toMember)
   }
 
   close(error?: ClusterError): void {
-    this.#link.close(error)
+    this.#client.close(error)
   }
 
   async #iterate(type: number): Promise<GroupMember[]> {
     const what = 'iterating over groups'
     const request = iterationRequest(new Uint8Array(0), type)
-    const handle = readIterationHandle(await this.#link.call(what, request, ITERATIONS_LIMIT))
+    const handle = readIterationHandle(await this.#client.call(what, request, ITERATIONS_LIMIT))
     const found: GroupMember[] = []
     try {
       const next = iterationHandleRequest(CpgRequest.iterationNext, handle)
       for (;;) {
-        const entry = readIterationEntry(await this.#link.call(what, next))
+        const entry = readIterationEntry(await this.#client.call(what, next))
         if (entry === undefined) throw callError(CsError.MESSAGE_ERROR, what)
         const { group, nodeId, pid } = entry
         found.push({ group: readText(group, 0, group.length), nodeId, pid })
@@ -75,7 +75,7 @@ export class GroupDirectory {
     } catch (error) {
       if (!(error instanceof ClusterError) || error.number !== CsError.NO_SECTIONS) throw error
     } finally {
-      await this.#link.call(what, iterationHandleRequest(CpgRequest.iterationFinalize, handle)).catch(() => {})
+      await this.#client.call(what, iterationHandleRequest(CpgRequest.iterationFinalize, handle)).catch(() => {})
     }
     return found
   }

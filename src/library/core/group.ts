@@ -13,8 +13,8 @@ import {
 } from '../../engine/services/cpg/types.js'
 import { type Bytes, bytesOf, checkBoolean, checkFunction, checkOptions, checkText, checkWord } from './arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
-import { callProgram } from './callbacks.js'
-import type { EngineLink } from './engine-connection.js'
+import { invokeCallback } from './callbacks.js'
+import type { EngineConnection } from './engine-connection.js'
 import {
   ClosedError,
   ClusterError,
@@ -26,7 +26,7 @@ import {
   serviceError,
 } from './errors.js'
 import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
-import type { ChannelEnd, MemberChannel } from './member-connection.js'
+import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
@@ -64,10 +64,10 @@ const EVENTS_PER_TURN = 512
 export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIterable<Event> {
   readonly name: string
   readonly #nameBytes: Uint8Array
-  readonly #link: EngineLink
+  readonly #engine: EngineConnection
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
-  readonly #channel: MemberChannel
+  readonly #member: MemberConnection
   /** Events that arrived while joining, not yet passed to the program. */
   readonly #early = new Fifo<SafeGroupEvent>()
   /** Came before the membership, and may come again right after it. */
@@ -88,7 +88,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   #wake: (() => void)[] = []
 
   /** Created by `cluster.cpg.join`. */
-  constructor(link: EngineLink, name: string, options: JoinOptions | SafeJoinOptions) {
+  constructor(link: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions) {
     checkText('name', name)
     checkOptions(options, {
       onEvent: checkFunction,
@@ -102,11 +102,11 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${this.#nameBytes.length}`
       throw callError(CsError.NAME_TOO_LONG, `joining '${name}'`, limit)
     }
-    this.#link = link
+    this.#engine = link
     // Those of agreed delivery never get the events that their type lacks.
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
-    this.#channel = link.open()
+    this.#member = link.open()
   }
 
   /** All members of the group, as of the last event that was read. */
@@ -116,7 +116,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   /** This process as a member of the group. */
   get self(): Member {
-    return { nodeId: this.#link.nodeId, pid: process.pid }
+    return { nodeId: this.#engine.nodeId, pid: process.pid }
   }
 
   /**
@@ -136,13 +136,13 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       const limit = `messages have at most ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${bytes.length}`
       throw callError(CsError.TOO_BIG, `sending to '${this.name}'`, limit)
     }
-    const code = options?.safe === true ? await this.#sendSafely(bytes) : await this.#channel.mcast(bytes)
+    const code = options?.safe === true ? await this.#sendSafely(bytes) : await this.#member.mcast(bytes)
     if (code !== CsError.OK) throw this.#failure(code, 'sending to')
   }
 
   async #sendSafely(bytes: Uint8Array): Promise<CsErrorCode> {
     this.#safeSends++
-    const answer = await this.#channel.mcastSafely(bytes)
+    const answer = await this.#member.mcastSafely(bytes)
     this.#safeSends--
     this.#changed()
     if (typeof answer !== 'number') throw new DeliveryUnknownError(answer)
@@ -159,7 +159,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       this.#state = 'leaving'
       this.#left = true
       while (this.#safeSends > 0) await this.#change()
-      const code = await this.#channel.leave(this.#nameBytes, process.pid)
+      const code = await this.#member.leave(this.#nameBytes, process.pid)
       if (code !== CsError.OK) throw this.#failure(code, 'leaving')
     }
     while (!this.released) await this.#change()
@@ -187,23 +187,23 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   /**
    * For replicas, which hear of the end of the membership in any case: resolves when the message is accepted, or never
-   * will be. `isQuiet`: perhaps only with the next event. `placed`: see MemberChannel.
+   * will be. `isQuiet`: perhaps only with the next event. `placed`: see MemberConnection.
    */
   async post(bytes: Uint8Array, isQuiet: boolean, placed?: () => void): Promise<void> {
-    if (this.#state === 'joined') await this.#channel.mcast(bytes, isQuiet, placed)
+    if (this.#state === 'joined') await this.#member.mcast(bytes, isQuiet, placed)
   }
 
   /** What is posted during `act` costs one wake-up of the node, and not one each. */
   together(act: () => void): void {
-    if (this.#channel.together === undefined) act()
-    else this.#channel.together(act)
+    if (this.#member.together === undefined) act()
+    else this.#member.together(act)
   }
 
   // The methods below are for the cluster handle that created the group.
 
   /** The service has released this membership: the process can join the same group again. */
   get released(): boolean {
-    return this.#state === 'ended' || this.#cut || this.#channel.ended
+    return this.#state === 'ended' || this.#cut || this.#member.ended
   }
 
   /** Nothing is left to be served. */
@@ -214,9 +214,9 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /** Joins; resolves when all members know. */
   async start(): Promise<void> {
     const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | (this.#isSafe ? JOIN_SAFELY : 0)
-    const code = await this.#channel.join(this.#nameBytes, process.pid, flags)
+    const code = await this.#member.join(this.#nameBytes, process.pid, flags)
     if (code !== CsError.OK) {
-      const isFull = code === CsError.NO_RESOURCES && this.#endError === undefined && !this.#channel.ended
+      const isFull = code === CsError.NO_RESOURCES && this.#endError === undefined && !this.#member.ended
       const limit = isFull ? MEMBERS_LIMIT : this.#isSafe && code === CsError.NOT_SUPPORTED ? SAFE_LIMIT : undefined
       const failure =
         limit === undefined ? this.#failure(code, 'joining') : callError(code, `joining '${this.name}'`, limit)
@@ -245,9 +245,9 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /** The node has signalled that something changed. */
   service(): void {
     if (this.#state === 'ended') return
-    this.#channel.service()
+    this.#member.service()
     // Ended, and not by the program: nothing that waits will be sent. The reason comes as the last event.
-    if (this.#channel.ended && (!this.#left || this.#safeSends > 0)) this.#channel.refuse(CsError.NO_RESOURCES)
+    if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)
     if (this.#options.onEvent !== undefined && this.#state !== 'joining') this.#callBack(this.#options.onEvent)
     this.#changed()
   }
@@ -258,7 +258,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#endError ??= error
     this.#cut = true
     this.service()
-    this.#channel.refuse(CsError.LIBRARY)
+    this.#member.refuse(CsError.LIBRARY)
     if (this.#state === 'joining') this.#finish(error)
   }
 
@@ -272,7 +272,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     for (let n = 0; n < EVENTS_PER_TURN; n++) {
       const event = this.#take()
       if (event === undefined) return
-      callProgram(() => onEvent(event))
+      invokeCallback(() => onEvent(event))
     }
     this.#scheduled = true
     setImmediate(() => {
@@ -314,11 +314,11 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     return undefined
   }
 
-  #next(): SafeGroupEvent | ChannelEnd | undefined {
+  #next(): SafeGroupEvent | ConnectionEnd | undefined {
     for (;;) {
-      const event = this.#channel.next()
+      const event = this.#member.next()
       if (event?.type !== 'missed') return event
-      callProgram(() => this.#options.onMissed?.(event.from))
+      invokeCallback(() => this.#options.onMissed?.(event.from))
     }
   }
 
@@ -327,7 +327,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     const joined = this.#state !== 'joining'
     this.#state = 'ended'
     this.#endError = error
-    this.#channel.close(CsError.BAD_HANDLE)
+    this.#member.close(CsError.BAD_HANDLE)
     this.#changed()
     const { onEnd } = this.#options
     // After the event that is being handed over.
@@ -339,7 +339,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   #failure(code: CsErrorCode, what: string): Error {
-    const ended = this.#endError ?? this.#channel.lostBy
+    const ended = this.#endError ?? this.#member.lostBy
     if (ended !== undefined) return ended
     if (code === CsError.BAD_HANDLE) return this.#notJoined()
     if (code === CsError.QUEUE_FULL) return new QueueFullError()

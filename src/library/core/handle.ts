@@ -10,7 +10,7 @@ import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterConfiguration } from './cfg.js'
 import { ConfigurationMap } from './cmap.js'
 import { ClusterContext } from './context.js'
-import type { EngineKind, EngineLink, EngineListener } from './engine-connection.js'
+import type { EngineConnection, EngineKind, EngineListener } from './engine-connection.js'
 import { AlreadyJoinedError, ClosedError, ClusterError, ConnectionLostError } from './errors.js'
 import type { GroupMember, Member, RingEvent, SafeGroupEvent } from './events.js'
 import { Group, type JoinOptions, type SafeJoinOptions } from './group.js'
@@ -20,7 +20,7 @@ import type { ServiceAccess } from './service-client.js'
 import { VoteQuorum } from './votequorum.js'
 
 /** Opens the connection to the node, with the handle as its listener. */
-export type AttachEngine = (listener: EngineListener) => EngineLink
+export type AttachEngine = (listener: EngineListener) => EngineConnection
 /** Called when an embedded node has formed its first ring. */
 type StartHook = (cluster: ClusterHandle, services: ServiceAccess) => void
 
@@ -61,7 +61,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   /** @internal */
   readonly context = new ClusterContext()
   readonly #directory: GroupDirectory
-  readonly #link: EngineLink
+  readonly #engine: EngineConnection
   readonly #onStart: StartHook | undefined
   readonly #groups = new Set<Group<SafeGroupEvent>>()
   #ring: RingEvent = { type: 'ring', ring: { nodeId: 0, seq: 0 }, members: [] }
@@ -79,12 +79,12 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
       members: name => this.#directory.members(name),
       processes: () => this.#directory.processes(),
     }
-    this.#link = attach({
+    this.#engine = attach({
       rung: this.#serviceGroups,
       ringChanged: (ring, members) => this.#ringChanged(ring, members),
       ended: error => this.#ended(error),
     })
-    const { services } = this.#link
+    const { services } = this.#engine
     this.cmap = new ConfigurationMap('default', services)
     this.stats = new ConfigurationMap('stats', services)
     this.cfg = new ClusterConfiguration(services)
@@ -105,16 +105,16 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
    * of this host, and `agent` in the process that has started this one as a component.
    */
   get engine(): EngineKind {
-    return this.#link.engine
+    return this.#engine.engine
   }
 
   get nodeId(): number {
-    return this.#link.nodeId
+    return this.#engine.nodeId
   }
 
   /** Node ids of the configuration. */
   get nodes(): readonly number[] {
-    return this.#link.configuredNodeIds
+    return this.#engine.configuredNodeIds
   }
 
   /** Node ids of the ring, ascending. */
@@ -143,7 +143,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     this.#closeServices(undefined)
     for (const group of this.#groups) group.close()
     this.#groups.clear()
-    if (this.#end === undefined) await this.#link.stop()
+    if (this.#end === undefined) await this.#engine.stop()
   }
 
   async #join(name: string, options: JoinOptions | SafeJoinOptions): Promise<Group<SafeGroupEvent>> {
@@ -152,7 +152,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     for (const group of this.#groups) {
       if (group.name === name && !group.released) throw new AlreadyJoinedError(name)
     }
-    const group = new Group<SafeGroupEvent>(this.#link, name, options)
+    const group = new Group<SafeGroupEvent>(this.#engine, name, options)
     this.#groups.add(group)
     try {
       await group.start()
@@ -172,7 +172,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
 
   #ringChanged(ring: RingIdentity, members: readonly number[]): void {
     const isFirst = this.#ring.ring.seq === 0
-    if (isFirst && this.engine !== 'daemon') this.#onStart?.(this, this.#link.services)
+    if (isFirst && this.engine !== 'daemon') this.#onStart?.(this, this.#engine.services)
     this.#ring = { type: 'ring', ring, members }
     this.emit('ring', this.#ring)
   }

@@ -6,7 +6,7 @@ import type { Member, MessageEvent, SafeGroupEvent } from './events.js'
 import type { SendAnswer } from './open-sends.js'
 
 /** The membership was ended by the other side. Nothing follows. */
-export interface ChannelEnd {
+export interface ConnectionEnd {
   readonly type: 'end'
   /** `slow`: because events were not taken. */
   readonly reason: 'slow' | Error
@@ -18,14 +18,14 @@ export interface MissedMessage {
   readonly from: Member
 }
 
-export type ChannelEvent = SafeGroupEvent | MissedMessage | ChannelEnd
+export type ConnectionEvent = SafeGroupEvent | MissedMessage | ConnectionEnd
 
 /** The event for a message in pieces, once its last one is there. */
 export function assembledEvent(nodeId: number, pid: number, data: Uint8Array | 'missed'): MessageEvent | MissedMessage {
   return data === 'missed' ? { type: 'missed', from: { nodeId, pid } } : { type: 'message', nodeId, pid, data }
 }
 
-export interface MemberChannel {
+export interface MemberConnection {
   join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode>
   leave(name: Uint8Array, pid: number): Promise<CsErrorCode>
   /**
@@ -46,7 +46,7 @@ export interface MemberChannel {
   /** Why the other side has gone, if that is more than a code can say. */
   readonly lostBy?: Error | undefined
   /** The next event, or undefined when there is none at present. */
-  next(): ChannelEvent | undefined
+  next(): ConnectionEvent | undefined
   /** The other side has done something: settles what was performed, and sends what waits. */
   service(): void
   /** No request will be performed any more: each gets `failure`, now and later. Events can still be taken. */

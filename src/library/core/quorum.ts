@@ -19,7 +19,7 @@ import {
 import { checkOptions, checkWord } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
-import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 
 export interface RingId {
@@ -57,18 +57,18 @@ export interface QuorumTrackOptions {
 }
 
 export class Quorum {
-  readonly #link: ServiceLink
+  readonly #client: ServiceClient
   readonly #trackings: Trackings<QuorumTrackEvent>
 
   /** Created by `connect`. */
   constructor(access: ServiceAccess) {
-    this.#link = new ServiceLink('quorum', access)
+    this.#client = new ServiceClient('quorum', access)
     this.#trackings = new Trackings('quorum', access, readEvent)
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
-    return this.#link.open()
+    return this.#client.open()
   }
 
   /** Whether this side of a partition may act. Without a quorum provider, every side may. */
@@ -96,11 +96,11 @@ export class Quorum {
   /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
   close(error?: ClusterError): void {
     this.#trackings.close(error)
-    this.#link.close(error)
+    this.#client.close(error)
   }
 
   async #value(id: number, what: string): Promise<number> {
-    const value = readQuorumAnswer(await this.#link.call(what, quorumRequest(id)))
+    const value = readQuorumAnswer(await this.#client.call(what, quorumRequest(id)))
     if (value === undefined) throw callError(CsError.MESSAGE_ERROR, what)
     return value
   }

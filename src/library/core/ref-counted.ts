@@ -13,7 +13,7 @@ interface Opened<Kept> {
   users: number
 }
 
-export class SharedUse<Kept extends Closable> {
+export class RefCounted<Kept extends Closable> {
   readonly #create: () => Promise<Kept>
   #current: Opened<Kept> | undefined
   /** Of all that close: one that has ended by itself may close beside its successor. */

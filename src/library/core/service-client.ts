@@ -57,7 +57,7 @@ export function answerCode(answer: Uint8Array): number {
   return answer.length < RESPONSE_HEADER_LENGTH ? CsError.MESSAGE_ERROR : responseError(answer, 0, HOST_LITTLE_ENDIAN)
 }
 
-export class ServiceLink {
+export class ServiceClient {
   readonly service: string
   readonly #access: ServiceAccess
   readonly #listener: ServiceListener
@@ -133,7 +133,7 @@ export class ServiceLink {
   }
 }
 
-/** As ServiceLink.call, on a connection of one's own. */
+/** As ServiceClient.call, on a connection of one's own. */
 export async function callOn(
   connection: ServiceConnection,
   what: string,

@@ -4,7 +4,7 @@
 
 import type { ClusterError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
-import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { type ServiceAccess, ServiceClient } from './service-client.js'
 
 /** Undefined for what is unknown or malformed. */
 type ReadEvent<Event> = (buf: Uint8Array, off: number, len: number) => Event | undefined
@@ -22,8 +22,8 @@ export class Trackings<Event> {
   }
 
   /** `what` names it in errors; `begin` makes the calls after which the service tells. */
-  async start(what: string, begin: (link: ServiceLink) => Promise<void>): Promise<Tracking<Event>> {
-    const link = new ServiceLink(this.#service, this.#access, {
+  async start(what: string, begin: (link: ServiceClient) => Promise<void>): Promise<Tracking<Event>> {
+    const link = new ServiceClient(this.#service, this.#access, {
       event: (buf, off, len) => {
         const event = this.#read(buf, off, len)
         if (event !== undefined) stream.push(event)

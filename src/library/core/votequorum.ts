@@ -21,7 +21,7 @@ import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './arg
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
 import type { RingId } from './quorum.js'
-import { type ServiceAccess, ServiceLink } from './service-client.js'
+import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 
 /** `none`: the quorum device has no state. */
@@ -87,19 +87,19 @@ const STATES: Readonly<Record<number, VoterState>> = { 1: 'member', 2: 'dead', 3
 export class VoteQuorum {
   /** Calls of the program that is the quorum device of this node. */
   readonly device: QuorumDevice
-  readonly #link: ServiceLink
+  readonly #client: ServiceClient
   readonly #trackings: Trackings<VoteTrackEvent>
 
   /** Created by `connect`. */
   constructor(access: ServiceAccess) {
-    this.#link = new ServiceLink('votequorum', access)
+    this.#client = new ServiceClient('votequorum', access)
     this.#trackings = new Trackings('votequorum', access, readEvent)
     this.device = new QuorumDevice((what, request, fields) => this.#call(what, request, fields))
   }
 
   /** Connects now instead of at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
-    return this.#link.open()
+    return this.#client.open()
   }
 
   /** The votes of a node; by default of this node. Rejects with NOT_EXIST for a node that was never a member. */
@@ -163,11 +163,11 @@ export class VoteQuorum {
   /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
   close(error?: ClusterError): void {
     this.#trackings.close(error)
-    this.#link.close(error)
+    this.#client.close(error)
   }
 
   #call(what: string, request: number, fields: VotequorumRequestFields): Promise<Uint8Array> {
-    return this.#link.call(what, writeVotequorumRequest(request, fields))
+    return this.#client.call(what, writeVotequorumRequest(request, fields))
   }
 }
 

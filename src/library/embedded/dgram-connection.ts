@@ -14,23 +14,23 @@ import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { EngineRecorder } from '../../runtime/recorder/engine-recorder.js'
 import type { EngineRecording } from '../../runtime/recorder/engine-recording.js'
-import type { EngineLink, EngineListener } from '../core/engine-connection.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
-import { InlineLink } from './inline-connection.js'
-import { inlineHost } from './inline-environment.js'
+import { InlineConnection } from './inline-connection.js'
+import { inlineEnvironment } from './inline-environment.js'
 
 /** How long an orderly end waits for the services' last words, and how often it looks. */
 const DRAIN_MS = 1000
 const DRAIN_LOOK_MS = 5
 
-export function createDgramLink(
+export function createDgramConnection(
   setup: ExecutiveSetup,
   listener: EngineListener,
   log: (record: LogRecord) => void,
   recording: EngineRecording | undefined,
-): EngineLink {
+): EngineConnection {
   const filter = new LogFilter(setup.logFilter)
   const sink: LogSink = (level, subsystem, message) => {
     if (filter.enabled(level, subsystem)) log({ timeMs: Date.now(), level, subsystem, message })
@@ -64,7 +64,7 @@ export function createDgramLink(
     recording === undefined
       ? undefined
       : new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
-  const host = inlineHost(
+  const host = inlineEnvironment(
     {
       killed: reason => {
         end(new EngineError(reason))
@@ -101,7 +101,7 @@ export function createDgramLink(
     await end(undefined)
   }
   leaveAtSignal(stop)
-  const link = new InlineLink(
+  const link = new InlineConnection(
     {
       nodeId: setup.nodeId,
       configuredNodeIds: setup.memberNodeIds,

@@ -5,12 +5,12 @@
 import { type CpgConnector, LocalMembers } from '../../runtime/executive/local-members.js'
 import type { FromService, LocalPrograms, ToService } from '../../runtime/executive/local-programs.js'
 import type { SharedMemory } from '../../runtime/executive/mailbox.js'
-import type { EngineLink, EngineListener } from '../core/engine-connection.js'
-import type { MemberChannel } from '../core/member-connection.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
+import type { MemberConnection } from '../core/member-connection.js'
 import { LocalAccess } from './local-access.js'
-import { type ChannelMemory, MemoryMemberChannel } from './memory-member.js'
+import { type MailboxMemory, MemoryMemberConnection } from './memory-member.js'
 
-export interface InlineLinkOptions {
+export interface InlineConnectionOptions {
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly cpg: CpgConnector
@@ -23,19 +23,19 @@ export interface InlineLinkOptions {
   readonly stop: () => Promise<void>
 }
 
-export class InlineLink implements EngineLink, ChannelMemory {
+export class InlineConnection implements EngineConnection, MailboxMemory {
   readonly engine = 'dgram'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly services: LocalAccess
   readonly #programs: LocalPrograms | undefined
-  readonly #options: InlineLinkOptions
+  readonly #options: InlineConnectionOptions
   readonly #listener: EngineListener
   readonly #members: LocalMembers
   #executiveRung = false
   #userRung = false
 
-  constructor(options: InlineLinkOptions, listener: EngineListener) {
+  constructor(options: InlineConnectionOptions, listener: EngineListener) {
     this.nodeId = options.nodeId
     this.configuredNodeIds = options.configuredNodeIds
     this.#options = options
@@ -75,8 +75,8 @@ export class InlineLink implements EngineLink, ChannelMemory {
     })
   }
 
-  open(): MemberChannel {
-    return new MemoryMemberChannel(this)
+  open(): MemberConnection {
+    return new MemoryMemberConnection(this)
   }
 
   stop(): Promise<void> {

@@ -2,7 +2,7 @@
 // programs of the host are not its business. In: calls of the configuration service. Out: the end of the node.
 
 import type { CfgService } from '../../engine/services/cfg/service.js'
-import { type CfgHost, NO_LINKS } from '../../engine/services/cfg/types.js'
+import { type CfgEnvironment, NO_LINKS } from '../../engine/services/cfg/types.js'
 
 export interface InlineEnds {
   /** At once, without a word to the others. */
@@ -12,7 +12,7 @@ export interface InlineEnds {
 }
 
 /** `cfg` is asked for when it is needed: the service and its surroundings need each other. */
-export function inlineHost(ends: InlineEnds, cfg: () => CfgService): CfgHost {
+export function inlineEnvironment(ends: InlineEnds, cfg: () => CfgService): CfgEnvironment {
   return {
     links: NO_LINKS,
     killed: reason => ends.killed(reason),

@@ -8,12 +8,12 @@ import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import {
   ANSWERED,
-  CHANNEL_WORDS,
-  ChannelWord,
-  channelLayout,
-  DEFAULT_CHANNEL_RING_BYTES,
+  DEFAULT_MAILBOX_RING_BYTES,
   HASTY,
+  MAILBOX_WORDS,
   MAX_RECORD_BYTES,
+  MailboxWord,
+  mailboxLayout,
   QUIET,
   RequestKind,
   type SharedMemory,
@@ -42,7 +42,7 @@ interface LargeMessage {
   failure: CsErrorCode | undefined
 }
 
-export class ChannelClient {
+export class MailboxClient {
   readonly memory: SharedMemory
   readonly #control: Int32Array
   readonly #doubtfulNodes: Uint32Array
@@ -72,9 +72,9 @@ export class ChannelClient {
 
   /** `ring` wakes the executive. */
   constructor(allocate: (bytes: number) => SharedMemory, ring: () => void) {
-    const layout = channelLayout(DEFAULT_CHANNEL_RING_BYTES)
+    const layout = mailboxLayout(DEFAULT_MAILBOX_RING_BYTES)
     this.memory = allocate(layout.totalBytes)
-    this.#control = new Int32Array(this.memory, 0, CHANNEL_WORDS)
+    this.#control = new Int32Array(this.memory, 0, MAILBOX_WORDS)
     this.#doubtfulNodes = new Uint32Array(this.memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
     this.#requests = new RingWriter(this.memory, layout.requestRing, layout.ringDataBytes)
     this.#events = new RingReader(this.memory, layout.eventRing, layout.ringDataBytes, MAX_RECORD_BYTES)
@@ -92,7 +92,7 @@ export class ChannelClient {
 
   /**
    * Resolves when the ring has accepted the whole message. The bytes must stay as they are until then. `isQuiet`: that
-   * may take until the next event, and this thread is not woken for it. `placed`: see MemberChannel.
+   * may take until the next event, and this thread is not woken for it. `placed`: see MemberConnection.
    */
   mcast(bytes: Uint8Array, isQuiet = false, placed?: () => void): Promise<CsErrorCode> {
     const b = isQuiet ? QUIET : 0
@@ -130,7 +130,7 @@ export class ChannelClient {
 
   /** The membership is over and the service has let go of it; events may remain. */
   get ended(): boolean {
-    return Atomics.load(this.#control, ChannelWord.ENDED) !== 0
+    return Atomics.load(this.#control, MailboxWord.ENDED) !== 0
   }
 
   /** The oldest event, shown in the reader's fields, or undefined. `consumeEvent` lets go of it. */
@@ -148,8 +148,8 @@ export class ChannelClient {
 
   /** Tells the executive that there is room, if it waits for that and it is worth its while. */
   #offerSpace(): void {
-    if (this.#control[ChannelWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#halfRing) return
-    if (Atomics.exchange(this.#control, ChannelWord.EVENT_SPACE_WANTED, 0) !== 0) this.#ring()
+    if (this.#control[MailboxWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#halfRing) return
+    if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) !== 0) this.#ring()
   }
 
   /** The executive has rung: settles what was performed, and writes what waits. */
@@ -174,7 +174,7 @@ export class ChannelClient {
   /** Lets go of the channel: the executive ends the membership if it lives. */
   close(failure: CsErrorCode): void {
     this.refuse(failure)
-    Atomics.store(this.#control, ChannelWord.ABANDONED, 1)
+    Atomics.store(this.#control, MailboxWord.ABANDONED, 1)
     this.#ring()
   }
 
@@ -194,14 +194,14 @@ export class ChannelClient {
 
   /** Answers are for messages that were performed before: their number is read first, and used last. */
   #settleAll(): void {
-    const answered = Atomics.load(this.#control, ChannelWord.ANSWERED)
+    const answered = Atomics.load(this.#control, MailboxWord.ANSWERED)
     this.#settle()
     if (answered !== this.#answered) this.#answer(answered)
   }
 
   #answer(answered: number): void {
-    const doubtful = Atomics.load(this.#control, ChannelWord.DOUBTFUL)
-    const doubtfulAt = Atomics.load(this.#control, ChannelWord.DOUBTFUL_AT)
+    const doubtful = Atomics.load(this.#control, MailboxWord.DOUBTFUL)
+    const doubtfulAt = Atomics.load(this.#control, MailboxWord.DOUBTFUL_AT)
     const messages = (answered - this.#answered) | 0
     this.#answered = answered
     // Nothing is counted after doubtful ones; they may have come since the count was read.
@@ -209,19 +209,19 @@ export class ChannelClient {
       this.#openSends.answer(messages, [])
       return
     }
-    const nodes = Array.from(this.#doubtfulNodes.subarray(0, this.#control[ChannelWord.DOUBTFUL_NODES]))
+    const nodes = Array.from(this.#doubtfulNodes.subarray(0, this.#control[MailboxWord.DOUBTFUL_NODES]))
     this.#openSends.answer(messages - doubtful, [])
     this.#openSends.answer(doubtful, nodes)
-    Atomics.store(this.#control, ChannelWord.DOUBTFUL, 0)
+    Atomics.store(this.#control, MailboxWord.DOUBTFUL, 0)
     this.#ring()
   }
 
   #settle(): void {
-    const completed = Atomics.load(this.#control, ChannelWord.COMPLETED)
+    const completed = Atomics.load(this.#control, MailboxWord.COMPLETED)
     // Read after the count: a failure that is counted is seen.
-    const failure = Atomics.load(this.#control, ChannelWord.FAILED) as CsErrorCode | 0
-    const failedAt = Atomics.load(this.#control, ChannelWord.FAILED_AT)
-    const left = Atomics.load(this.#control, ChannelWord.LEAVING)
+    const failure = Atomics.load(this.#control, MailboxWord.FAILED) as CsErrorCode | 0
+    const failedAt = Atomics.load(this.#control, MailboxWord.FAILED_AT)
+    const left = Atomics.load(this.#control, MailboxWord.LEAVING)
     // Whatever was performed before leaves, too.
     let leaving = left === this.#left ? 0 : (left - this.#settled) | 0
     if (((completed - left) | 0) >= 0) this.#left = left
@@ -229,7 +229,7 @@ export class ChannelClient {
       const failed = failure !== 0 && this.#settled === failedAt
       this.#settled = (this.#settled + 1) | 0
       if (failed) {
-        Atomics.store(this.#control, ChannelWord.FAILED, 0)
+        Atomics.store(this.#control, MailboxWord.FAILED, 0)
         this.#ring()
       }
       this.#written.shift()?.done(failed ? failure : undefined, !failed && leaving-- > 0)
@@ -307,7 +307,7 @@ export class ChannelClient {
       }
       if (wordLeft) return false
       // The executive may have made room since: look again after leaving word, or both sides sleep.
-      Atomics.store(this.#control, ChannelWord.REQUEST_SPACE_WANTED, 1)
+      Atomics.store(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 1)
     }
   }
 }

@@ -6,12 +6,12 @@ import { decodeAddresses, decodeNodeIds, EventKind, type SharedMemory } from '..
 import type { RingReader } from '../../runtime/ipc/ring-buffer.js'
 import { Assembly } from '../core/assembly.js'
 import { toMember, toMemberChange } from '../core/events.js'
-import { assembledEvent, type ChannelEvent, type MemberChannel } from '../core/member-connection.js'
+import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
 import type { SendAnswer } from '../core/open-sends.js'
-import { ChannelClient } from './mailbox-client.js'
+import { MailboxClient } from './mailbox-client.js'
 
 /** Where channels come from and go to. */
-export interface ChannelMemory {
+export interface MailboxMemory {
   /** Memory of a channel, of the sort that the executive can reach. */
   allocate(bytes: number): SharedMemory
   /**
@@ -24,69 +24,69 @@ export interface ChannelMemory {
   ring(): void
 }
 
-export class MemoryMemberChannel implements MemberChannel {
-  readonly #memory: ChannelMemory
-  readonly #channel: ChannelClient
+export class MemoryMemberConnection implements MemberConnection {
+  readonly #memory: MailboxMemory
+  readonly #mailbox: MailboxClient
   readonly #assembly = new Assembly()
   /** Of the last UNCERTAIN. */
   #companions: readonly number[] = []
 
-  constructor(memory: ChannelMemory) {
+  constructor(memory: MailboxMemory) {
     this.#memory = memory
-    this.#channel = new ChannelClient(
+    this.#mailbox = new MailboxClient(
       bytes => memory.allocate(bytes),
       () => memory.ring(),
     )
-    memory.addMember(this.#channel.memory)
+    memory.addMember(this.#mailbox.memory)
   }
 
   join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode> {
-    return this.#channel.join(name, pid, flags)
+    return this.#mailbox.join(name, pid, flags)
   }
 
   leave(name: Uint8Array, pid: number): Promise<CsErrorCode> {
-    return this.#channel.leave(name, pid)
+    return this.#mailbox.leave(name, pid)
   }
 
   mcast(bytes: Uint8Array, isQuiet?: boolean, placed?: () => void): Promise<CsErrorCode> {
-    return this.#channel.mcast(bytes, isQuiet, placed)
+    return this.#mailbox.mcast(bytes, isQuiet, placed)
   }
 
   together(act: () => void): void {
-    this.#channel.together(act)
+    this.#mailbox.together(act)
   }
 
   mcastSafely(bytes: Uint8Array): Promise<SendAnswer> {
-    return this.#channel.mcastSafely(bytes)
+    return this.#mailbox.mcastSafely(bytes)
   }
 
   get ended(): boolean {
-    return this.#channel.ended
+    return this.#mailbox.ended
   }
 
   service(): void {
-    this.#channel.service()
+    this.#mailbox.service()
   }
 
   refuse(failure: CsErrorCode): void {
-    this.#channel.refuse(failure)
+    this.#mailbox.refuse(failure)
   }
 
   close(failure: CsErrorCode): void {
-    this.#channel.close(failure)
-    this.#memory.release(this.#channel.memory)
+    this.#mailbox.close(failure)
+    this.#memory.release(this.#mailbox.memory)
   }
 
-  next(): ChannelEvent | undefined {
-    for (let record = this.#channel.peekEvent(); record !== undefined; record = this.#channel.peekEvent()) {
+  next(): ConnectionEvent | undefined {
+    for (let record = this.#mailbox.peekEvent(); record !== undefined; record = this.#mailbox.peekEvent()) {
       const event = this.#convert(record)
-      this.#channel.consumeEvent()
+      this.#mailbox.consumeEvent()
       if (event !== undefined) return event
     }
     return undefined
   }
 
-  #convert(record: RingReader): ChannelEvent | undefined {
+  #convert(record: RingReader): ConnectionEvent | undefined {
     const { kind, a, b, c, buf, off, len } = record
     switch (kind) {
       case EventKind.DELIVER:

@@ -1,24 +1,24 @@
 // The link to a node whose executive runs in a worker thread: channels over shared memory, rings over doorbells.
 
 import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/handle.js'
-import { CHANNEL_WORDS, ChannelWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
+import { MAILBOX_WORDS, MailboxWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
 import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
 import type { ExecutiveEnd } from '../../runtime/executive/types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import type { EngineRecording } from '../../runtime/recorder/engine-recording.js'
-import type { EngineLink, EngineListener } from '../core/engine-connection.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import { EngineError } from '../core/errors.js'
-import type { MemberChannel } from '../core/member-connection.js'
+import type { MemberConnection } from '../core/member-connection.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { LocalAccess } from './local-access.js'
-import { type ChannelMemory, MemoryMemberChannel } from './memory-member.js'
+import { type MailboxMemory, MemoryMemberConnection } from './memory-member.js'
 
 /** How long a process that just exits waits for its node to say good-bye. */
 const EXIT_TIMEOUT_MS = 500
 /** Channels kept for later members; of more than that at once the collector takes care. */
 const USED_MAX = 16
 
-export class WorkerLink implements EngineLink, ChannelMemory {
+export class WorkerConnection implements EngineConnection, MailboxMemory {
   readonly engine = 'native'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
@@ -96,8 +96,8 @@ export class WorkerLink implements EngineLink, ChannelMemory {
     this.#executive.ring()
   }
 
-  open(): MemberChannel {
-    return new MemoryMemberChannel(this)
+  open(): MemberConnection {
+    return new MemoryMemberConnection(this)
   }
 
   stop(): Promise<void> {
@@ -125,5 +125,5 @@ export class WorkerLink implements EngineLink, ChannelMemory {
 }
 
 function isReleased(memory: SharedArrayBuffer): boolean {
-  return Atomics.load(new Int32Array(memory, 0, CHANNEL_WORDS), ChannelWord.RELEASED) !== 0
+  return Atomics.load(new Int32Array(memory, 0, MAILBOX_WORDS), MailboxWord.RELEASED) !== 0
 }

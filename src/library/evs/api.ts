@@ -10,7 +10,7 @@ import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
 import type { GroupEvent, MessageEvent } from '../core/events.js'
 import type { Group } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { type Closable, SharedUse } from '../core/ref-counted.js'
+import { type Closable, RefCounted } from '../core/ref-counted.js'
 import {
   Configurations,
   decodeEvsMessage,
@@ -139,7 +139,7 @@ export class EvsConnection {
 
   /** Rejects as `join` of a process group does. */
   static async open(cluster: ClusterHandle, listener: EvsListener): Promise<EvsConnection> {
-    const shared = cluster.context.feature('evs', () => new SharedUse(() => EvsTraffic.open(cluster)))
+    const shared = cluster.context.feature('evs', () => new RefCounted(() => EvsTraffic.open(cluster)))
     const { kept, release } = await shared.acquire()
     const connection = new EvsConnection(kept, release, listener)
     try {

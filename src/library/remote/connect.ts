@@ -11,7 +11,7 @@ import type { AttachEngine, ClusterHandle } from '../core/handle.js'
 import { Quorum } from '../core/quorum.js'
 import type { ServiceAccess } from '../core/service-client.js'
 import { type DaemonAddress, daemonAccess, daemonOptions } from './daemon-access.js'
-import { DaemonLink, type RingWatch } from './daemon-connection.js'
+import { DaemonConnection, type RingWatch } from './daemon-connection.js'
 
 export interface ConnectOptions extends DaemonAddress {
   /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
@@ -48,9 +48,9 @@ export async function connectHandle<Handle extends ClusterHandle>(
     maxQueuedBytes: options.maxQueuedBytes ?? MAX_QUEUED_BYTES,
     tellsSafety: () => tellsSafety(access),
   }
-  let link: DaemonLink | undefined
+  let link: DaemonConnection | undefined
   const cluster = new HandleClass(listener => {
-    link = new DaemonLink(member, listed.length > 0 ? listed : [nodeId], watch, listener)
+    link = new DaemonConnection(member, listed.length > 0 ? listed : [nodeId], watch, listener)
     return link
   })
   const { context } = cluster

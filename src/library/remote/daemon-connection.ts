@@ -2,13 +2,13 @@
 // The end of that one is the end of the daemon.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
-import type { EngineLink, EngineListener } from '../core/engine-connection.js'
+import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
 import type { Tracking } from '../core/event-stream.js'
-import type { MemberChannel } from '../core/member-connection.js'
+import type { MemberConnection } from '../core/member-connection.js'
 import type { QuorumTrackEvent } from '../core/quorum.js'
 import type { ServiceAccess } from '../core/service-client.js'
 import { daemonAccess } from './daemon-access.js'
-import { IpcMemberChannel, type IpcMemberOptions } from './ipc-member.js'
+import { IpcMemberConnection, type IpcMemberOptions } from './ipc-member.js'
 
 /** What follows the ring for the link. */
 export interface RingWatch {
@@ -16,7 +16,7 @@ export interface RingWatch {
   readonly events: Tracking<QuorumTrackEvent>
 }
 
-export class DaemonLink implements EngineLink {
+export class DaemonConnection implements EngineConnection {
   readonly engine = 'daemon'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
@@ -24,7 +24,7 @@ export class DaemonLink implements EngineLink {
   readonly #options: IpcMemberOptions
   readonly #listener: EngineListener
   readonly #watch: RingWatch
-  readonly #channels = new Set<IpcMemberChannel>()
+  readonly #members = new Set<IpcMemberConnection>()
   #ended = false
 
   constructor(
@@ -50,15 +50,15 @@ export class DaemonLink implements EngineLink {
     )
   }
 
-  open(): MemberChannel {
-    for (const channel of this.#channels) if (channel.ended) this.#channels.delete(channel)
-    const channel = new IpcMemberChannel(this.#options, () => this.#listener.rung())
-    this.#channels.add(channel)
+  open(): MemberConnection {
+    for (const channel of this.#members) if (channel.ended) this.#members.delete(channel)
+    const channel = new IpcMemberConnection(this.#options, () => this.#listener.rung())
+    this.#members.add(channel)
     return channel
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#channels].map(channel => channel.closed))
+    await Promise.all([...this.#members].map(channel => channel.closed))
     await this.#watch.events.stop()
     this.#end(undefined)
   }

@@ -34,7 +34,7 @@ import { IpcError } from '../../runtime/ipc/errors.js'
 import { Assembly } from '../core/assembly.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
 import { toMember, toMemberChange } from '../core/events.js'
-import { assembledEvent, type ChannelEvent, type MemberChannel } from '../core/member-connection.js'
+import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
 import { OpenSends, type SendAnswer } from '../core/open-sends.js'
 import { answerCode, pause } from '../core/service-client.js'
 import { UnreadEvents } from '../core/unread-events.js'
@@ -66,11 +66,11 @@ export interface IpcMemberOptions extends DaemonAccessOptions {
   readonly tellsSafety: () => Promise<boolean>
 }
 
-export class IpcMemberChannel implements MemberChannel {
+export class IpcMemberConnection implements MemberConnection {
   readonly #options: IpcMemberOptions
   /** Something has happened: events are there, or the end. */
   readonly #rung: () => void
-  readonly #events = new UnreadEvents<ChannelEvent>(sizeOf)
+  readonly #events = new UnreadEvents<ConnectionEvent>(sizeOf)
   readonly #assembly = new Assembly()
   /** Of the last 'uncertain'. */
   #companions: readonly number[] = []
@@ -166,7 +166,7 @@ export class IpcMemberChannel implements MemberChannel {
   /** What is performed is known without looking. */
   service(): void {}
 
-  next(): ChannelEvent | undefined {
+  next(): ConnectionEvent | undefined {
     return this.#events.shift()
   }
 
@@ -337,7 +337,7 @@ export class IpcMemberChannel implements MemberChannel {
     return true
   }
 
-  #push(event: ChannelEvent): void {
+  #push(event: ConnectionEvent): void {
     this.#events.push(event)
     if (this.#events.bytes > this.#options.maxQueuedBytes) this.#end('slow')
     else this.#ring()
@@ -391,6 +391,6 @@ export class IpcMemberChannel implements MemberChannel {
   }
 }
 
-function sizeOf(event: ChannelEvent): number {
+function sizeOf(event: ConnectionEvent): number {
   return event.type === 'message' ? EVENT_OVERHEAD_BYTES + event.data.length : EVENT_OVERHEAD_BYTES
 }

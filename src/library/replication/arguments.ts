@@ -56,7 +56,7 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
 }
 
 /** The nodes of the configuration, of which one at least has to vote. `isCommitted`: a majority is the quorum. */
-export async function configuredKeepers(cluster: ClusterHandle, isCommitted: boolean): Promise<ConfiguredNodes> {
+export async function configuredVoters(cluster: ClusterHandle, isCommitted: boolean): Promise<ConfiguredNodes> {
   if (!isCommitted) {
     throw new ClusterError(
       CsError.INVALID_PARAM,

@@ -3,17 +3,17 @@
 
 import type { Member } from '../core/events.js'
 import { sameMemberList } from '../core/members.js'
-import type { ReplicaState, ReplicatedCore } from './machine/types.js'
+import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
 export class ReplicaChanges {
-  readonly #core: Pick<ReplicatedCore<unknown>, 'state' | 'members'>
+  readonly #core: Pick<ReplicationAlgorithm<unknown>, 'state' | 'members'>
   readonly #tell: (state: ReplicaState, members: readonly Member[]) => void
   #waiting: (() => void)[] = []
   #toldState: ReplicaState = 'joining'
   #toldMembers: readonly Member[] = []
 
   constructor(
-    core: Pick<ReplicatedCore<unknown>, 'state' | 'members'>,
+    core: Pick<ReplicationAlgorithm<unknown>, 'state' | 'members'>,
     tell: (state: ReplicaState, members: readonly Member[]) => void,
   ) {
     this.#core = core

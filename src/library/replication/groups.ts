@@ -9,7 +9,7 @@ import { AlreadyJoinedError, ClusterError } from '../core/errors.js'
 import type { Member, SafeGroupEvent } from '../core/events.js'
 import type { Group, SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
-import type { ReplicatedCore } from './machine/types.js'
+import type { ReplicationAlgorithm } from './machine/types.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
 const SEND_WINDOW = 64
@@ -116,7 +116,7 @@ export class ReplicaGroups {
   }
 }
 
-export function passEvent(core: ReplicatedCore<unknown>, event: SafeGroupEvent): void {
+export function passEvent(core: ReplicationAlgorithm<unknown>, event: SafeGroupEvent): void {
   if (event.type === 'message') core.messageDelivered(event, event.data)
   else if (event.type === 'membership') core.membershipChanged(event.members, event.left, event.joined)
   else if (event.type === 'ring') core.ringChanged?.(event.ring, event.members)

@@ -4,9 +4,15 @@
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicaOutput } from './machine/types.js'
 
-type ReplicaRemarks = Required<Pick<ReplicaOutput, 'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled'>>
+type ReplicaLogMessages = Required<
+  Pick<ReplicaOutput, 'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled'>
+>
 
-export function replicaRemarks(cluster: ClusterHandle, name: string, directory: string | undefined): ReplicaRemarks {
+export function replicaLogMessages(
+  cluster: ClusterHandle,
+  name: string,
+  directory: string | undefined,
+): ReplicaLogMessages {
   const warn = (words: string): void => cluster.context.log('warning', words)
   const note = (words: string): void => cluster.context.log('notice', words)
   return {

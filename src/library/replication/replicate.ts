@@ -12,25 +12,25 @@ import type { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClosedError, ClusterError, callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
-import { checkReplicate, checkSnapshot, configuredKeepers, isMajority, quorumOf } from './arguments.js'
+import { checkReplicate, checkSnapshot, configuredVoters, isMajority, quorumOf } from './arguments.js'
 import { ReplicaChanges } from './changes.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { passEvent, ReplicaGroups } from './groups.js'
-import { replicaRemarks } from './log-messages.js'
+import { replicaLogMessages } from './log-messages.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type {
   Discarded,
   GivenSnapshot,
   ReplicaOutput,
   ReplicaState,
-  ReplicatedCore,
+  ReplicationAlgorithm,
   StateMachine,
 } from './machine/types.js'
-import { ReplicaCore } from './optimistic/replica.js'
+import { OptimisticReplica } from './optimistic/replica.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { type DiskOptions, openReplicaDirectory } from './storage/open.js'
-import { ReplicaPatience } from './timeouts.js'
-import { UpgradingCore } from './upgrade/replica.js'
+import { ReplicaTimeouts } from './timeouts.js'
+import { UpgradingReplica } from './upgrade/replica.js'
 
 /** A replica, whatever its commands result in. */
 export type AnyReplica = Pick<Replica<unknown>, keyof Replica<unknown>>
@@ -78,7 +78,7 @@ export async function replicate<Result>(
   checkReplicate(cluster, name, machine, options)
   await checkSnapshot(machine)
   const isCommitted = isMajority(cluster, quorumOf(cluster, options.quorum))
-  const configured = options.followConfiguration ? await configuredKeepers(cluster, isCommitted) : undefined
+  const configured = options.followConfiguration ? await configuredVoters(cluster, isCommitted) : undefined
   const directory = await openReplicaDirectory(cluster, name, options, isCommitted)
   try {
     const replica = new Replica(cluster, name, machine, options, directory, configured)
@@ -98,8 +98,8 @@ export class Replica<Result> {
   readonly #directory: ReplicaDirectory | undefined
   readonly #configured: ConfiguredNodes | undefined
   readonly #groups: ReplicaGroups
-  readonly #core: ReplicatedCore<Result>
-  readonly #patience: ReplicaPatience
+  readonly #core: ReplicationAlgorithm<Result>
+  readonly #patience: ReplicaTimeouts
   readonly #changes: ReplicaChanges
   /** Commands of other programs that wait. */
   #guests = 0
@@ -133,7 +133,7 @@ export class Replica<Result> {
     this.#changes = new ReplicaChanges(this.#core, (state, members) => options.onChange?.(state, members, this))
   }
 
-  #createCore(isCommitted: boolean, quorum: number): ReplicatedCore<Result> {
+  #createCore(isCommitted: boolean, quorum: number): ReplicationAlgorithm<Result> {
     const { nodeId, nodes } = this.#cluster
     const core = {
       self: { nodeId, pid: process.pid },
@@ -142,10 +142,10 @@ export class Replica<Result> {
       quorum,
       output: this.#output,
     }
-    if (!isCommitted) return new ReplicaCore(core)
+    if (!isCommitted) return new OptimisticReplica(core)
     // A majority is one of the voters, which may become fewer.
     const least = this.#options.quorum === 'majority' ? 0 : quorum
-    return new UpgradingCore({
+    return new UpgradingReplica({
       ...core,
       configured: nodes,
       order: this.name.startsWith(SHARED_GROUP_PREFIX) ? ORDER_TO_BEGIN : undefined,
@@ -156,9 +156,9 @@ export class Replica<Result> {
     })
   }
 
-  #createPatience(): ReplicaPatience {
+  #createPatience(): ReplicaTimeouts {
     const { quorumTimeoutMs = QUORUM_TIMEOUT_MS } = this.#options
-    return new ReplicaPatience(this.#core, {
+    return new ReplicaTimeouts(this.#core, {
       quorumTimeoutMs,
       replicas: () => this.#groups.replicas,
       report: (level, words) => this.#cluster.context.log(level, `The replicas '${this.name}' ${words}.`),
@@ -166,7 +166,7 @@ export class Replica<Result> {
   }
 
   get #output(): ReplicaOutput {
-    const remarks = replicaRemarks(this.#cluster, this.name, this.#options.directory)
+    const remarks = replicaLogMessages(this.#cluster, this.name, this.#options.directory)
     return {
       ...remarks,
       wake: () => this.#groups.wake(),
@@ -331,7 +331,7 @@ export class Replica<Result> {
 
   async #join(): Promise<void> {
     const core = this.#core
-    if (core instanceof UpgradingCore) await this.#groups.joinCommitted(() => core.confirmByMessage())
+    if (core instanceof UpgradingReplica) await this.#groups.joinCommitted(() => core.confirmByMessage())
     else await this.#groups.join('agreed')
   }
 

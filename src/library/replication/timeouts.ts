@@ -3,7 +3,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Member } from '../core/events.js'
-import type { ReplicaState, ReplicatedCore } from './machine/types.js'
+import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
 /** One that takes longer to answer is left out until it does, unless it may hold the state. */
 const ANSWER_MS = 1000
@@ -18,7 +18,7 @@ const REPORT_MS = 5000
 /** The longest timer of Node.js, 24 days; a longer one would run out at once. Commands then wait for ever. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-export interface ReplicaPatienceOptions {
+export interface ReplicaTimeoutsOptions {
   /** How long commands wait for a quorum. */
   readonly quorumTimeoutMs: number
   /** The members that are replicas, as far as that is known. */
@@ -26,11 +26,11 @@ export interface ReplicaPatienceOptions {
   readonly report: (level: 'warning' | 'notice', words: string) => void
 }
 
-type PatientCore = Omit<ReplicatedCore<unknown>, 'submit'>
+type TimedAlgorithm = Omit<ReplicationAlgorithm<unknown>, 'submit'>
 
-export class ReplicaPatience {
-  readonly #core: PatientCore
-  readonly #options: ReplicaPatienceOptions
+export class ReplicaTimeouts {
+  readonly #core: TimedAlgorithm
+  readonly #options: ReplicaTimeoutsOptions
   #answers: NodeJS.Timeout | undefined
   #late = 0
   #quorum: NodeJS.Timeout | undefined
@@ -39,36 +39,36 @@ export class ReplicaPatience {
   /** The log says that they wait. */
   #isReported = false
 
-  constructor(core: PatientCore, options: ReplicaPatienceOptions) {
+  constructor(core: TimedAlgorithm, options: ReplicaTimeoutsOptions) {
     this.#core = core
     this.#options = options
   }
 
   /** To be called when the core has changed. */
   review(): void {
-    const { state, awaitsAnswers } = this.#core
+    const { state, awaitsReplies } = this.#core
     this.#watchConfirmations(state)
-    if (!awaitsAnswers) {
+    if (!awaitsReplies) {
       clearTimeout(this.#answers)
       this.#answers = undefined
       this.#late = 0
-    } else this.#answers ??= setTimeout(() => this.#answersOverdue(), this.#answerMs).unref()
+    } else this.#answers ??= setTimeout(() => this.#repliesTimedOut(), this.#answerMs).unref()
     if (state === 'active' || state === 'closed') {
       clearTimeout(this.#quorum)
       this.#quorum = undefined
-    } else if (this.#core.quorumOverdue !== undefined) this.#watchQuorum(this.#options.quorumTimeoutMs)
+    } else if (this.#core.quorumTimedOut !== undefined) this.#watchQuorum(this.#options.quorumTimeoutMs)
     this.#watchTrouble()
   }
 
   #watchTrouble(): void {
-    const { state, awaitsAnswers } = this.#core
+    const { state, awaitsReplies } = this.#core
     if (state !== 'active' && state !== 'closed') {
       this.#trouble ??= setTimeout(() => this.#reportTrouble(), REPORT_MS).unref()
       return
     }
     clearTimeout(this.#trouble)
     this.#trouble = undefined
-    if (awaitsAnswers || !this.#isReported) return
+    if (awaitsReplies || !this.#isReported) return
     this.#isReported = false
     if (state === 'active') this.#options.report('notice', 'continue')
   }
@@ -82,14 +82,14 @@ export class ReplicaPatience {
   }
 
   get #answerMs(): number {
-    return this.#core.quorumOverdue !== undefined && this.#late === 0 ? FIRST_ANSWER_MS : ANSWER_MS
+    return this.#core.quorumTimedOut !== undefined && this.#late === 0 ? FIRST_ANSWER_MS : ANSWER_MS
   }
 
-  async #answersOverdue(): Promise<void> {
+  async #repliesTimedOut(): Promise<void> {
     // A program that was busy has events to read: answers, and who is a replica.
     await nextTurn()
     this.#answers = undefined
-    const missing = this.#core.answersOverdue(this.#options.replicas())
+    const missing = this.#core.repliesTimedOut(this.#options.replicas())
     if (++this.#late === REPORT_AT && missing.length > 0) {
       const processes = missing.map(({ nodeId, pid }) => `process ${pid} on node ${nodeId}`)
       this.#isReported = true
@@ -100,22 +100,22 @@ export class ReplicaPatience {
 
   #watchConfirmations(state: ReplicaState): void {
     if (state === 'closed') clearInterval(this.#confirmations)
-    else if (this.#core.confirmationsOverdue !== undefined) {
-      this.#confirmations ??= setInterval(() => this.#confirmationsOverdue(), CONFIRMATION_MS).unref()
+    else if (this.#core.confirmationsTimedOut !== undefined) {
+      this.#confirmations ??= setInterval(() => this.#confirmationsTimedOut(), CONFIRMATION_MS).unref()
     }
   }
 
-  async #confirmationsOverdue(): Promise<void> {
+  async #confirmationsTimedOut(): Promise<void> {
     // As above: what has come is to be read first.
     await nextTurn()
-    this.#core.confirmationsOverdue?.()
+    this.#core.confirmationsTimedOut?.()
   }
 
   #watchQuorum(ms: number): void {
     if (ms > MAX_TIMER_MS) return
     this.#quorum ??= setTimeout(() => {
       this.#quorum = undefined
-      this.#core.quorumOverdue?.()
+      this.#core.quorumTimedOut?.()
       if (this.#core.state !== 'active' && this.#core.state !== 'closed') this.#watchQuorum(ANSWER_MS)
     }, ms).unref()
   }

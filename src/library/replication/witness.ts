@@ -12,8 +12,8 @@ import { FIRST_WITNESS } from './consensus/replica-id.js'
 import { passEvent, ReplicaGroups } from './groups.js'
 import type { ReplicaObstacle } from './machine/blocking-reason.js'
 import type { ReplicaState } from './machine/types.js'
-import { CommittedCore } from './majority/replica.js'
-import { ReplicaPatience } from './timeouts.js'
+import { MajorityReplica } from './majority/replica.js'
+import { ReplicaTimeouts } from './timeouts.js'
 
 export interface WitnessOptions {
   /** `state` or `members` has changed. The first calls come before `witness` resolves. */
@@ -37,8 +37,8 @@ export class Witness {
   readonly name: string
   readonly #options: WitnessOptions
   readonly #groups: ReplicaGroups
-  readonly #core: CommittedCore<undefined>
-  readonly #patience: ReplicaPatience
+  readonly #core: MajorityReplica<undefined>
+  readonly #patience: ReplicaTimeouts
   readonly #changes: ReplicaChanges
   #failure: Error | undefined
 
@@ -51,7 +51,7 @@ export class Witness {
       event: event => passEvent(this.#core, event),
       ended: error => this.#ended(error),
     })
-    this.#core = new CommittedCore({
+    this.#core = new MajorityReplica({
       self: { nodeId: cluster.nodeId, pid: process.pid },
       incarnation: FIRST_WITNESS + randomInt(FIRST_WITNESS),
       machine: NO_MACHINE,
@@ -66,7 +66,7 @@ export class Witness {
         failed: error => this.#failed(error as Error),
       },
     })
-    this.#patience = new ReplicaPatience(this.#core, {
+    this.#patience = new ReplicaTimeouts(this.#core, {
       quorumTimeoutMs: Number.POSITIVE_INFINITY,
       replicas: () => this.#groups.replicas,
       report: (level, words) => cluster.context.log(level, `The replicas '${name}' ${words}.`),

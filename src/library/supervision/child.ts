@@ -79,7 +79,7 @@ export function supervised(options: SupervisedOptions = {}): Promise<Supervised>
 
 async function begin(options: SupervisedOptions): Promise<Supervised> {
   checkOptions(options, { manual: checkBoolean, check: checkFunction })
-  const link = await SupervisorLink.open()
+  const link = await SupervisorConnection.open()
   await link.watch(options)
   return {
     instance: link.terms.instance,
@@ -98,7 +98,7 @@ interface Asking {
   readonly reject: (error: Error) => void
 }
 
-export class SupervisorLink {
+export class SupervisorConnection {
   readonly #waiting = new Map<number, Asking>()
   #last = 0
   #terms: SupervisedTerms | undefined
@@ -111,12 +111,12 @@ export class SupervisorLink {
   /** Messages for the program, which does not listen yet. */
   #unheard: unknown[] = []
 
-  static async open(): Promise<SupervisorLink> {
+  static async open(): Promise<SupervisorConnection> {
     checkSupervisor()
     if (!isSupervised()) {
       throw new ClusterError(CsError.BAD_HANDLE, 'this program is not supervised: start it with supervise()')
     }
-    const link = new SupervisorLink()
+    const link = new SupervisorConnection()
     process.on('message', message => link.#received(message))
     process.on('disconnect', () => link.#orphaned())
     for (const event of ['newListener', 'removeListener']) {

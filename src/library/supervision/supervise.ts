@@ -17,7 +17,7 @@ import {
   checkWord,
   wrongArgument,
 } from '../core/arguments.js'
-import { callProgram } from '../core/callbacks.js'
+import { invokeCallback } from '../core/callbacks.js'
 import { ClusterError } from '../core/errors.js'
 import type { Quorum } from '../core/quorum.js'
 import { ProcessKeys, type ProcessKeysMap } from './keys.js'
@@ -126,7 +126,7 @@ export async function superviseAs(
   const intervalMs = options.intervalMs === Number.POSITIVE_INFINITY ? 0 : (options.intervalMs ?? INTERVAL_MS)
   const { restarts, withinMs } = options.restartLimit ?? RESTART_LIMIT
   const data = storedData('data', options.data ?? '')
-  const onError = (error: Error) => callProgram(() => options.onError?.(error))
+  const onError = (error: Error) => invokeCallback(() => options.onError?.(error))
   const keys = cmap ? new ProcessKeys(cmap, intervalMs, onError) : undefined
   const supervision = new Supervision({
     script: path,

@@ -3,7 +3,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants } from 'node:os'
-import { callProgram } from '../core/callbacks.js'
+import { invokeCallback } from '../core/callbacks.js'
 import type { Tracking } from '../core/event-stream.js'
 import type { QuorumTrackEvent } from '../core/quorum.js'
 import type { ProcessKeys } from './keys.js'
@@ -131,11 +131,11 @@ export class Supervision {
         this.#start()
         if (action.reason !== undefined) {
           const event = { ...this.#exit, instance: action.instance, reason: action.reason }
-          callProgram(() => onRestart?.(event))
+          invokeCallback(() => onRestart?.(event))
         }
         break
       case 'warn':
-        callProgram(() => onWarning?.({ pid: this.pid, instance: this.#instance, reason: action.reason }))
+        invokeCallback(() => onWarning?.({ pid: this.pid, instance: this.#instance, reason: action.reason }))
         this.#child?.kill(this.#warnSignal)
         break
       case 'kill':
@@ -190,7 +190,7 @@ export class Supervision {
       rest = setTimeout(finish, LAST_MESSAGES_MS)
       child.once('disconnect', finish)
     })
-    callProgram(() => options.onStart?.(child, this.#instance))
+    invokeCallback(() => options.onStart?.(child, this.#instance))
   }
 
   #received(message: SupervisedMessage): void {

@@ -18,14 +18,14 @@ import type { RingIdentity } from '../../engine/totem/types.js'
 import { RingReader, RingWriter } from '../ipc/ring-buffer.js'
 import {
   ANSWERED,
-  CHANNEL_WORDS,
-  ChannelWord,
-  channelLayoutOf,
   EventKind,
   encodeAddresses,
   encodeNodeIds,
   HASTY,
+  MAILBOX_WORDS,
   MAX_RECORD_BYTES,
+  MailboxWord,
+  mailboxLayoutOf,
   QUIET,
   RequestKind,
   type SharedMemory,
@@ -88,8 +88,8 @@ class LocalMember implements CpgListener {
   isAnswered = false
 
   constructor(cpg: CpgConnector, nodeId: number, memory: SharedMemory, maxQueuedBytes: number, leaving: LeavingRoom) {
-    const layout = channelLayoutOf(memory)
-    this.#control = new Int32Array(memory, 0, CHANNEL_WORDS)
+    const layout = mailboxLayoutOf(memory)
+    this.#control = new Int32Array(memory, 0, MAILBOX_WORDS)
     this.#doubtfulNodes = new Uint32Array(memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
     this.#requests = new RingReader(memory, layout.requestRing, layout.ringDataBytes, MAX_RECORD_BYTES)
     this.#events = new RingWriter(memory, layout.eventRing, layout.ringDataBytes)
@@ -111,7 +111,7 @@ class LocalMember implements CpgListener {
 
   /** Performs what can be performed. False when the service asks to try again later. */
   service(): boolean {
-    if (Atomics.load(this.#control, ChannelWord.ABANDONED) !== 0) {
+    if (Atomics.load(this.#control, MailboxWord.ABANDONED) !== 0) {
       this.#ended = true
       this.#queue.clear()
     }
@@ -122,7 +122,7 @@ class LocalMember implements CpgListener {
       return true
     }
     let accepted = true
-    while (!this.#ended && Atomics.load(this.#control, ChannelWord.FAILED) === 0 && this.#requests.peek()) {
+    while (!this.#ended && Atomics.load(this.#control, MailboxWord.FAILED) === 0 && this.#requests.peek()) {
       const code = this.#perform()
       if (code === CsError.TRY_AGAIN || code === CsError.BUSY) {
         accepted = false
@@ -134,23 +134,23 @@ class LocalMember implements CpgListener {
       const isQuiet = isSent && this.#requests.b === QUIET && !isLeaving
       this.#requests.consume()
       if (code !== CsError.OK) {
-        Atomics.store(this.#control, ChannelWord.FAILED_AT, this.#control[ChannelWord.COMPLETED]!)
-        Atomics.store(this.#control, ChannelWord.FAILED, code)
+        Atomics.store(this.#control, MailboxWord.FAILED_AT, this.#control[MailboxWord.COMPLETED]!)
+        Atomics.store(this.#control, MailboxWord.FAILED, code)
       }
       if (isLeaving) {
-        Atomics.store(this.#control, ChannelWord.LEAVING, (this.#control[ChannelWord.COMPLETED]! + 1) | 0)
+        Atomics.store(this.#control, MailboxWord.LEAVING, (this.#control[MailboxWord.COMPLETED]! + 1) | 0)
         this.isAnswered = true
       }
-      Atomics.add(this.#control, ChannelWord.COMPLETED, 1)
+      Atomics.add(this.#control, MailboxWord.COMPLETED, 1)
       if (!isQuiet) this.changed = true
     }
-    if (Atomics.exchange(this.#control, ChannelWord.REQUEST_SPACE_WANTED, 0) !== 0) this.changed = true
+    if (Atomics.exchange(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 0) !== 0) this.changed = true
     return accepted
   }
 
   /** The last touch of a finished member's channel. */
   release(): void {
-    Atomics.store(this.#control, ChannelWord.RELEASED, 1)
+    Atomics.store(this.#control, MailboxWord.RELEASED, 1)
   }
 
   /** Ends the membership if it has not ended; the others see reason PROCDOWN. */
@@ -159,7 +159,7 @@ class LocalMember implements CpgListener {
     if (this.#closed) return
     this.#closed = true
     this.#connection.close()
-    Atomics.store(this.#control, ChannelWord.ENDED, 1)
+    Atomics.store(this.#control, MailboxWord.ENDED, 1)
     this.changed = true
   }
 
@@ -218,15 +218,15 @@ class LocalMember implements CpgListener {
 
   #writeAnswers(): void {
     for (let answer = this.#answers.peek(); answer !== undefined; answer = this.#answers.peek()) {
-      if (Atomics.load(this.#control, ChannelWord.DOUBTFUL) !== 0) return
+      if (Atomics.load(this.#control, MailboxWord.DOUBTFUL) !== 0) return
       const { messages, unknown } = answer
       if (unknown.length > 0) {
         this.#doubtfulNodes.set(unknown)
-        Atomics.store(this.#control, ChannelWord.DOUBTFUL_NODES, unknown.length)
-        Atomics.store(this.#control, ChannelWord.DOUBTFUL_AT, this.#control[ChannelWord.ANSWERED]!)
-        Atomics.store(this.#control, ChannelWord.DOUBTFUL, messages)
+        Atomics.store(this.#control, MailboxWord.DOUBTFUL_NODES, unknown.length)
+        Atomics.store(this.#control, MailboxWord.DOUBTFUL_AT, this.#control[MailboxWord.ANSWERED]!)
+        Atomics.store(this.#control, MailboxWord.DOUBTFUL, messages)
       }
-      Atomics.add(this.#control, ChannelWord.ANSWERED, messages)
+      Atomics.add(this.#control, MailboxWord.ANSWERED, messages)
       this.#answers.shift()
       this.changed = true
     }
@@ -275,7 +275,7 @@ class LocalMember implements CpgListener {
     this.#moveQueued()
     if (this.#queue.length === 0) return
     // The user's side may have read everything since: look again after leaving word, or both sides sleep.
-    Atomics.store(this.#control, ChannelWord.EVENT_SPACE_WANTED, 1)
+    Atomics.store(this.#control, MailboxWord.EVENT_SPACE_WANTED, 1)
     this.#moveQueued()
   }
 

@@ -16,7 +16,7 @@ import type { TransportConfig } from '../net/transport.js'
 import { KnetTransport } from './transport/knet.js'
 import { PlainTransport } from './transport/plain.js'
 import { type RingsParts, RingsTransport } from './transport/rings.js'
-import type { FdHandler, RingTransport, TransportHost } from './transport/transport.js'
+import type { FdHandler, RingTransport, TransportEnvironment } from './transport/transport.js'
 
 /** At least this often Node gets a turn: promises, weak references and messages of its own wait for it. */
 const YIELD_INTERVAL_MS = 100
@@ -48,7 +48,7 @@ export interface LoopWorker {
   readonly isWanted?: boolean
 }
 
-export class RingLoop implements TransportHost {
+export class RingLoop implements TransportEnvironment {
   readonly output: NodeOutput
   readonly transport: RingTransport
   readonly log: LogSink

@@ -17,10 +17,10 @@ import { MAX_RING_BYTES, ringBytes } from '../ipc/ring-buffer.js'
 export type SharedMemory = ArrayBuffer | SharedArrayBuffer
 
 const CONTROL_BYTES = 64
-export const CHANNEL_WORDS = CONTROL_BYTES / 4
+export const MAILBOX_WORDS = CONTROL_BYTES / 4
 const NODES_BYTES = PROCESSOR_COUNT_MAX * 4
 
-export const ChannelWord = {
+export const MailboxWord = {
   /** Requests performed, modulo 2^32. */
   COMPLETED: 0,
   /**
@@ -99,9 +99,9 @@ export const EventKind = {
 export const MAX_RECORD_BYTES = 2 << 20
 
 /** A quarter of each ring travels in one piece; four pieces of ordinary size keep both sides busy. */
-export const DEFAULT_CHANNEL_RING_BYTES = 1 << 20
+export const DEFAULT_MAILBOX_RING_BYTES = 1 << 20
 
-export interface ChannelLayout {
+export interface MailboxLayout {
   /** PROCESSOR_COUNT_MAX node ids. */
   readonly doubtfulNodes: number
   readonly requestRing: number
@@ -110,7 +110,7 @@ export interface ChannelLayout {
   readonly totalBytes: number
 }
 
-export function channelLayout(ringDataBytes: number): ChannelLayout {
+export function mailboxLayout(ringDataBytes: number): MailboxLayout {
   const doubtfulNodes = CONTROL_BYTES
   const requestRing = doubtfulNodes + NODES_BYTES
   const eventRing = requestRing + ringBytes(ringDataBytes)
@@ -118,9 +118,9 @@ export function channelLayout(ringDataBytes: number): ChannelLayout {
 }
 
 /** The layout of a channel that the other side has made. */
-export function channelLayoutOf(memory: SharedMemory): ChannelLayout {
+export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
   for (let size = 1024; size <= MAX_RING_BYTES; size *= 2) {
-    const layout = channelLayout(size)
+    const layout = mailboxLayout(size)
     if (layout.totalBytes === memory.byteLength) return layout
   }
   throw new RangeError(`a channel of ${memory.byteLength} bytes`)

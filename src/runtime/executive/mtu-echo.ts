@@ -8,7 +8,7 @@ import { SysError } from '../../base/sys/errno.js'
 import { Epoll } from '../../base/sys/layout.js'
 import { readU32, writeU32 } from '../../base/wire/cursor.js'
 import { parseIp } from '../../engine/config/ip.js'
-import type { TransportHost } from './transport/transport.js'
+import type { TransportEnvironment } from './transport/transport.js'
 
 export const IP_PACKET_MAX = 65535
 /** The IP and ICMP headers. */
@@ -39,12 +39,12 @@ export interface MtuProber {
 }
 
 export class MtuEcho implements MtuProber {
-  readonly #host: Pick<TransportHost, 'addFd' | 'removeFd'>
+  readonly #host: Pick<TransportEnvironment, 'addFd' | 'removeFd'>
   /** Null where this process may not open one. */
   readonly #sockets = new Map<4 | 6, EchoSocket | null>()
   #mark = 0
 
-  constructor(host: Pick<TransportHost, 'addFd' | 'removeFd'>) {
+  constructor(host: Pick<TransportEnvironment, 'addFd' | 'removeFd'>) {
     this.#host = host
   }
 

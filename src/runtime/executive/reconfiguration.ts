@@ -8,7 +8,7 @@ import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { type TuningFacts, tune } from '../../engine/config/tuning.js'
 import { RELOAD_TOTEM_KEY } from '../../engine/services/cfg/reload.js'
 import type {
-  CfgHost,
+  CfgEnvironment,
   LinkStatusSource,
   MapEntry,
   PacketKeys,
@@ -89,7 +89,7 @@ interface Parting {
   readonly until: number
 }
 
-export class Reconfiguration implements CfgHost, LoopWorker {
+export class Reconfiguration implements CfgEnvironment, LoopWorker {
   readonly links: LinkStatusSource
   readonly #options: ReconfigurationOptions
   #node: ReconfiguredNode | undefined

@@ -7,7 +7,7 @@ import { Epoll } from '../../base/sys/layout.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import { discardNotifications, isRetry, NOTIFICATION_BYTES_MAX, sendNotifications } from '../../base/sys/unix-socket.js'
 import { DISCONNECT_ID, RequestHeader } from '../../base/wire/ipc-transport.js'
-import type { Channel } from './endpoint.js'
+import type { IpcEndpoint } from './endpoint.js'
 import { EventQueue } from './event-queue.js'
 import type { ExpectedProgram } from './next-requests.js'
 import type { ServiceState } from './service-state.js'
@@ -37,7 +37,7 @@ const ACCEPT_BELOW = 7 / 16
 const NOTHING = new Uint8Array(0)
 
 /** The server, as a connection uses it. */
-export interface ConnectionHost {
+export interface ConnectionOwner {
   readonly loop: IpcLoop
   readonly owner: IpcOwner
   /** Maximum size of the waiting events of a connection that has this many bytes of them now. */
@@ -81,9 +81,9 @@ export class Connection implements IpcConnection, ExpectedProgram {
   isReady = false
   isOwing = false
   isExpected = false
-  readonly #host: ConnectionHost
+  readonly #host: ConnectionOwner
   readonly #fd: number
-  readonly #channel: Channel
+  readonly #endpoint: IpcEndpoint
   readonly #events = new EventQueue()
   /** Bytes of `#events` that the host has counted. */
   #countedBytes = 0
@@ -111,12 +111,12 @@ export class Connection implements IpcConnection, ExpectedProgram {
 
   /** Throws SysError if the loop cannot listen to the descriptors, which stay open then. */
   constructor(
-    host: ConnectionHost,
+    host: ConnectionOwner,
     state: ServiceState,
     serial: number,
     program: Credentials,
     fd: number,
-    channel: Channel,
+    channel: IpcEndpoint,
     processName: string,
   ) {
     this.#host = host
@@ -128,7 +128,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.uid = program.uid
     this.gid = program.gid
     this.#fd = fd
-    this.#channel = channel
+    this.#endpoint = channel
     this.statistics = newStatistics(processName)
     this.statistics.flowControl = state.level
     host.loop.addFd(fd, Epoll.IN, (now, events) => this.#streamReady(now, events))
@@ -155,11 +155,11 @@ export class Connection implements IpcConnection, ExpectedProgram {
     // A program may look for events as soon as it has its answer, and only once.
     this.#host.announce(this.pid)
     if (!this.#open) return
-    const result = this.#channel.respond(buf, off, len)
+    const result = this.#endpoint.respond(buf, off, len)
     if (result === 'sent') {
       this.statistics.responses++
       this.#host.answered(this)
-    } else if (result === 'failed') this.#end(this.#channel.fault)
+    } else if (result === 'failed') this.#end(this.#endpoint.fault)
     else {
       // A lost answer would shift every later one. A program that waits for each answer never gets here.
       this.statistics.sendRetries++
@@ -199,7 +199,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   }
 
   get hasRequest(): boolean {
-    return this.#open && !this.#held && this.state.quota > 0 && this.#channel.hasRequest
+    return this.#open && !this.#held && this.state.quota > 0 && this.#endpoint.hasRequest
   }
 
   /** There is a request, whether the loop has reported it or not. */
@@ -211,7 +211,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   /** Passes as many requests to the owner as the rate allows. Returns true if there may be more. */
   takeRequests(): boolean {
     if (!this.#hasRequests || this.#held) return false
-    const channel = this.#channel
+    const channel = this.#endpoint
     const { owner } = this.#host
     // The quota is asked for again each time: a request may lead to a lower rate.
     for (let i = 0; i < this.state.quota; i++) {
@@ -251,9 +251,9 @@ export class Connection implements IpcConnection, ExpectedProgram {
         this.#retryAt = Number.NEGATIVE_INFINITY
         return
       }
-      const result = this.#channel.notify(events.buf, events.off, events.len, events.buf, 0, 0)
+      const result = this.#endpoint.notify(events.buf, events.off, events.len, events.buf, 0, 0)
       if (result === 'failed') {
-        this.#end(this.#channel.fault)
+        this.#end(this.#endpoint.fault)
         return
       }
       if (result === 'full') {
@@ -341,7 +341,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.#countWaiting()
     this.statistics.queueing = 0
     this.statistics.queued = 0
-    this.#channel.close()
+    this.#endpoint.close()
   }
 
   /** False: the event has found no room, and has to wait. */
@@ -353,9 +353,9 @@ export class Connection implements IpcConnection, ExpectedProgram {
     bodyOff: number,
     bodyLen: number,
   ): boolean {
-    const result = this.#channel.notify(head, headOff, headLen, body, bodyOff, bodyLen)
+    const result = this.#endpoint.notify(head, headOff, headLen, body, bodyOff, bodyLen)
     if (result === 'sent') this.#eventSent()
-    else if (result === 'failed') this.#end(this.#channel.fault)
+    else if (result === 'failed') this.#end(this.#endpoint.fault)
     else {
       this.statistics.sendRetries++
       this.#startQueue()
@@ -406,7 +406,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #eventSent(): void {
     this.statistics.sent++
     this.statistics.dispatched++
-    if (!this.#channel.notifiesByStream) return
+    if (!this.#endpoint.notifiesByStream) return
     // The byte follows the event, and those of one turn go together.
     this.#owedBytes++
     if (!this.isOwing) this.#host.owing(this)
@@ -422,7 +422,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     const wanted = this.#streamFull || this.#channelFull
     if (wanted === this.#watching) return
     this.#watching = wanted
-    const { eventFd } = this.#channel
+    const { eventFd } = this.#endpoint
     if (eventFd >= 0) this.#host.loop.modifyFd(eventFd, wanted ? Epoll.OUT | Epoll.EDGE : Epoll.EDGE)
     else this.#listenToStream()
   }
@@ -442,8 +442,8 @@ export class Connection implements IpcConnection, ExpectedProgram {
     if (this.statistics.flowControl === level) return
     this.statistics.flowControl = level
     this.statistics.flowControlCount++
-    this.#channel.setLevel(level)
-    if (this.#channel.fault !== undefined) this.#end(this.#channel.fault)
+    this.#endpoint.setLevel(level)
+    if (this.#endpoint.fault !== undefined) this.#end(this.#endpoint.fault)
   }
 
   #streamReady(now: number, events: number): void {
@@ -491,7 +491,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
 
   /** What is not going to be read must not keep the loop awake. */
   #listen(wanted: boolean): void {
-    const { requestFd } = this.#channel
+    const { requestFd } = this.#endpoint
     if (requestFd < 0 || wanted === this.#listening) return
     this.#listening = wanted
     this.#host.loop.modifyFd(requestFd, wanted ? Epoll.IN : 0)
@@ -507,12 +507,12 @@ export class Connection implements IpcConnection, ExpectedProgram {
   }
 
   #leaveLoop(): void {
-    const { requestFd, eventFd } = this.#channel
+    const { requestFd, eventFd } = this.#endpoint
     for (const fd of [this.#fd, requestFd, eventFd]) if (fd >= 0) this.#host.loop.removeFd(fd)
   }
 }
 
-function isDisconnect(channel: Channel): boolean {
+function isDisconnect(channel: IpcEndpoint): boolean {
   const at = channel.off + RequestHeader.id
   const { bytes } = channel
   const id = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)

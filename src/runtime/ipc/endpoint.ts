@@ -9,7 +9,7 @@ import type { Credentials } from './types.js'
 /** `full`: nothing was sent, try again later. `failed`: the connection is broken. */
 export type SendResult = 'sent' | 'full' | 'failed'
 
-export interface ChannelOptions {
+export interface IpcEndpointOptions {
   /** The directory of this connection. The channel creates its files there, and removes it when it is closed. */
   readonly directory: PrivateDirectory
   readonly service: string
@@ -21,7 +21,7 @@ export interface ChannelOptions {
   readonly serial: number
 }
 
-export interface Channel {
+export interface IpcEndpoint {
   /** The handshake response, with which the program finds the channel. */
   readonly connected: Connected
   /** The request that `next` showed; valid until `reclaim` or `unread`. */

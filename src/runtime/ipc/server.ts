@@ -11,16 +11,16 @@ import { sysError } from '../../base/sys/native.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
 import { acceptUnix, descriptorLimit, listenUnix } from '../../base/sys/unix-socket.js'
 import { ConnectionResponse } from '../../base/wire/ipc-transport.js'
-import { Connection, type ConnectionHost } from './connection.js'
-import { type Channel, negativeErrno } from './endpoint.js'
+import { Connection, type ConnectionOwner } from './connection.js'
+import { type IpcEndpoint, negativeErrno } from './endpoint.js'
 import { answerHandshake, Handshakes } from './handshake.js'
 import { LogBudget } from './log-budget.js'
 import { connectionDirectory, serviceAddress } from './names.js'
 import { NextRequests } from './next-requests.js'
 import { PrivateDirectory } from './private-directory.js'
 import { ServiceState } from './service-state.js'
-import { ShmChannel } from './shm-endpoint.js'
-import { SocketChannel } from './socket-endpoint.js'
+import { ShmEndpoint } from './shm-endpoint.js'
+import { SocketEndpoint } from './socket-endpoint.js'
 import { removeStaleDirectories } from './stale.js'
 import { clearStatistics, processName } from './statistics.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcRate, IpcTransport } from './types.js'
@@ -73,7 +73,7 @@ export interface IpcServerOptions {
   readonly log: (level: LogLevel, message: string) => void
 }
 
-export class IpcServer implements ConnectionHost {
+export class IpcServer implements ConnectionOwner {
   readonly loop: IpcLoop
   readonly owner: IpcOwner
   readonly #waitingEventBytes: { readonly each: number; readonly all: number }
@@ -457,13 +457,13 @@ export class IpcServer implements ConnectionHost {
     program: Credentials,
     maxMessage: number,
     serial: number,
-  ): Channel | number {
+  ): IpcEndpoint | number {
     let directory: PrivateDirectory | undefined
     try {
       directory = new PrivateDirectory(connectionDirectory(this.#directory, process.pid, program.pid, fd))
       const { name: service, level } = state
       const options = { directory, service, program, maxMessage, level, serial }
-      const channel = this.#options.transport === 'shm' ? new ShmChannel(options) : new SocketChannel(options)
+      const channel = this.#options.transport === 'shm' ? new ShmEndpoint(options) : new SocketEndpoint(options)
       directory.handOver(program)
       return channel
     } catch (error) {

@@ -7,7 +7,7 @@ import { type Arena, type ArenaSlot, pageSize, roundToPages, sharedArena } from 
 import { Errno } from '../../base/sys/errno.js'
 import { sysError } from '../../base/sys/native.js'
 import { type Connected, ConnectionType, putString, RingHeader, ringDataBytes } from '../../base/wire/ipc-transport.js'
-import type { Channel, ChannelOptions, SendResult } from './endpoint.js'
+import type { IpcEndpoint, IpcEndpointOptions, SendResult } from './endpoint.js'
 import { RING_NAMES, type RingName, ringFileName } from './names.js'
 import type { PrivateDirectory } from './private-directory.js'
 import { type RingPlace, ShmRingReader, ShmRingWriter } from './shm-ring.js'
@@ -26,7 +26,7 @@ function dataCapacity(dataBytes: number): number {
   return capacity + page
 }
 
-export class ShmChannel implements Channel {
+export class ShmEndpoint implements IpcEndpoint {
   readonly connected: Connected
   readonly requestFd = -1
   readonly eventFd = -1
@@ -43,7 +43,7 @@ export class ShmChannel implements Channel {
   #faultsBefore = 0
 
   /** Throws SysError or an error of node:fs; whatever was made is gone then, except for the directory. */
-  constructor(options: ChannelOptions) {
+  constructor(options: IpcEndpointOptions) {
     const { directory, service, maxMessage, serial } = options
     this.#directory = directory
     this.#arena = sharedArena()
@@ -175,7 +175,7 @@ export class ShmChannel implements Channel {
     this.#fault ??= 'truncated its shared files'
   }
 
-  #createRing(options: ChannelOptions, name: RingName, place: RingPlace): void {
+  #createRing(options: IpcEndpointOptions, name: RingName, place: RingPlace): void {
     const { directory, service, program } = options
     const base = ringFileName(directory.path, name, service)
     const headerPath = `${base}-header`

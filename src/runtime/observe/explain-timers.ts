@@ -49,7 +49,7 @@ const OLD_FORMULAS: Readonly<Record<string, Readonly<Record<string, string>>>> =
 /** The token timeout should allow for at least this number of rotations. */
 export const ROTATIONS_PER_TIMEOUT = 20
 /** Pauses of the host up to this share of the token timeout are harmless. */
-export const STANDSTILL_SHARE = 0.5
+export const STALL_SHARE = 0.5
 /** The highest recommended token timeout, ms: with a longer one, a dead node would go unnoticed for too long. */
 export const TOKEN_ADVISED_MAX = 30_000
 
@@ -150,8 +150,8 @@ function advice({ effective, rotationMs, standstillMs, latencyMs, nodes }: Timer
     const better = Math.ceil((rotationMs * ROTATIONS_PER_TIMEOUT) / 100) * 100
     lines.push(`advice: the token timeout is short for this rotation: totem { token: ${better} }`)
   }
-  if (standstillMs > token * STANDSTILL_SHARE) {
-    const better = Math.ceil(standstillMs / STANDSTILL_SHARE / 100) * 100
+  if (standstillMs > token * STALL_SHARE) {
+    const better = Math.ceil(standstillMs / STALL_SHARE / 100) * 100
     const orElse = better > TOKEN_ADVISED_MAX ? '' : `, or set totem { token: ${better} }`
     lines.push(`advice: this host was paused for ${Math.round(standstillMs)} ms; find out why${orElse}`)
   }

@@ -2,7 +2,7 @@
 // bounds it from above. In: the facts about the timers, the size of the ring, the watchdog's time. Out: the proposal as
 // data, and as lines of text. Changes nothing.
 
-import { ROTATIONS_PER_TIMEOUT, STANDSTILL_SHARE, type TimerFacts, TOKEN_ADVISED_MAX } from './explain-timers.js'
+import { ROTATIONS_PER_TIMEOUT, STALL_SHARE, type TimerFacts, TOKEN_ADVISED_MAX } from './explain-timers.js'
 
 export interface Watchdog {
   readonly timeoutMs: number
@@ -139,11 +139,7 @@ function lowerBounds(facts: ProposalFacts): Bound[] {
     `${rotations} through ${nodes}, with a round trip of ${latencyMs.toFixed(2)} ms for each`,
   )
   if (!isPauseTooLong(facts)) {
-    add(
-      'pause',
-      standstillMs / STANDSTILL_SHARE,
-      `twice the longest pause of this host, ${Math.round(standstillMs)} ms`,
-    )
+    add('pause', standstillMs / STALL_SHARE, `twice the longest pause of this host, ${Math.round(standstillMs)} ms`)
   }
   for (const [key, tokenMs] of Object.entries(tokensForSettings(facts))) {
     if (tokenMs > minimumMs) add('settings', tokenMs, `totem.${key} is set and needs this time`)
@@ -153,7 +149,7 @@ function lowerBounds(facts: ProposalFacts): Bound[] {
 
 /** A host that was suspended is no reason for a timeout of minutes. With a watchdog, such a pause is a conflict. */
 function isPauseTooLong({ standstillMs, watchdog }: ProposalFacts): boolean {
-  return watchdog === undefined && standstillMs / STANDSTILL_SHARE > TOKEN_ADVISED_MAX
+  return watchdog === undefined && standstillMs / STALL_SHARE > TOKEN_ADVISED_MAX
 }
 
 /** The token timeout that each of the other settings needs. The proposal leaves these settings as they are. */

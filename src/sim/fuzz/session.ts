@@ -91,7 +91,7 @@ export interface SessionResult {
 const FAR_RING_MS = 100
 const FAR_RINGS = 0.1
 /** Forged joins can make members wait for each other for so many rounds (the patience of the single ring). */
-const PATIENCE_ROUNDS = 64
+const READMIT_ROUNDS = 64
 /** Time that those visits take at most in the rings here. */
 const FAIL_RECV_MS = 1000
 /** L2: what was accepted has come back everywhere within this time. */
@@ -493,7 +493,7 @@ export class FuzzSession {
     ring.endFaults()
     const before = ring.now
     let withinMs = this.#settleMs
-    if (this.#temper !== 'garbage') withinMs += PATIENCE_ROUNDS * this.#roundMs
+    if (this.#temper !== 'garbage') withinMs += READMIT_ROUNDS * this.#roundMs
     if (this.#temper === 'insider') withinMs += FAIL_RECV_MS
     if (this.#values.farRings) withinMs += FAR_RING_MS * this.#packets
     this.#judges.settle(withinMs)

@@ -1,7 +1,7 @@
 // The disks of all nodes in one history: of which kind they are, who writes where, what goes wrong with them. In:
 // replicas that start and die. Out: directories. Has chance of its own: without disks, a history stays as it was.
 
-import type { CommitCore } from '../../library/replication/consensus/core.js'
+import type { ConsensusCore } from '../../library/replication/consensus/core.js'
 import { type ReplicaId, sameReplica } from '../../library/replication/consensus/replica-id.js'
 import { majorityOf } from '../../library/replication/consensus/voters.js'
 import { Prng } from '../prng.js'
@@ -77,7 +77,7 @@ export class SimDisks {
   }
 
   /** Fewer than a majority of the directories that count in this log are in use, because one was lost. */
-  areLost({ memory }: CommitCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
+  areLost({ memory }: ConsensusCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
     if (this.#lossRate === 0) return false
     const { voters, homes } = memory.log
     const isThere = (home: ReplicaId) =>

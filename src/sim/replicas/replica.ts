@@ -3,8 +3,8 @@
 
 import type { AttendanceChange } from '../../library/replication/consensus/attendance.js'
 import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
-import type { CommitOutput } from '../../library/replication/consensus/context.js'
-import { CommitCore } from '../../library/replication/consensus/core.js'
+import type { ConsensusOutput } from '../../library/replication/consensus/context.js'
+import { ConsensusCore } from '../../library/replication/consensus/core.js'
 import { type CommittedEntry, EntryKind, type LogEntry } from '../../library/replication/consensus/log.js'
 import { FIRST_WITNESS, keepsState, type ReplicaId } from '../../library/replication/consensus/replica-id.js'
 import type { BusEvent, BusProgram } from './bus.js'
@@ -31,12 +31,12 @@ export interface SimReplicaPlan {
   readonly isDurable?: boolean
 }
 
-export class CommittingProgram implements BusProgram, JudgedReplica, CommitOutput {
+export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOutput {
   readonly nodeId: number
   readonly pid: number
   readonly inbox: BusEvent[] = []
   readonly hasSafeDelivery: boolean
-  readonly core: CommitCore
+  readonly core: ConsensusCore
   readonly directory: SimDirectory | undefined
   /** It reads what an earlier one has left. */
   #isResuming = false
@@ -60,7 +60,7 @@ export class CommittingProgram implements BusProgram, JudgedReplica, CommitOutpu
     this.pid = pid
     this.#judge = judge
     this.directory = directory
-    this.core = new CommitCore({
+    this.core = new ConsensusCore({
       ...options,
       self: { nodeId, pid, incarnation },
       output: this,
@@ -154,8 +154,8 @@ export class CommittingProgram implements BusProgram, JudgedReplica, CommitOutpu
 
   timeOut(): void {
     if (this.isStopped) return
-    this.core.answersOverdue()
-    this.#views?.confirmationsOverdue()
+    this.core.repliesTimedOut()
+    this.#views?.confirmationsTimedOut()
   }
 
   finishSnapshot(): void {

@@ -4,7 +4,7 @@
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import { NoQuorumError } from '../../library/core/errors.js'
 import { type MemberChange, toMember, toMemberChange } from '../../library/core/events.js'
-import { ReplicaCore } from '../../library/replication/optimistic/replica.js'
+import { OptimisticReplica } from '../../library/replication/optimistic/replica.js'
 import { Copy } from '../checker/replicas.js'
 import type { SimHost } from '../host.js'
 import type { ReplicaPlan } from '../scenario.js'
@@ -18,7 +18,7 @@ class AgreedReplica implements CpgListener, SimReplica {
   readonly pid: number
   readonly copy: Copy
   readonly machine: AuditedMachine
-  readonly core: ReplicaCore<Applied>
+  readonly core: OptimisticReplica<Applied>
   readonly connection: CpgConnection
   readonly sender: ReplicaSender
   readonly #context: WorkloadContext
@@ -38,7 +38,7 @@ class AgreedReplica implements CpgListener, SimReplica {
     this.pid = pid
     this.copy = new Copy(`${host.nodeId}:${pid}`, context.processOf(host))
     this.machine = new AuditedMachine(plan.machine)
-    this.core = new ReplicaCore<Applied>({
+    this.core = new OptimisticReplica<Applied>({
       self: { nodeId: host.nodeId, pid },
       incarnation: pid,
       machine: {

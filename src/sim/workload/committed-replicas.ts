@@ -5,7 +5,7 @@ import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engi
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { ClusterError } from '../../library/core/errors.js'
 import { toMember, toMemberChange } from '../../library/core/events.js'
-import { CommittedCore } from '../../library/replication/majority/replica.js'
+import { MajorityReplica } from '../../library/replication/majority/replica.js'
 import { type CommittedChecker, CommittedCopy } from '../checker/committed.js'
 import type { SimHost } from '../host.js'
 import { SimDirectory } from '../replicas/disk.js'
@@ -28,7 +28,7 @@ const QUORUM_PATIENCE = 6
 class CommittedReplica implements CpgListener, SimReplica {
   readonly host: SimHost
   readonly pid: number
-  readonly core: CommittedCore<Applied>
+  readonly core: MajorityReplica<Applied>
   readonly connection: CpgConnection
   readonly sender: ReplicaSender
   readonly copy: CommittedCopy
@@ -67,7 +67,7 @@ class CommittedReplica implements CpgListener, SimReplica {
       context.tell(host.now, host, () => `replica ${pid} has ${this.machine.place.count}: ${words}`)
       committed.told(copy, words, this.machine.place, repeated)
     })
-    this.core = new CommittedCore<Applied>({
+    this.core = new MajorityReplica<Applied>({
       self: { nodeId: host.nodeId, pid },
       incarnation: pid,
       machine: {
@@ -178,9 +178,9 @@ class CommittedReplica implements CpgListener, SimReplica {
       if (this.host.state === 'running' && !this.#isAtRest()) {
         this.host.now = at
         this.#stuck = this.core.state === 'active' ? 0 : this.#stuck + 1
-        if (this.core.awaitsAnswers) this.core.answersOverdue()
-        this.core.confirmationsOverdue()
-        if (this.#stuck >= QUORUM_PATIENCE) this.core.quorumOverdue()
+        if (this.core.awaitsReplies) this.core.repliesTimedOut()
+        this.core.confirmationsTimedOut()
+        if (this.#stuck >= QUORUM_PATIENCE) this.core.quorumTimedOut()
         this.host.touched()
       }
       this.#watch(at)

@@ -9,13 +9,13 @@ import { CsError } from '../../base/cs-errors.js'
 import type { CpgConnection, CpgListener } from '../../engine/services/cpg/types.js'
 import { LocalMembers } from '../../runtime/executive/local-members.js'
 import {
-  CHANNEL_WORDS,
-  ChannelWord,
-  channelLayout,
   EventKind,
   encodeAddresses,
   encodeNodeIds,
+  MAILBOX_WORDS,
   MAX_RECORD_BYTES,
+  MailboxWord,
+  mailboxLayout,
   RequestKind,
 } from '../../runtime/executive/mailbox.js'
 import { RingReader, RingWriter } from '../../runtime/ipc/ring-buffer.js'
@@ -82,9 +82,9 @@ export class SlowProgram {
     this.incarnation = host.incarnation
     this.pid = pid
     this.group = group
-    const layout = channelLayout(plan.ringBytes)
+    const layout = mailboxLayout(plan.ringBytes)
     this.memory = new ArrayBuffer(layout.totalBytes)
-    this.#control = new Int32Array(this.memory, 0, CHANNEL_WORDS)
+    this.#control = new Int32Array(this.memory, 0, MAILBOX_WORDS)
     this.#requests = new RingWriter(this.memory, layout.requestRing, layout.ringDataBytes)
     this.#events = new RingReader(this.memory, layout.eventRing, layout.ringDataBytes, MAX_RECORD_BYTES)
     const name = new TextEncoder().encode(group)
@@ -92,7 +92,7 @@ export class SlowProgram {
   }
 
   get #pending(): number {
-    return this.#written - Atomics.load(this.#control, ChannelWord.COMPLETED)
+    return this.#written - Atomics.load(this.#control, MailboxWord.COMPLETED)
   }
 
   /** Everything asked for is done, everything that came is taken; or it is over, and everybody knows. */
@@ -125,7 +125,7 @@ export class SlowProgram {
       this.#check()
       this.#events.consume()
     }
-    return Atomics.exchange(this.#control, ChannelWord.EVENT_SPACE_WANTED, 0) !== 0
+    return Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) !== 0
   }
 
   /** The node has ended, and the program with it. */

@@ -76,7 +76,7 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
     shown: 'messages of a replica that take long',
     deliveries: ['agreed'],
     file: 'library/replication/consensus/confirmed/roster',
-    original: 'Math.min(2 * this.patienceWith(replica), MAX_PATIENCE)',
+    original: 'Math.min(2 * this.timeoutsOf(replica), MAX_PATIENCE)',
     replacement: '1',
   },
   {

@@ -5,37 +5,37 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import type { Cluster } from '../../../src/library/cluster.js'
-import { SharingHost, type SharingHostOptions } from '../../../src/library/coordination/server.js'
+import { CoordinationServer, type CoordinationServerOptions } from '../../../src/library/coordination/server.js'
 import { keepReplica } from '../../../src/library/services.js'
 import { fakeCluster, settled } from '../library/fake-cluster.js'
 import { FakeCpg } from '../library/fake-cpg.js'
 
-export class SharedHosts {
+export class CoordinationServers {
   readonly cpg: FakeCpg
   readonly log: string[] = []
   /** Of the hosts, by node. */
-  readonly options: readonly SharingHostOptions[]
-  readonly hosts: readonly SharingHost[]
+  readonly options: readonly CoordinationServerOptions[]
+  readonly hosts: readonly CoordinationServer[]
   readonly #folder = mkdtempSync(join(tmpdir(), 'corosync-services-'))
 
   /** The nodes are in no ring yet. */
   constructor(cpg: FakeCpg) {
     this.cpg = cpg
     this.options = [1, 2, 3].map(node => this.#optionsOf(node))
-    this.hosts = this.options.map(options => new SharingHost(options))
+    this.hosts = this.options.map(options => new CoordinationServer(options))
   }
 
   /** On one ring, until the test ends. `run`: waits for a promise while the ring works. */
   static async start(t: TestContext) {
     const cpg = new FakeCpg()
-    const shared = new SharedHosts(cpg)
+    const shared = new CoordinationServers(cpg)
     cpg.reconfigure([[1, 2, 3]])
     await shared.listen()
     t.after(() => shared.close())
     return { cpg, shared, run: <T>(promise: Promise<T>) => settled(cpg, promise) }
   }
 
-  #optionsOf(node: number): SharingHostOptions {
+  #optionsOf(node: number): CoordinationServerOptions {
     const { cluster } = fakeCluster(this.cpg, node)
     return {
       path: this.pathOf(node),

@@ -3,7 +3,7 @@
 
 import type { LogLevel } from '../../../src/base/log-types.js'
 import { CfgService } from '../../../src/engine/services/cfg/service.js'
-import type { CfgHost, LinkStatusSource, ValidConfiguration } from '../../../src/engine/services/cfg/types.js'
+import type { CfgEnvironment, LinkStatusSource, ValidConfiguration } from '../../../src/engine/services/cfg/types.js'
 import { LiveMap, type LiveMapChange } from '../../../src/engine/services/cmap/live-map.js'
 import { CmapService } from '../../../src/engine/services/cmap/service.js'
 import { ServiceLayer } from '../../../src/engine/services/service-layer.js'
@@ -18,7 +18,7 @@ export interface CfgNodeOptions {
   /** Without surroundings, as in a simulation. */
   readonly bare?: boolean
   /** Others than the node itself. */
-  readonly host?: (cfg: () => CfgService) => CfgHost
+  readonly host?: (cfg: () => CfgService) => CfgEnvironment
 }
 
 const HEADER_LENGTH = 16
@@ -49,7 +49,7 @@ export class CfgClient extends LibraryClient {
   }
 }
 
-export class CfgNode extends FakeNode implements CfgHost {
+export class CfgNode extends FakeNode implements CfgEnvironment {
   readonly layer: ServiceLayer
   readonly cfg: CfgService
   readonly map = new LiveMap()

@@ -4,7 +4,7 @@ import { Cluster } from '../../../src/library/cluster.js'
 import type { EngineListener } from '../../../src/library/core/engine-connection.js'
 import type { GroupEvent } from '../../../src/library/core/events.js'
 import type { Group } from '../../../src/library/core/group.js'
-import { InlineLink } from '../../../src/library/embedded/inline-connection.js'
+import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
 import type { FakeCpg, FakeNode } from './fake-cpg.js'
 
 export interface FakeCluster {
@@ -13,7 +13,7 @@ export interface FakeCluster {
   readonly listener: EngineListener
 }
 
-const links = new Map<FakeNode, InlineLink>()
+const links = new Map<FakeNode, InlineConnection>()
 
 interface FakeClusterOptions {
   readonly maxQueuedBytes?: number
@@ -26,7 +26,7 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
   let engine: EngineListener | undefined
   const cluster = new Cluster(listener => {
     engine = listener
-    const link = new InlineLink(
+    const link = new InlineConnection(
       {
         nodeId,
         configuredNodeIds: configured,

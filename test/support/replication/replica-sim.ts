@@ -5,9 +5,12 @@ import { CsError } from '../../../src/base/cs-errors.js'
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../../src/engine/services/cpg/types.js'
 import type { RingIdentity } from '../../../src/engine/totem/types.js'
 import { type Member, type MemberChange, toMember, toMemberChange } from '../../../src/library/core/events.js'
-import type { Discarded, ReplicatedCore, StateMachine } from '../../../src/library/replication/machine/types.js'
-import { ReplicaCore, type ReplicaCoreOptions } from '../../../src/library/replication/optimistic/replica.js'
-import { UpgradingCore } from '../../../src/library/replication/upgrade/replica.js'
+import type { Discarded, ReplicationAlgorithm, StateMachine } from '../../../src/library/replication/machine/types.js'
+import {
+  OptimisticReplica,
+  type OptimisticReplicaOptions,
+} from '../../../src/library/replication/optimistic/replica.js'
+import { UpgradingReplica } from '../../../src/library/replication/upgrade/replica.js'
 import type { FakeCpg, FakeNode } from '../library/fake-cpg.js'
 
 const GROUP = new TextEncoder().encode('replicas')
@@ -47,7 +50,7 @@ export interface SimReplicaOptions {
 export class SimReplica implements CpgListener {
   readonly node: FakeNode
   readonly connection: CpgConnection
-  readonly core: ReplicatedCore<number>
+  readonly core: ReplicationAlgorithm<number>
   readonly machine = new ListMachine()
   readonly discarded: Discarded[] = []
   readonly outcomes: Outcome[] = []
@@ -82,9 +85,12 @@ export class SimReplica implements CpgListener {
     this.core = this.#createCore(core, options)
   }
 
-  #createCore(core: ReplicaCoreOptions<number>, { configured, isAgreed }: SimReplicaOptions): ReplicatedCore<number> {
-    if (configured === undefined) return new ReplicaCore(core)
-    const upgrading = new UpgradingCore({ ...core, configured, quorum: 0, oldQuorum: core.quorum })
+  #createCore(
+    core: OptimisticReplicaOptions<number>,
+    { configured, isAgreed }: SimReplicaOptions,
+  ): ReplicationAlgorithm<number> {
+    if (configured === undefined) return new OptimisticReplica(core)
+    const upgrading = new UpgradingReplica({ ...core, configured, quorum: 0, oldQuorum: core.quorum })
     if (isAgreed) upgrading.confirmByMessage()
     else this.connection.deliverSafely()
     return upgrading
@@ -96,7 +102,7 @@ export class SimReplica implements CpgListener {
 
   /** Older replicas do not wait for a quorum. */
   get commits(): boolean {
-    return this.core.quorumOverdue !== undefined
+    return this.core.quorumTimedOut !== undefined
   }
 
   get list(): readonly string[] {

@@ -64,8 +64,8 @@ export class UpgradeStage {
     // Older replicas are not in the group of replicas.
     const members = known.map(({ node, pid }) => ({ nodeId: node.id, pid }))
     for (const { core } of known) {
-      core.confirmationsOverdue?.()
-      if (core.awaitsAnswers) core.answersOverdue(members)
+      core.confirmationsTimedOut?.()
+      if (core.awaitsReplies) core.repliesTimedOut(members)
     }
   }
 

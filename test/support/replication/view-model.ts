@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { ConfirmedDelivery } from '../../../src/library/replication/consensus/confirmed/delivery.js'
-import type { CommitCore } from '../../../src/library/replication/consensus/core.js'
+import type { ConsensusCore } from '../../../src/library/replication/consensus/core.js'
 import {
   addressKey,
   compareAddresses,
@@ -63,7 +63,7 @@ class Process {
     this.isSafe = isSafe
     this.since = next
     this.next = next
-    this.delivery = new ConfirmedDelivery(this as unknown as CommitCore, isSafe)
+    this.delivery = new ConfirmedDelivery(this as unknown as ConsensusCore, isSafe)
   }
 
   uncertain(): void {
@@ -305,7 +305,7 @@ export class ViewModel {
   }
 
   #passTime(): void {
-    for (const process of this.#processes) if (!process.isStopped) process.delivery.confirmationsOverdue()
+    for (const process of this.#processes) if (!process.isStopped) process.delivery.confirmationsTimedOut()
   }
 }
 

@@ -9,7 +9,7 @@ import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../../src/engine/services
 import type { CpgListener } from '../../../src/engine/services/cpg/types.js'
 import { type ClusterError, startNode } from '../../../src/index.js'
 import { Cluster } from '../../../src/library/cluster.js'
-import { InlineLink } from '../../../src/library/embedded/inline-connection.js'
+import { InlineConnection } from '../../../src/library/embedded/inline-connection.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
 
 /** A service of groups that does nothing. */
@@ -99,7 +99,7 @@ describe('a program that meets a limit', () => {
   it('hears that a group is full', async () => {
     const connection = { ...CONNECTION, join: () => CsError.NO_RESOURCES }
     const options = { nodeId: 1, configuredNodeIds: [1], cpg: { connect: () => connection }, stop: async () => {} }
-    const beside = new Cluster(listener => new InlineLink(options, listener))
+    const beside = new Cluster(listener => new InlineConnection(options, listener))
     assert.equal(
       await refusal(beside.cpg.join('crowd')),
       "joining 'crowd': CS_ERR_NO_RESOURCES: the group has 128 members, its limit while a node of C corosync is in the ring",
@@ -118,9 +118,9 @@ describe('a program that meets a limit', () => {
         return connection
       },
     }
-    let link: InlineLink | undefined
+    let link: InlineConnection | undefined
     const beside = new Cluster(engine => {
-      link = new InlineLink({ nodeId: 1, configuredNodeIds: [1], cpg, stop: async () => {} }, engine)
+      link = new InlineConnection({ nodeId: 1, configuredNodeIds: [1], cpg, stop: async () => {} }, engine)
       return link
     })
     const joining = beside.cpg.join('crowd')

@@ -10,7 +10,7 @@ import type { LogSink } from '../../../base/log-types.js'
 import { isSecret, unchangeableKeys } from '../../config/keys.js'
 import { type MapValue, sameValue } from '../../config/map.js'
 import type { LiveMap } from '../cmap/live-map.js'
-import type { CfgHost, ConfigurationRead, ValidConfiguration } from './types.js'
+import type { CfgEnvironment, ConfigurationRead, ValidConfiguration } from './types.js'
 
 export const RELOAD_TOTEM_KEY = 'config.totemconfig_reload_in_progress'
 export const RELOAD_KEY = 'config.reload_in_progress'
@@ -33,7 +33,7 @@ const OF_NODE = 'node '
 export interface ReloadOptions {
   readonly map: LiveMap
   readonly log: LogSink
-  readonly host: Pick<CfgHost, 'refuses' | 'apply'>
+  readonly host: Pick<CfgEnvironment, 'refuses' | 'apply'>
 }
 
 /** From here on the map says that it is about to change. */

@@ -1,6 +1,6 @@
 // The configuration service, service 1: commands of administrators that reach every node (spec: services 6). In:
 // cluster messages in total order, requests of programs, files that the main thread has read. Out: cluster messages,
-// responses, calls of CfgHost. Must not know: bytes of requests, files, sockets, clocks.
+// responses, calls of CfgEnvironment. Must not know: bytes of requests, files, sockets, clocks.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -12,7 +12,7 @@ import type { RingHandler, RingPort, Service } from '../types.js'
 import { CfgLibrary } from './library.js'
 import { beginReload, finishReload } from './reload.js'
 import { ShutdownNegotiation } from './shutdown.js'
-import { type CfgHost, type CfgProgram, type ConfigurationRead, NO_LINKS } from './types.js'
+import { type CfgEnvironment, type CfgProgram, type ConfigurationRead, NO_LINKS } from './types.js'
 
 /** How long votes on a shutdown may take unless cfg.shutdown_timeout says otherwise. */
 export const SHUTDOWN_TIMEOUT_MS = 5000
@@ -26,7 +26,7 @@ export interface CfgServiceOptions {
   readonly map: LiveMap
   readonly log: LogSink
   /** Absent: the node cannot be shut down and has no files. */
-  readonly host?: CfgHost | undefined
+  readonly host?: CfgEnvironment | undefined
 }
 
 /** An order to all nodes that has not come back yet: the program that waits, and its answer. */
@@ -52,7 +52,7 @@ export class CfgService implements Service {
   readonly #port: RingPort
   readonly #map: LiveMap
   readonly #log: LogSink
-  readonly #host: CfgHost | undefined
+  readonly #host: CfgEnvironment | undefined
   readonly #bytes = new Uint8Array(wire.CFG_KILL_LENGTH)
   /** This node's own pending messages. A forged message cannot pass for a command of this node. */
   #shutdownsSent = 0
@@ -168,7 +168,7 @@ export class CfgService implements Service {
 
   // ---- answers of the surroundings -------------------------------------------------------------------------------
 
-  /** The file has been read: see CfgHost.readConfiguration. */
+  /** The file has been read: see CfgEnvironment.readConfiguration. */
   configurationRead(read: ConfigurationRead): void {
     const host = this.#host
     if (host === undefined || this.#reading.length === 0) return
@@ -182,7 +182,10 @@ export class CfgService implements Service {
     this.#readNext()
   }
 
-  /** The log files are open again, or could not be: see CfgHost.reopenLogFiles. Answers whoever has waited longest. */
+  /**
+   * The log files are open again, or could not be: see CfgEnvironment.reopenLogFiles. Answers whoever has waited
+   * longest.
+   */
   logFilesReopened(worked: boolean): void {
     this.#reopening.shift()?.logFilesReopened(worked ? CsError.OK : CsError.LIBRARY)
   }
@@ -268,7 +271,7 @@ export class CfgService implements Service {
     this.#host?.readConfiguration()
   }
 
-  get #links(): CfgHost['links'] {
+  get #links(): CfgEnvironment['links'] {
     return this.#host?.links ?? NO_LINKS
   }
 

@@ -70,7 +70,7 @@ export type ConfigurationRead =
 export type ValidConfiguration = ConfigurationRead & { readonly kind: 'valid' }
 
 /** What the service asks of the node's surroundings. A node without them (simulations) has none of this done. */
-export interface CfgHost {
+export interface CfgEnvironment {
   readonly links: LinkStatusSource
   /** Another node, or an administrator here, wants this node to end at once, without a word. */
   killed(reason: string): void

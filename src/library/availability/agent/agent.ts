@@ -9,7 +9,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { nodeDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AGENT_CLOSE_MS } from '../manager/times.js'
-import { NodeSharing } from './coordination-socket.js'
+import { CoordinationSocket } from './coordination-socket.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
@@ -52,7 +52,7 @@ export class AmfAgent {
     this.#cluster = cluster
     this.#node = node
     this.#ringChange = new RingChangeTime(cluster)
-    const sharing = cluster.engine === 'daemon' ? undefined : new NodeSharing(cluster, openService)
+    const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
     cluster.once('end', () => this.#components.close())
     this.#service = amfServiceOf(cluster)
@@ -65,9 +65,9 @@ export class AmfAgent {
     return this.#components.listen()
   }
 
-  /** As `loadPatiently` of the service (manager-service.ts). */
+  /** As `loadWhenQuorate` of the service (manager-service.ts). */
   load(model: AmfModel): Promise<boolean> {
-    return this.#service.loadPatiently(model)
+    return this.#service.loadWhenQuorate(model)
   }
 
   submit(command: AmfCommand): Promise<AmfAnswer> {

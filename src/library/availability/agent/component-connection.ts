@@ -16,7 +16,7 @@ import {
   type ProtectionMember,
 } from './component-frames.js'
 
-export interface ComponentLinkListener {
+export interface ComponentConnectionListener {
   /** To be answered by `answer`. */
   called(invocation: number, component: string, call: ComponentCall): void
   /** Of a component service instance that is tracked. */
@@ -40,9 +40,9 @@ export function usualAgentSocket(): string {
 
 const NO_AGENT = 'the agent of the availability manager has ended'
 
-export class ComponentLink {
+export class ComponentConnection {
   readonly #socket: Socket
-  readonly #listener: ComponentLinkListener
+  readonly #listener: ComponentConnectionListener
   readonly #frames = new ComponentFrames<AgentMessage>()
   readonly #unread: AgentMessage[] = []
   #isReading = false
@@ -51,7 +51,7 @@ export class ComponentLink {
   #isClosed = false
 
   /** To the agent that has started this program, or that of the daemon. Rejects if it does not answer. */
-  static async open(listener: ComponentLinkListener): Promise<ComponentLink> {
+  static async open(listener: ComponentConnectionListener): Promise<ComponentConnection> {
     const path = usualAgentSocket()
     const socket = connect(path)
     await new Promise<void>((resolve, reject) => {
@@ -62,10 +62,10 @@ export class ComponentLink {
         reject(new ClusterError(CsError.TRY_AGAIN, message, { cause }))
       })
     })
-    return new ComponentLink(socket, listener)
+    return new ComponentConnection(socket, listener)
   }
 
-  private constructor(socket: Socket, listener: ComponentLinkListener) {
+  private constructor(socket: Socket, listener: ComponentConnectionListener) {
     this.#socket = socket
     this.#listener = listener
     socket.on('error', () => {})

@@ -13,7 +13,7 @@ import type { ConnectedProgram } from './component-server.js'
 import { protectionGroupOf } from './component-work.js'
 import type { ProcessOutcome } from './process-table.js'
 
-export interface ComponentHost {
+export interface ComponentEnvironment {
   readonly manager: AmfManager
   readonly registry: ComponentRegistry
   /** The component runs on this node. */
@@ -42,13 +42,13 @@ const PROCESS_END_MS = 200
 const LOOK_MS = 10
 
 export class ComponentRequests {
-  readonly #host: ComponentHost
+  readonly #host: ComponentEnvironment
   readonly #processes: ProcessWatches
   #healthchecks: StartedHealthcheck[] = []
   /** Component service instances that programs follow, with what they know. */
   readonly #tracked = new Map<ConnectedProgram, Map<string, string>>()
 
-  constructor(host: ComponentHost) {
+  constructor(host: ComponentEnvironment) {
     this.#host = host
     this.#processes = new ProcessWatches(
       ({ component, pid, recovery }) => host.failed(component, recovery, `process ${pid} or a descendant has ended`),

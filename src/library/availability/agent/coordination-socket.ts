@@ -3,7 +3,7 @@
 
 import { join } from 'node:path'
 import type { OpenService } from '../../coordination/server.js'
-import { SharingHost } from '../../coordination/server.js'
+import { CoordinationServer } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 
@@ -11,15 +11,15 @@ import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
 const OWN_USER_ONLY = 0o600
 
-export class NodeSharing {
+export class CoordinationSocket {
   readonly #cluster: ClusterHandle
   readonly #folder = createSocketFolder()
-  readonly #host: SharingHost
+  readonly #host: CoordinationServer
   #listening: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle, openService: OpenService) {
     this.#cluster = cluster
-    this.#host = new SharingHost({
+    this.#host = new CoordinationServer({
       path: this.#path,
       mode: OWN_USER_ONLY,
       replicaOf: openService,

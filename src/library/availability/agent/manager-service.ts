@@ -81,7 +81,7 @@ export class AmfService {
   }
 
   /** The same as `load`, but waits for the other nodes. */
-  async loadPatiently(model: AmfModel): Promise<boolean> {
+  async loadWhenQuorate(model: AmfModel): Promise<boolean> {
     for (;;) {
       try {
         return await this.load(model)

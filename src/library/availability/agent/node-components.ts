@@ -18,7 +18,7 @@ import { ComponentRegistry } from './component-registry.js'
 import { ComponentRequests } from './component-requests.js'
 import { ComponentServer, type ComponentServerListener } from './component-server.js'
 import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
-import type { NodeSharing } from './coordination-socket.js'
+import type { CoordinationSocket } from './coordination-socket.js'
 import { LocalProgram } from './local-program.js'
 import { createSocketFolder, guardCommand, removeSocketFolder, unguardCommand } from './process-guard.js'
 import { ProxiedProgram } from './proxied-program.js'
@@ -55,12 +55,12 @@ export class NodeComponents {
   /** For components, and for all programs of this host. */
   readonly #server: ComponentServer
   readonly #hostServer: ComponentServer
-  readonly #sharing: NodeSharing | undefined
+  readonly #sharing: CoordinationSocket | undefined
   #hostListening: Promise<void> | undefined
   #listening: Promise<void> | undefined
 
   /** `path`: of a socket for programs that are no components of this agent. `sharing`: without a daemon. */
-  constructor(node: string, access: ManagerAccess, path?: string, sharing?: NodeSharing) {
+  constructor(node: string, access: ManagerAccess, path?: string, sharing?: CoordinationSocket) {
     this.#sharing = sharing
     this.#nodeDn = nodeDnOf(node)
     this.#access = access

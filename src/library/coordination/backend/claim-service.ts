@@ -6,7 +6,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { unlessAborted, type WaitOptions } from '../../core/wait-options.js'
 import type { Ticket } from '../state/tickets.js'
 import { type Claim, type ClaimRequest, Claims } from './claims.js'
-import { OverdueWatch, type Passing } from './expiry.js'
+import { type Expiring, ExpiryWatch } from './expiry.js'
 import { type ServiceMachine, ServiceReplica } from './service-replica.js'
 
 /** Each program gives back in time what it has. This is for one that hangs. */
@@ -28,7 +28,7 @@ export interface ClaimKind<Table, Request, Held, Answer> {
   create(output: ClaimOutput<Held>): Table
   /** Whether it has what it waits for. */
   isHeld(ticket: Held): boolean
-  ask(number: number, request: Request, isPatient: boolean): Uint8Array
+  ask(number: number, request: Request, mayWait: boolean): Uint8Array
   /** There is nothing to be had, and the request does not wait. */
   isRefusal(answer: Answer): boolean
   free(numbers: readonly number[]): Uint8Array
@@ -46,13 +46,13 @@ export interface ClaimKind<Table, Request, Held, Answer> {
 export class ClaimService<
   Table extends ClaimTable<Held, Answer>,
   Request extends ClaimRequest,
-  Held extends Ticket & Passing,
+  Held extends Ticket & Expiring,
   Answer extends { readonly state: string },
 > {
   readonly replica: ServiceReplica<Table, Answer>
   readonly #kind: ClaimKind<Table, Request, Held, Answer>
   readonly #claims: Claims<Request, Held>
-  readonly #overdue = new OverdueWatch<Held>(tickets => {
+  readonly #overdue = new ExpiryWatch<Held>(tickets => {
     this.replica.submitIfOpen(this.#kind.expire(tickets)).catch(() => {})
   })
 
@@ -68,8 +68,8 @@ export class ClaimService<
       },
     })
     this.#claims = new Claims({
-      ask: async (number, request, isPatient) =>
-        !kind.isRefusal(await this.replica.submit(kind.ask(number, request, isPatient))),
+      ask: async (number, request, mayWait) =>
+        !kind.isRefusal(await this.replica.submit(kind.ask(number, request, mayWait))),
       find: number => {
         const ticket = this.replica.machine.find(this.replica.self, number)
         return ticket !== undefined && !kind.isHeld(ticket) ? 'waiting' : ticket

@@ -23,7 +23,7 @@ export interface ClaimRequest {
 /** The shared state, by the numbers of claims. */
 export interface ClaimState<Request, Given> {
   /** Resolves when the state has the request. False: there is nothing to be had, and the request does not wait. */
-  ask(number: number, request: Request, isPatient: boolean): Promise<boolean>
+  ask(number: number, request: Request, mayWait: boolean): Promise<boolean>
   /** What is there, as far as this node knows. Undefined: nothing, not even the request. */
   find(number: number): Given | 'waiting' | undefined
   /** Resolves when this node knows everything that was answered before. */
@@ -39,7 +39,7 @@ export interface ClaimState<Request, Given> {
 export class Claim<Request extends ClaimRequest, Given> {
   readonly number: number
   readonly request: Request
-  readonly isPatient: boolean
+  readonly mayWait: boolean
   /** `asking`: the state does not have the request yet. */
   state: 'asking' | 'waiting' | 'held' | 'over' = 'asking'
   given: Given | undefined
@@ -51,10 +51,10 @@ export class Claim<Request extends ClaimRequest, Given> {
   /** Resolves when it is held. */
   readonly held: Promise<void>
 
-  constructor(number: number, request: Request, isPatient: boolean) {
+  constructor(number: number, request: Request, mayWait: boolean) {
     this.number = number
     this.request = request
-    this.isPatient = isPatient
+    this.mayWait = mayWait
     let settle: { resolve: () => void; reject: (error: unknown) => void } | undefined
     this.held = new Promise<void>((resolve, reject) => {
       settle = { resolve, reject }
@@ -200,7 +200,7 @@ export class Claims<Request extends ClaimRequest, Given> {
   async #ask(claim: Claim<Request, Given>): Promise<void> {
     claim.state = 'asking'
     try {
-      const isThere = await this.#shared.ask(claim.number, claim.request, claim.isPatient)
+      const isThere = await this.#shared.ask(claim.number, claim.request, claim.mayWait)
       if (!isThere) this.#refuse(claim, this.#timeoutOf(claim.request, 0))
     } catch (error) {
       // The request may have been granted in a moment of which this node has not heard.

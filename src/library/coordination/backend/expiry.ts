@@ -2,7 +2,7 @@
 // is there, and no longer. Out: what is overdue. The time is that of this host, from when it heard of the item: a
 // little longer, and never shorter.
 
-export interface Passing {
+export interface Expiring {
   /** 0 for what stays. */
   readonly ttlMs: number
   /** How often its time has begun again. */
@@ -24,7 +24,7 @@ interface Watched {
   until: number
 }
 
-export class OverdueWatch<Item extends Passing> {
+export class ExpiryWatch<Item extends Expiring> {
   readonly #overdue: (items: readonly Item[]) => void
   readonly #watched = new Map<Item, Watched>()
   #timer: NodeJS.Timeout | undefined

@@ -6,17 +6,17 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { AnyReplica } from '../../replication/replicate.js'
-import { decodeFrame, encodeFrame, FrameReader, HOST_FRAME_BYTES_MAX, type HostFrame } from './server-frames.js'
+import { decodeFrame, encodeFrame, FrameReader, SERVER_FRAME_BYTES_MAX, type ServerFrame } from './server-frames.js'
 
 /** How long the replicas may take to find out what is missing, and to continue. */
 const ORDER_MAX_MS = 30_000
 const ORDER_AGAIN_MS = 100
 
 /** Undefined if there is no host at that place. */
-export function orderHost(path: string, service: string): Promise<boolean | undefined> {
+export function forceQuorumOnServer(path: string, service: string): Promise<boolean | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path)
-    const frames = new FrameReader(HOST_FRAME_BYTES_MAX)
+    const frames = new FrameReader(SERVER_FRAME_BYTES_MAX)
     let isThere = false
     socket.on('connect', () => {
       isThere = true
@@ -25,7 +25,7 @@ export function orderHost(path: string, service: string): Promise<boolean | unde
     socket.on('data', chunk => {
       try {
         for (const bytes of frames.take(chunk)) {
-          const frame = decodeFrame(bytes) as HostFrame | undefined
+          const frame = decodeFrame(bytes) as ServerFrame | undefined
           if (frame?.kind === 'begun') resolve(frame.isNeeded)
           else if (frame?.kind === 'failed') reject(frame.error)
         }
@@ -46,7 +46,7 @@ export function orderHost(path: string, service: string): Promise<boolean | unde
  * Resolves when commands are committed, with false if that took no order. Replicas that have just met find out first
  * what is missing.
  */
-export async function beginByOrder(replica: AnyReplica): Promise<boolean> {
+export async function forceReplicaQuorum(replica: AnyReplica): Promise<boolean> {
   let isOrdered = false
   for (let waitedMs = 0; waitedMs < ORDER_MAX_MS; waitedMs += ORDER_AGAIN_MS) {
     if (replica.state === 'active' || replica.state === 'closed') return isOrdered

@@ -12,17 +12,17 @@ import { WAITING_COMMANDS_MAX } from '../../replication/replicate.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import {
+  type ClientFrame,
   decodeFrame,
   encodeFrame,
   FrameReader,
-  HOST_FRAME_BYTES_MAX,
-  HOST_VERSION,
-  type HostFrame,
-  type ProgramFrame,
+  SERVER_FRAME_BYTES_MAX,
+  SERVER_VERSION,
+  type ServerFrame,
 } from './server-frames.js'
 import type { ServiceBackend } from './service-backend.js'
 
-export interface HostLinkOptions<Result> {
+export interface ServerConnectionOptions<Result> {
   /** The link ends with it. */
   readonly cluster: ClusterHandle
   readonly path: string
@@ -42,10 +42,10 @@ interface Waiting<Value> {
   readonly reject: (error: unknown) => void
 }
 
-export class HostLink<Result> implements ServiceBackend<Result> {
-  readonly #options: HostLinkOptions<Result>
+export class ServerConnection<Result> implements ServiceBackend<Result> {
+  readonly #options: ServerConnectionOptions<Result>
   readonly #socket: Socket
-  readonly #frames = new FrameReader(HOST_FRAME_BYTES_MAX)
+  readonly #frames = new FrameReader(SERVER_FRAME_BYTES_MAX)
   readonly #submitted = new Map<number, Waiting<Result>>()
   readonly #syncs = new Map<number, Waiting<void>>()
   #self: Owner | undefined
@@ -58,15 +58,17 @@ export class HostLink<Result> implements ServiceBackend<Result> {
    * Undefined if there is no host at that place. 'ending': there is one that accepts programs and does not answer them,
    * as the system does for a process that ends.
    */
-  static async open<Result>(options: HostLinkOptions<Result>): Promise<HostLink<Result> | 'ending' | undefined> {
-    const link = new HostLink(options)
+  static async open<Result>(
+    options: ServerConnectionOptions<Result>,
+  ): Promise<ServerConnection<Result> | 'ending' | undefined> {
+    const link = new ServerConnection(options)
     const isThere = await new Promise<boolean>(resolve => {
       link.#socket.once('connect', () => resolve(true))
       link.#socket.once('close', () => resolve(false))
     })
     if (!isThere) return undefined
     try {
-      await link.#ask(link.#syncs, () => ({ kind: 'open', version: HOST_VERSION, service: options.service }))
+      await link.#ask(link.#syncs, () => ({ kind: 'open', version: SERVER_VERSION, service: options.service }))
       return link
     } catch (error) {
       if (error instanceof ConnectionLostError && link.#closedBy === undefined) return 'ending'
@@ -74,7 +76,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     }
   }
 
-  private constructor(options: HostLinkOptions<Result>) {
+  private constructor(options: ServerConnectionOptions<Result>) {
     this.#options = options
     this.#socket = connect(options.path)
     this.#socket.on('data', chunk => this.#take(chunk))
@@ -96,7 +98,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     return this.#ask(this.#syncs, number => ({ kind: 'sync', number }))
   }
 
-  #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ProgramFrame): Promise<Value> {
+  #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ClientFrame): Promise<Value> {
     if (this.state === 'closed') return Promise.reject(this.#endError)
     const number = ++this.#last
     return new Promise((resolve, reject) => {
@@ -105,7 +107,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     })
   }
 
-  #send(frame: ProgramFrame): void {
+  #send(frame: ClientFrame): void {
     this.#socket.write(encodeFrame(frame))
   }
 
@@ -113,7 +115,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     try {
       for (const bytes of this.#frames.take(chunk)) {
         const frame = decodeFrame(bytes)
-        if (frame !== undefined) this.#handle(frame as HostFrame)
+        if (frame !== undefined) this.#handle(frame as ServerFrame)
       }
     } catch (error) {
       // The copy may not be that of the others any more.
@@ -122,7 +124,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     }
   }
 
-  #handle(frame: HostFrame): void {
+  #handle(frame: ServerFrame): void {
     const { machine, replaced } = this.#options
     switch (frame.kind) {
       case 'welcome':
@@ -155,7 +157,7 @@ export class HostLink<Result> implements ServiceBackend<Result> {
     }
   }
 
-  #apply({ owner, number, command }: HostFrame & { kind: 'applied' }): void {
+  #apply({ owner, number, command }: ServerFrame & { kind: 'applied' }): void {
     const isOwn = owner.nodeId === this.#self?.nodeId && owner.pid === this.#self.pid
     const waiting = isOwn ? this.#settle(this.#submitted, number) : undefined
     try {

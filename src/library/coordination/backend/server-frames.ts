@@ -23,10 +23,10 @@ import {
 } from '../../core/errors.js'
 import { type Owner, readOwner, writeOwner } from '../state/tickets.js'
 
-export const HOST_VERSION = 1
+export const SERVER_VERSION = 1
 /** A state may have 1 GiB. */
-export const HOST_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
-export const PROGRAM_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
+export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
+export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
 
 const Kind = {
   OPEN: 1,
@@ -43,13 +43,13 @@ const Kind = {
   BEGUN: 23,
 } as const
 
-export type ProgramFrame =
+export type ClientFrame =
   | { readonly kind: 'open'; readonly version: number; readonly service: string }
   | { readonly kind: 'submit'; readonly number: number; readonly command: Uint8Array }
   | { readonly kind: 'sync'; readonly number: number }
   | { readonly kind: 'begin'; readonly service: string }
 
-export type HostFrame =
+export type ServerFrame =
   | { readonly kind: 'welcome'; readonly self: Owner; readonly snapshot: Uint8Array }
   | { readonly kind: 'state'; readonly snapshot: Uint8Array }
   | { readonly kind: 'active'; readonly isActive: boolean }
@@ -59,7 +59,7 @@ export type HostFrame =
   | { readonly kind: 'begun'; readonly isNeeded: boolean }
   | { readonly kind: 'failed'; readonly number: number; readonly error: Error }
 
-export function encodeFrame(frame: ProgramFrame | HostFrame): Uint8Array {
+export function encodeFrame(frame: ClientFrame | ServerFrame): Uint8Array {
   const fields = new FieldWriter()
   fields.u32(0)
   writeFrame(fields, frame)
@@ -68,7 +68,7 @@ export function encodeFrame(frame: ProgramFrame | HostFrame): Uint8Array {
   return bytes
 }
 
-function writeFrame(fields: FieldWriter, frame: ProgramFrame | HostFrame): void {
+function writeFrame(fields: FieldWriter, frame: ClientFrame | ServerFrame): void {
   switch (frame.kind) {
     case 'open':
       fields.u32(Kind.OPEN)
@@ -124,13 +124,13 @@ function writeFrame(fields: FieldWriter, frame: ProgramFrame | HostFrame): void 
 }
 
 /** Without its length. Undefined for anything else. */
-export function decodeFrame(bytes: Uint8Array): ProgramFrame | HostFrame | undefined {
+export function decodeFrame(bytes: Uint8Array): ClientFrame | ServerFrame | undefined {
   const fields = new FieldReader(bytes)
   const frame = readFrame(fields, fields.u32())
   return fields.isWhole ? frame : undefined
 }
 
-function readFrame(fields: FieldReader, kind: number): ProgramFrame | HostFrame | undefined {
+function readFrame(fields: FieldReader, kind: number): ClientFrame | ServerFrame | undefined {
   switch (kind) {
     case Kind.OPEN:
       return { kind: 'open', version: fields.u32(), service: fields.text() }

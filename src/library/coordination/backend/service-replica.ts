@@ -18,8 +18,8 @@ import {
   type OwnedMachine,
 } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
-import { beginByOrder, orderHost } from './force-quorum.js'
-import { HostLink } from './server-connection.js'
+import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
+import { ServerConnection } from './server-connection.js'
 import type { ServiceBackend } from './service-backend.js'
 
 const MICROSECONDS_PER_MS = 1000
@@ -180,10 +180,10 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
   /** An administrator's order: continues without the nodes that are missing. False if there is no need. */
   async forceQuorum(): Promise<boolean> {
     const path = this.#cluster.context.serverSocket
-    const isNeeded = path === undefined ? undefined : await orderHost(path, this.#kind)
+    const isNeeded = path === undefined ? undefined : await forceQuorumOnServer(path, this.#kind)
     if (isNeeded !== undefined) return isNeeded
     await this.#open()
-    return this.#replica !== undefined && beginByOrder(this.#replica)
+    return this.#replica !== undefined && forceReplicaQuorum(this.#replica)
   }
 
   /** Keeps the state for the programs of other nodes, until the cluster is closed. */
@@ -239,8 +239,8 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
     }
   }
 
-  #openLink(machine: Machine, path: string): Promise<HostLink<Result> | 'ending' | undefined> {
-    return HostLink.open({
+  #openLink(machine: Machine, path: string): Promise<ServerConnection<Result> | 'ending' | undefined> {
+    return ServerConnection.open({
       cluster: this.#cluster,
       path,
       service: this.#kind,

@@ -211,8 +211,7 @@ const LOCKS: ClaimKind<LockTable, Request, LockTicket, LockAnswer> = {
   service: 'locks',
   create: output => new LockTable(output),
   isHeld: ({ fence }) => fence > 0,
-  ask: (number, request, isPatient) =>
-    acquireCommand({ ...request, number, isPatient, pid: process.pid, clock: clock() }),
+  ask: (number, request, mayWait) => acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() }),
   isRefusal: ({ state }) => state === 'busy',
   free: numbers => releaseCommand(numbers, clock()),
   renew: renewCommand,

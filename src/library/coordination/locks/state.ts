@@ -17,7 +17,7 @@ import {
   ticketCommand,
   writeTicket,
 } from '../state/tickets.js'
-import { WaitingLine } from '../state/wait-queue.js'
+import { WaitQueue } from '../state/wait-queue.js'
 
 export const LockKind = { LOCK: 0, ELECTION: 1 } as const
 export type LockKindCode = (typeof LockKind)[keyof typeof LockKind]
@@ -29,7 +29,7 @@ export interface LockRequest {
   /** Others may hold it with this one, if they say the same. */
   readonly isShared: boolean
   /** It waits if the lock is not free. */
-  readonly isPatient: boolean
+  readonly mayWait: boolean
   /** The process that asks. */
   readonly pid: number
   /** How long it may be held before it is taken away; 0 for ever. */
@@ -71,7 +71,7 @@ interface Lock {
   readonly holders: Set<LockTicket>
   /** What its holders say: all the same, or there is only one. */
   isShared: boolean
-  readonly waiting: WaitingLine<LockTicket>
+  readonly waiting: WaitQueue<LockTicket>
 }
 
 const Command = { ACQUIRE: 1, RELEASE: 2, RENEW: 3, EXPIRE: 4 } as const
@@ -85,7 +85,7 @@ export function acquireCommand(request: LockRequest): Uint8Array {
   fields.u53(request.number)
   fields.u32(request.kind)
   fields.text(request.name)
-  fields.u32((request.isShared ? 1 : 0) | (request.isPatient ? 2 : 0))
+  fields.u32((request.isShared ? 1 : 0) | (request.mayWait ? 2 : 0))
   fields.u32(request.pid)
   fields.u53(request.ttlMs)
   fields.u53(request.clock)
@@ -196,7 +196,7 @@ export class LockTable {
     this.#free(this.#tickets.of(owners))
   }
 
-  #acquire(owner: Owner, { number, kind, name, isShared, isPatient, pid, ttlMs, clock }: LockRequest): LockAnswer {
+  #acquire(owner: Owner, { number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): LockAnswer {
     this.#clock = clock
     const known = this.find(owner, number)
     if (known !== undefined) return answerOf(known)
@@ -205,7 +205,7 @@ export class LockTable {
     // No spread here: it would take a third of the time.
     const ticket: LockTicket = { owner, number, pid, ttlMs, since: clock, renewals: 0, kind, name, isShared, fence: 0 }
     const isFree = lock.waiting.size === 0 && canHold(lock, ticket)
-    if (!isFree && !isPatient) return { state: 'busy' }
+    if (!isFree && !mayWait) return { state: 'busy' }
     this.#locks.set(key, lock)
     this.#tickets.add(ticket)
     if (isFree) this.#grant(lock, ticket)
@@ -287,7 +287,7 @@ function keyOf(kind: LockKindCode, name: string): string {
 }
 
 function createLock(kind: LockKindCode, name: string): Lock {
-  return { kind, name, holders: new Set(), isShared: false, waiting: new WaitingLine() }
+  return { kind, name, holders: new Set(), isShared: false, waiting: new WaitQueue() }
 }
 
 /** Beside those that hold it. Does not look for one of them: a Set that many have left takes its time to find it. */
@@ -313,7 +313,7 @@ function readRequest(fields: FieldReader): LockRequest {
     kind,
     name,
     isShared: (flags & 1) !== 0,
-    isPatient: (flags & 2) !== 0,
+    mayWait: (flags & 2) !== 0,
     pid: fields.u32(),
     ttlMs: fields.u53(),
     clock: fields.u53(),

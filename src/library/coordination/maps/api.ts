@@ -7,7 +7,7 @@ import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
-import { OverdueWatch } from '../backend/expiry.js'
+import { ExpiryWatch } from '../backend/expiry.js'
 import { clock, ServiceReplica } from '../backend/service-replica.js'
 import {
   changeCommand,
@@ -63,11 +63,11 @@ export function openMap<Value>(cluster: ClusterHandle, name: string, options?: V
 
 export class MapService {
   readonly replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
-  readonly #overdue: OverdueWatch<SharedEntry>
+  readonly #overdue: ExpiryWatch<SharedEntry>
   readonly #watchers = new Set<Watcher>()
 
   constructor(cluster: ClusterHandle, kind: string) {
-    this.#overdue = new OverdueWatch(entries => {
+    this.#overdue = new ExpiryWatch(entries => {
       this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
     })
     this.replica = new ServiceReplica(

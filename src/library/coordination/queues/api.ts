@@ -55,7 +55,7 @@ const JOBS: ClaimKind<QueueTable, Request, JobTicket, QueueAnswer> = {
   service: 'queues',
   create: output => new QueueTable(output),
   isHeld: ({ job }) => job !== undefined,
-  ask: (number, request, isPatient) => takeCommand({ ...request, number, isPatient, pid: process.pid, clock: clock() }),
+  ask: (number, request, mayWait) => takeCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() }),
   isRefusal: ({ state }) => state === 'empty',
   free: numbers => returnCommand(numbers, clock()),
   renew: renewJobCommand,

@@ -17,7 +17,7 @@ import {
   ticketCommand,
   writeTicket,
 } from '../state/tickets.js'
-import { WaitingLine } from '../state/wait-queue.js'
+import { WaitQueue } from '../state/wait-queue.js'
 
 export interface QueuedJob {
   /** Rises from job to job. */
@@ -32,7 +32,7 @@ export interface TakeRequest {
   readonly number: number
   readonly queue: string
   /** It waits if there is no job. */
-  readonly isPatient: boolean
+  readonly mayWait: boolean
   /** The process that asks. */
   readonly pid: number
   /** How long it may work on the job before that is given to another one; 0 for ever. */
@@ -70,9 +70,9 @@ interface Queue {
   readonly name: string
   /** Jobs that have come back, the oldest at the end. They are older than all that nobody has had. */
   readonly returned: QueuedJob[]
-  fresh: WaitingLine<QueuedJob>
+  fresh: WaitQueue<QueuedJob>
   readonly taken: Set<JobTicket>
-  readonly waiting: WaitingLine<JobTicket>
+  readonly waiting: WaitQueue<JobTicket>
 }
 
 const Command = { PUT: 1, TAKE: 2, DONE: 3, RETURN: 4, RENEW: 5, EXPIRE: 6, CLEAR: 7 } as const
@@ -94,7 +94,7 @@ export function takeCommand(request: TakeRequest): Uint8Array {
   fields.u32(Command.TAKE)
   fields.u53(request.number)
   fields.text(request.queue)
-  fields.u32(request.isPatient ? 1 : 0)
+  fields.u32(request.mayWait ? 1 : 0)
   fields.u32(request.pid)
   fields.u53(request.ttlMs)
   fields.u53(request.clock)
@@ -186,7 +186,7 @@ export class QueueTable {
         checkRead(fields)
         if (queue === undefined) return { state: 'done' }
         queue.returned.length = 0
-        queue.fresh = new WaitingLine()
+        queue.fresh = new WaitQueue()
         this.#settle(queue)
         return { state: 'done' }
       }
@@ -219,7 +219,7 @@ export class QueueTable {
   #take(fields: FieldReader, owner: Owner): QueueAnswer {
     const number = fields.u53()
     const name = fields.text()
-    const isPatient = fields.u32() !== 0
+    const mayWait = fields.u32() !== 0
     const pid = fields.u32()
     const ttlMs = fields.u53()
     const clock = fields.u53()
@@ -229,7 +229,7 @@ export class QueueTable {
     if (known !== undefined) return answerOf(known)
     const queue = this.#queues.get(name)
     const isEmpty = queue === undefined || queue.returned.length + queue.fresh.size === 0
-    if (isEmpty && !isPatient) return { state: 'empty' }
+    if (isEmpty && !mayWait) return { state: 'empty' }
     const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0 }
     this.#tickets.add(ticket)
     const obtained = this.#obtain(name)
@@ -348,7 +348,7 @@ export class QueueTable {
 }
 
 function emptyQueue(name: string): Queue {
-  return { name, returned: [], fresh: new WaitingLine(), taken: new Set(), waiting: new WaitingLine() }
+  return { name, returned: [], fresh: new WaitQueue(), taken: new Set(), waiting: new WaitQueue() }
 }
 
 /** The oldest is at the end. */

@@ -7,7 +7,7 @@
 // is the replica itself, and has no number. A connection without a command has ended.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { passingBytes } from '../../codecs/pooled-bytes.js'
+import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { type Owner, ownerKey } from './tickets.js'
 
 /** Connections are owners in place of processes, whose ids stay far below. */
@@ -29,7 +29,7 @@ export interface MachineFollower {
 
 /** Of the replica itself. */
 export function directCommand(command: Uint8Array): Uint8Array {
-  const bytes = passingBytes(4 + command.length)
+  const bytes = pooledBytes(4 + command.length)
   bytes.set(command, 4)
   return bytes
 }

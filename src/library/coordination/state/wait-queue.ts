@@ -5,7 +5,7 @@
 /** So short a line is not worth the tidying. */
 const LEAST_GONE = 16
 
-export class WaitingLine<Item extends object> {
+export class WaitQueue<Item extends object> {
   readonly #waiting = new Set<Item>()
   /** With some that have left. */
   #line: Item[] = []

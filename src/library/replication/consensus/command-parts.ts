@@ -3,7 +3,7 @@
 // of each replica, in their order. Out: whole commands. What is unfinished is part of the state.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { passingBytes } from '../../codecs/pooled-bytes.js'
+import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { type ReplicaId, replicaNumber } from './replica-id.js'
 
 /** Longest part: programs without privileges cannot send much more in one piece to a daemon. */
@@ -27,7 +27,7 @@ export function splitCommand(command: Uint8Array, partBytes = PART_BYTES): reado
 }
 
 function entryOf(part: number, bytes: Uint8Array): Uint8Array {
-  const entry = passingBytes(1 + bytes.length)
+  const entry = pooledBytes(1 + bytes.length)
   entry[0] = part
   entry.set(bytes, 1)
   return entry

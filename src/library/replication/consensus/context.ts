@@ -8,7 +8,7 @@ import type { AnyGroupMessage, StatusReport } from './messages.js'
 import type { PendingCommands } from './pending-commands.js'
 import type { ReplicaId } from './replica-id.js'
 
-export interface CommitOutput {
+export interface ConsensusOutput {
   /** A new state begins, with that of this replica's program as it is. */
   founded(): void
   /** In order, each once. */
@@ -33,7 +33,7 @@ export interface CommitOutput {
   restore(state: Uint8Array, index: number): void
 }
 
-export interface CommitCoreOptions {
+export interface ConsensusOptions {
   readonly self: ReplicaId
   /** Nodes of the cluster. A new state begins only when all of them are there. */
   readonly configured: readonly number[]
@@ -41,7 +41,7 @@ export interface CommitCoreOptions {
   readonly voters: readonly number[]
   /** Nodes that must hold the log for entries to be committed, where that is more than a majority of the voters. */
   readonly quorum?: number
-  readonly output: CommitOutput
+  readonly output: ConsensusOutput
   /** For what is to outlast the replica. */
   readonly storage?: ReplicaStorage
   /**
@@ -57,7 +57,7 @@ export interface CommitCoreOptions {
 }
 
 export interface ReplicaContext {
-  readonly options: CommitCoreOptions
+  readonly options: ConsensusOptions
   readonly journal: Journal
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup

@@ -14,7 +14,7 @@
 
 import { FieldReader } from '../../codecs/fields.js'
 import { nextTerm, type Obstacle } from './choice.js'
-import type { CommitCoreOptions, ReplicaContext } from './context.js'
+import type { ConsensusOptions, ReplicaContext } from './context.js'
 import { Election } from './election.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
@@ -43,8 +43,8 @@ import { isOneStep } from './voters.js'
  */
 export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
 
-export class CommitCore implements ReplicaContext {
-  readonly options: CommitCoreOptions
+export class ConsensusCore implements ReplicaContext {
+  readonly options: ConsensusOptions
   readonly journal: Journal
   readonly memory: ReplicaMemory
   readonly group: ReplicaGroup
@@ -59,11 +59,11 @@ export class CommitCore implements ReplicaContext {
   #term: OpenTerm | undefined
   readonly #control: Uint8Array[] = []
   #chunkNext = false
-  #areDisksOverdue = false
+  #haveDisksTimedOut = false
   /** The group's state has another durability. */
   #isUnfit = false
 
-  constructor(options: CommitCoreOptions) {
+  constructor(options: ConsensusOptions) {
     this.options = options
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
@@ -112,7 +112,7 @@ export class CommitCore implements ReplicaContext {
     const { voters, homes } = this.memory.log
     if (!this.follows) return undefined
     if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
-    if (!this.awaitsDisks || !this.#areDisksOverdue) return undefined
+    if (!this.awaitsDisks || !this.#haveDisksTimedOut) return undefined
     return { kind: 'disk', nodes: this.group.withoutStored(voters, homes) }
   }
 
@@ -190,11 +190,11 @@ export class CommitCore implements ReplicaContext {
   }
 
   /** Some time has passed, and this replica does not follow a log, or waits for disks: these may never answer. */
-  answersOverdue(): void {
-    this.#areDisksOverdue = this.awaitsDisks
+  repliesTimedOut(): void {
+    this.#haveDisksTimedOut = this.awaitsDisks
     if (!this.isCertain || this.follows || this.isReceiving) return
     this.reportStatus()
-    this.#election?.answersOverdue()
+    this.#election?.repliesTimedOut()
   }
 
   // What the storage says.
@@ -354,7 +354,7 @@ export class CommitCore implements ReplicaContext {
     this.#election = undefined
     this.memory.see(id)
     this.group.termEnded()
-    this.#areDisksOverdue = false
+    this.#haveDisksTimedOut = false
     this.#term = new OpenTerm(this, id)
     return this.#term
   }

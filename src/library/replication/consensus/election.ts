@@ -61,7 +61,7 @@ export class Election {
     this.#choose()
   }
 
-  answersOverdue(): void {
+  repliesTimedOut(): void {
     this.#isOverdue = true
     this.#choose()
   }

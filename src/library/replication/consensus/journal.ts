@@ -2,7 +2,7 @@
 // from outside, what is stored by now. Out: the same, for the storage. Must not know: files.
 
 import { FieldWriter } from '../../codecs/fields.js'
-import type { CommitOutput } from './context.js'
+import type { ConsensusOutput } from './context.js'
 import type { LogEntry, ReplicaLog } from './log.js'
 import { compareTerms, NO_TERM, type Term } from './term.js'
 
@@ -35,8 +35,8 @@ export interface SavedReplica {
 }
 
 /**
- * Stores what it is given, in this order, in its own time, and says so with `CommitCore.stored` and
- * `CommitCore.promiseStored`. Only replicas of a durable state wait for that.
+ * Stores what it is given, in this order, in its own time, and says so with `ConsensusCore.stored` and
+ * `ConsensusCore.promiseStored`. Only replicas of a durable state wait for that.
  */
 export interface ReplicaStorage {
   /** This replica takes part in no earlier term any more, also after a restart. Does not wait for entries. */
@@ -54,13 +54,13 @@ export interface ReplicaStorage {
 
 export class Journal {
   readonly #storage: ReplicaStorage | undefined
-  readonly #output: CommitOutput
+  readonly #output: ConsensusOutput
   /** Of the log that is being written. */
   #log = 0
   #storedLength = 0
   #promised: Term = NO_TERM
 
-  constructor(output: CommitOutput, storage: ReplicaStorage | undefined) {
+  constructor(output: ConsensusOutput, storage: ReplicaStorage | undefined) {
     this.#output = output
     this.#storage = storage
   }

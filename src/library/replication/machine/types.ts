@@ -78,7 +78,7 @@ export interface ReplicaOutput {
 }
 
 /** A replica without its groups and timers. Results are called back. */
-export interface ReplicatedCore<Result> {
+export interface ReplicationAlgorithm<Result> {
   readonly state: ReplicaState
   /** All replicas in the group. */
   readonly members: readonly Member[]
@@ -89,7 +89,7 @@ export interface ReplicatedCore<Result> {
   /** Commands that have no answer yet. */
   readonly pending: number
   /** It cannot get on before others have answered. */
-  readonly awaitsAnswers: boolean
+  readonly awaitsReplies: boolean
   /** Why no command is committed. */
   readonly obstacle?: ReplicaObstacle | undefined
   readonly voters?: readonly number[]
@@ -110,11 +110,11 @@ export interface ReplicatedCore<Result> {
   messageDelivered(from: Member, bytes: Uint8Array): void
   ringChanged?(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void
   uncertain?(nodes: readonly number[], isTorn: boolean): void
-  answersOverdue(replicas?: readonly Member[]): readonly Member[]
+  repliesTimedOut(replicas?: readonly Member[]): readonly Member[]
   /** To be called regularly. A replica that has confirmed nothing since the last call may be left out. */
-  confirmationsOverdue?(): void
+  confirmationsTimedOut?(): void
   /** The quorum has been missing for as long as commands wait for it. */
-  readonly quorumOverdue?: (() => void) | undefined
+  readonly quorumTimedOut?: (() => void) | undefined
   begin?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }

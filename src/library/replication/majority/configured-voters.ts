@@ -3,12 +3,12 @@
 // holds the state does this, by the configuration of its node, so that two configurations never contend. Must not know:
 // where the list comes from, how changes are committed.
 
-import type { CommitCore } from '../consensus/core.js'
+import type { ConsensusCore } from '../consensus/core.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, type Term } from '../consensus/term.js'
 
 export class ConfiguredVoters {
-  readonly #core: CommitCore
+  readonly #core: ConsensusCore
   readonly #wanted: () => readonly number[] | undefined
   /** Nothing can be done about these lists until one of them is another. */
   #done: {
@@ -20,7 +20,7 @@ export class ConfiguredVoters {
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
   /** `wanted`: the same list until it changes; undefined or empty while it is not known. */
-  constructor(core: CommitCore, wanted: () => readonly number[] | undefined) {
+  constructor(core: ConsensusCore, wanted: () => readonly number[] | undefined) {
     this.#core = core
     this.#wanted = wanted
   }

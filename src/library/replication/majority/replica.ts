@@ -10,8 +10,8 @@ import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
-import type { CommitOutput } from '../consensus/context.js'
-import { CommitCore } from '../consensus/core.js'
+import type { ConsensusOutput } from '../consensus/context.js'
+import { ConsensusCore } from '../consensus/core.js'
 import type { ReplicaStorage } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
@@ -19,7 +19,13 @@ import { type Fingerprint, type LogPoint, NO_FINGERPRINT, sameFingerprint } from
 import { majorityOf } from '../consensus/voters.js'
 import { type ReplicaObstacle, toObstacle } from '../machine/blocking-reason.js'
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
-import type { GivenSnapshot, ReplicaOutput, ReplicaState, ReplicatedCore, StateMachine } from '../machine/types.js'
+import type {
+  GivenSnapshot,
+  ReplicaOutput,
+  ReplicaState,
+  ReplicationAlgorithm,
+  StateMachine,
+} from '../machine/types.js'
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
@@ -31,7 +37,7 @@ export type StateDirectory = ReplicaStorage &
     takeFound(): Pick<FoundFiles, 'saved'> | undefined
   }
 
-export interface CommittedCoreOptions<Result> {
+export interface MajorityReplicaOptions<Result> {
   readonly self: Member
   /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
   readonly incarnation: number
@@ -69,11 +75,11 @@ interface Submission<Result> extends CommandCallbacks<Result> {
   readonly placed: (() => void) | undefined
 }
 
-export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutput {
-  readonly #options: CommittedCoreOptions<Result>
+export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, ConsensusOutput {
+  readonly #options: MajorityReplicaOptions<Result>
   readonly #self: ReplicaId
   readonly #alone: readonly Member[]
-  readonly #core: CommitCore
+  readonly #core: ConsensusCore
   #group: ConfirmedDelivery
   readonly #voters: VoterChanges
   readonly #configuredVoters: ConfiguredVoters
@@ -94,13 +100,13 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
   #toldMembers: readonly Member[] = []
   #toldWaits = false
 
-  constructor(options: CommittedCoreOptions<Result>) {
+  constructor(options: MajorityReplicaOptions<Result>) {
     const { self, incarnation, quorum, chunkBytes, directory, inherited } = options
     const lists = (): NodeLists => this.#lists
     this.#options = options
     this.#self = { ...self, incarnation }
     this.#alone = [self]
-    this.#core = new CommitCore({
+    this.#core = new ConsensusCore({
       self: this.#self,
       get configured() {
         return lists().nodes
@@ -163,7 +169,7 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
     return this.#machine.index
   }
 
-  get awaitsAnswers(): boolean {
+  get awaitsReplies(): boolean {
     return !this.#isClosed && (!this.#core.follows || this.#core.awaitsDisks)
   }
 
@@ -228,7 +234,7 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
   }
 
   /** The quorum has been missing for as long as commands wait for it. */
-  quorumOverdue(): void {
+  quorumTimedOut(): void {
     if (this.#isClosed || this.#state === 'active' || this.#isGettingState) return
     this.#isWithoutQuorum = true
     for (const { first, last, reject } of [...this.#submissions.values()]) {
@@ -345,7 +351,7 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
    * Some time has passed, and this replica does not follow the others. `replicas`: the members of the group that are
    * replicas, if that is known. Returns those whose answer is missing.
    */
-  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+  repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#isClosed) return []
     const strangers = this.#everyone.filter(
       member => !includesMember(replicas, member) && !sameMember(member, this.#self),
@@ -353,15 +359,15 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
     for (const member of strangers) if (!includesMember(this.#strangers, member)) this.#options.output.ignored?.(member)
     this.#strangers = strangers
     this.#group.ignore(strangers)
-    this.#core.answersOverdue()
+    this.#core.repliesTimedOut()
     this.#review()
     const { obstacle } = this.#core
     return obstacle?.kind === 'answers' ? this.members.filter(({ nodeId }) => obstacle.nodes.includes(nodeId)) : []
   }
 
-  confirmationsOverdue(): void {
+  confirmationsTimedOut(): void {
     if (this.#isClosed) return
-    this.#group.confirmationsOverdue()
+    this.#group.confirmationsTimedOut()
     this.#review()
   }
 
@@ -440,10 +446,10 @@ export class CommittedCore<Result> implements ReplicatedCore<Result>, CommitOutp
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
     if (state === 'joining') return
-    if (state !== this.#state || this.members !== this.#toldMembers || this.awaitsAnswers !== this.#toldWaits) {
+    if (state !== this.#state || this.members !== this.#toldMembers || this.awaitsReplies !== this.#toldWaits) {
       this.#state = state
       this.#toldMembers = this.members
-      this.#toldWaits = this.awaitsAnswers
+      this.#toldWaits = this.awaitsReplies
       output.changed()
     }
     output.wake()

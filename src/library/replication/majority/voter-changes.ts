@@ -5,7 +5,7 @@
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { ClusterError, ResultUnknownError } from '../../core/errors.js'
 import { nodesInWords } from '../../core/members.js'
-import type { CommitCore } from '../consensus/core.js'
+import type { ConsensusCore } from '../consensus/core.js'
 import { compareTerms, type Term } from '../consensus/term.js'
 
 interface VoterWish {
@@ -16,13 +16,13 @@ interface VoterWish {
 }
 
 export class VoterChanges {
-  readonly #core: CommitCore
+  readonly #core: ConsensusCore
   /** The first one is under way. */
   #wishes: VoterWish[] = []
   /** When the first one was last proposed: the term, and the place of the list that it was to replace. */
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
-  constructor(core: CommitCore) {
+  constructor(core: ConsensusCore) {
     this.#core = core
   }
 

@@ -17,7 +17,7 @@ export function sameState(a: StatusMessage, b: StatusMessage): boolean {
 }
 
 /** The status whose state prevails, or undefined when nobody has a state. Without a `quorum` (0) terms do not count. */
-export function prevailingStatus(statuses: readonly StatusMessage[], quorum: number): StatusMessage | undefined {
+export function winningStatus(statuses: readonly StatusMessage[], quorum: number): StatusMessage | undefined {
   const candidates: Candidate[] = []
   // In the order of members: among equals the one with the lowest member comes first and stays.
   for (const status of statuses) {

@@ -10,7 +10,7 @@ const MAGIC = 0x4d52
 const VERSION = 1
 const PREFIX_BYTES = 8
 
-export const ReplicaMessage = {
+export const OptimisticMessage = {
   COMMAND: 1,
   COLLECT: 2,
   STATUS: 3,
@@ -23,7 +23,7 @@ export const ReplicaMessage = {
 
 /** A command of the program: number of the submission at its origin, and the bytes. */
 export interface CommandMessage {
-  readonly type: typeof ReplicaMessage.COMMAND
+  readonly type: typeof OptimisticMessage.COMMAND
   readonly incarnation: number
   readonly seq: number
   readonly data: Uint8Array
@@ -31,14 +31,14 @@ export interface CommandMessage {
 
 /** Numbered as commands are, and changes nothing. When it comes back, the sender has everything that was before it. */
 export interface SynchronisationMessage {
-  readonly type: typeof ReplicaMessage.SYNC
+  readonly type: typeof OptimisticMessage.SYNC
   readonly incarnation: number
   readonly seq: number
 }
 
 /** Everybody tell your state, as of here; the sender sees these members. */
 export interface CollectMessage {
-  readonly type: typeof ReplicaMessage.COLLECT
+  readonly type: typeof OptimisticMessage.COLLECT
   readonly incarnation: number
   readonly counter: number
   readonly members: readonly Member[]
@@ -48,7 +48,7 @@ export interface CollectMessage {
  * As a collect message, where some members of the group are no replicas and will not answer. `members` are all members.
  */
 export interface CollectExceptMessage {
-  readonly type: typeof ReplicaMessage.COLLECT_EXCEPT
+  readonly type: typeof OptimisticMessage.COLLECT_EXCEPT
   readonly incarnation: number
   readonly counter: number
   readonly members: readonly Member[]
@@ -57,7 +57,7 @@ export interface CollectExceptMessage {
 
 /** The sender's state, in answer to a collect message. */
 export interface StatusMessage {
-  readonly type: typeof ReplicaMessage.STATUS
+  readonly type: typeof OptimisticMessage.STATUS
   readonly incarnation: number
   readonly round: RoundId
   /** False: it has no state, and nothing of what follows means anything but the term. */
@@ -76,13 +76,13 @@ export interface RoundId {
 
 /** The sender's state as of here is what follows in chunks. */
 export interface MarkerMessage {
-  readonly type: typeof ReplicaMessage.MARKER
+  readonly type: typeof OptimisticMessage.MARKER
   readonly incarnation: number
   readonly counter: number
 }
 
 export interface ChunkMessage {
-  readonly type: typeof ReplicaMessage.CHUNK
+  readonly type: typeof OptimisticMessage.CHUNK
   readonly incarnation: number
   readonly counter: number
   readonly offset: number
@@ -92,11 +92,11 @@ export interface ChunkMessage {
 
 /** The sender's state follows the order from here on. */
 export interface ReadyMessage {
-  readonly type: typeof ReplicaMessage.READY
+  readonly type: typeof OptimisticMessage.READY
   readonly incarnation: number
 }
 
-export type AnyReplicaMessage =
+export type AnyOptimisticMessage =
   | CommandMessage
   | CollectMessage
   | CollectExceptMessage
@@ -124,17 +124,17 @@ function begin(type: number, incarnation: number, bytes: number): [Uint8Array, D
   return [message, view]
 }
 
-export function encodeReplicaMessage(message: AnyReplicaMessage): Uint8Array {
+export function encodeOptimisticMessage(message: AnyOptimisticMessage): Uint8Array {
   switch (message.type) {
-    case ReplicaMessage.COMMAND: {
+    case OptimisticMessage.COMMAND: {
       const [bytes, view] = begin(message.type, message.incarnation, COMMAND_HEADER_BYTES + message.data.length)
       view.setFloat64(8, message.seq, true)
       bytes.set(message.data, COMMAND_HEADER_BYTES)
       return bytes
     }
-    case ReplicaMessage.COLLECT:
-    case ReplicaMessage.COLLECT_EXCEPT: {
-      const strangers = message.type === ReplicaMessage.COLLECT ? [] : message.strangers
+    case OptimisticMessage.COLLECT:
+    case OptimisticMessage.COLLECT_EXCEPT: {
+      const strangers = message.type === OptimisticMessage.COLLECT ? [] : message.strangers
       const listed = [...message.members, ...strangers]
       const length = COLLECT_HEADER_BYTES + listed.length * MEMBER_BYTES
       const [bytes, view] = begin(message.type, message.incarnation, length)
@@ -146,7 +146,7 @@ export function encodeReplicaMessage(message: AnyReplicaMessage): Uint8Array {
       })
       return bytes
     }
-    case ReplicaMessage.STATUS: {
+    case OptimisticMessage.STATUS: {
       const [bytes, view] = begin(message.type, message.incarnation, STATUS_BYTES)
       view.setUint32(8, message.round.nodeId, true)
       view.setUint32(12, message.round.pid, true)
@@ -159,12 +159,12 @@ export function encodeReplicaMessage(message: AnyReplicaMessage): Uint8Array {
       view.setUint32(48, message.hash[1], true)
       return bytes
     }
-    case ReplicaMessage.MARKER: {
+    case OptimisticMessage.MARKER: {
       const [bytes, view] = begin(message.type, message.incarnation, MARKER_BYTES)
       view.setUint32(8, message.counter, true)
       return bytes
     }
-    case ReplicaMessage.CHUNK: {
+    case OptimisticMessage.CHUNK: {
       const [bytes, view] = begin(message.type, message.incarnation, CHUNK_HEADER_BYTES + message.data.length)
       view.setUint32(8, message.counter, true)
       view.setFloat64(12, message.offset, true)
@@ -172,29 +172,29 @@ export function encodeReplicaMessage(message: AnyReplicaMessage): Uint8Array {
       bytes.set(message.data, CHUNK_HEADER_BYTES)
       return bytes
     }
-    case ReplicaMessage.SYNC: {
+    case OptimisticMessage.SYNC: {
       const [bytes, view] = begin(message.type, message.incarnation, SYNC_BYTES)
       view.setFloat64(8, message.seq, true)
       return bytes
     }
-    case ReplicaMessage.READY:
+    case OptimisticMessage.READY:
       return begin(message.type, message.incarnation, PREFIX_BYTES)[0]
   }
 }
 
 /** The message, with views of `bytes` where it has data. */
-export function decodeReplicaMessage(bytes: Uint8Array): AnyReplicaMessage | undefined {
+export function decodeOptimisticMessage(bytes: Uint8Array): AnyOptimisticMessage | undefined {
   if (bytes.length < PREFIX_BYTES) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   if (view.getUint16(0, true) !== MAGIC || view.getUint8(2) !== VERSION) return undefined
   const incarnation = view.getUint32(4, true)
   const type = view.getUint8(3)
   switch (type) {
-    case ReplicaMessage.COMMAND:
+    case OptimisticMessage.COMMAND:
       if (bytes.length < COMMAND_HEADER_BYTES) return undefined
       return { type, incarnation, seq: view.getFloat64(8, true), data: bytes.subarray(COMMAND_HEADER_BYTES) }
-    case ReplicaMessage.COLLECT:
-    case ReplicaMessage.COLLECT_EXCEPT: {
+    case OptimisticMessage.COLLECT:
+    case OptimisticMessage.COLLECT_EXCEPT: {
       if (bytes.length < COLLECT_HEADER_BYTES || bytes.length % MEMBER_BYTES !== 0) return undefined
       const counter = view.getUint32(8, true)
       const count = view.getUint32(12, true)
@@ -202,13 +202,13 @@ export function decodeReplicaMessage(bytes: Uint8Array): AnyReplicaMessage | und
       for (let at = COLLECT_HEADER_BYTES; at < bytes.length; at += MEMBER_BYTES) {
         listed.push({ nodeId: view.getUint32(at, true), pid: view.getUint32(at + 4, true) })
       }
-      if (type === ReplicaMessage.COLLECT) {
+      if (type === OptimisticMessage.COLLECT) {
         return listed.length === count ? { type, incarnation, counter, members: listed } : undefined
       }
       if (listed.length < count) return undefined
       return { type, incarnation, counter, members: listed.slice(0, count), strangers: listed.slice(count) }
     }
-    case ReplicaMessage.STATUS:
+    case OptimisticMessage.STATUS:
       if (bytes.length !== STATUS_BYTES) return undefined
       return {
         type,
@@ -224,10 +224,10 @@ export function decodeReplicaMessage(bytes: Uint8Array): AnyReplicaMessage | und
         count: view.getFloat64(36, true),
         hash: [view.getUint32(44, true), view.getUint32(48, true)],
       }
-    case ReplicaMessage.MARKER:
+    case OptimisticMessage.MARKER:
       if (bytes.length !== MARKER_BYTES) return undefined
       return { type, incarnation, counter: view.getUint32(8, true) }
-    case ReplicaMessage.CHUNK:
+    case OptimisticMessage.CHUNK:
       if (bytes.length < CHUNK_HEADER_BYTES) return undefined
       return {
         type,
@@ -237,10 +237,10 @@ export function decodeReplicaMessage(bytes: Uint8Array): AnyReplicaMessage | und
         total: view.getFloat64(20, true),
         data: bytes.subarray(CHUNK_HEADER_BYTES),
       }
-    case ReplicaMessage.SYNC:
+    case OptimisticMessage.SYNC:
       if (bytes.length !== SYNC_BYTES) return undefined
       return { type, incarnation, seq: view.getFloat64(8, true) }
-    case ReplicaMessage.READY:
+    case OptimisticMessage.READY:
       if (bytes.length !== PREFIX_BYTES) return undefined
       return { type, incarnation }
     default:

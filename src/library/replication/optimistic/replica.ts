@@ -28,26 +28,26 @@ import type {
   GivenSnapshot,
   ReplicaOutput,
   ReplicaState,
-  ReplicatedCore,
+  ReplicationAlgorithm,
   StateMachine,
 } from '../machine/types.js'
-import { prevailingStatus, sameState } from './election.js'
+import { sameState, winningStatus } from './election.js'
 import {
   type ChunkMessage,
   type CollectExceptMessage,
   type CollectMessage,
   type CommandMessage,
-  decodeReplicaMessage,
-  encodeReplicaMessage,
+  decodeOptimisticMessage,
+  encodeOptimisticMessage,
   type MarkerMessage,
-  ReplicaMessage,
+  OptimisticMessage,
   type RoundId,
   type StatusMessage,
   type SynchronisationMessage,
 } from './messages.js'
 import { type Submission, Submissions } from './submissions.js'
 
-export interface ReplicaCoreOptions<Result> {
+export interface OptimisticReplicaOptions<Result> {
   readonly self: Member
   /** Differs between any two replicas that ever have the same node id and pid: a random u32. */
   readonly incarnation: number
@@ -81,8 +81,8 @@ function nodeCount(members: Iterable<Member>): number {
   return nodes.size
 }
 
-export class ReplicaCore<Result> implements ReplicatedCore<Result> {
-  readonly #options: ReplicaCoreOptions<Result>
+export class OptimisticReplica<Result> implements ReplicationAlgorithm<Result> {
+  readonly #options: OptimisticReplicaOptions<Result>
   readonly #self: Member
   #phase: 'joining' | 'electing' | 'settled' | 'closed' = 'joining'
 
@@ -134,7 +134,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
   #chunkNext = false
   readonly #submissions = new Submissions<Result>()
 
-  constructor(options: ReplicaCoreOptions<Result>) {
+  constructor(options: OptimisticReplicaOptions<Result>) {
     this.#options = options
     this.#self = options.self
   }
@@ -150,7 +150,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     return this.#quorate ? 'active' : 'readonly'
   }
 
-  get awaitsAnswers(): boolean {
+  get awaitsReplies(): boolean {
     return this.#phase === 'electing'
   }
 
@@ -211,8 +211,8 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     this.#chunkNext = true
     const { incarnation } = this.#options
     const { seq, data } = command
-    if (data === undefined) return encodeReplicaMessage({ type: ReplicaMessage.SYNC, incarnation, seq })
-    return encodeReplicaMessage({ type: ReplicaMessage.COMMAND, incarnation, seq, data })
+    if (data === undefined) return encodeOptimisticMessage({ type: OptimisticMessage.SYNC, incarnation, seq })
+    return encodeOptimisticMessage({ type: OptimisticMessage.COMMAND, incarnation, seq, data })
   }
 
   /** The membership is over: nothing that waits will be applied by this replica's doing. */
@@ -294,7 +294,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
    * The answers are late. Asks again without the members that are no replicas. `replicas`: the members that are, if
    * that is known; any other may hold the state otherwise. Returns all members whose answer is missing.
    */
-  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+  repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#phase !== 'electing' || this.#calls.isBusy) return []
     const missing = this.#members.filter(member => !sameMember(member, this.#self) && !this.#spoken.has(keyOf(member)))
     const silent = missing.filter(member => this.#silent.has(keyOf(member)) || !includesMember(replicas, member))
@@ -323,32 +323,32 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     }
     if (this.#phase === 'joining') return
     if (!includesMember(this.#everyone, from)) return
-    const message = decodeReplicaMessage(bytes)
+    const message = decodeOptimisticMessage(bytes)
     if (message === undefined) return
     this.#hear(from)
     switch (message.type) {
-      case ReplicaMessage.COMMAND:
+      case OptimisticMessage.COMMAND:
         this.#command(from, message)
         break
-      case ReplicaMessage.SYNC:
+      case OptimisticMessage.SYNC:
         this.#synced(from, message)
         break
-      case ReplicaMessage.COLLECT:
+      case OptimisticMessage.COLLECT:
         this.#collect(from, message)
         break
-      case ReplicaMessage.COLLECT_EXCEPT:
+      case OptimisticMessage.COLLECT_EXCEPT:
         this.#collectExcept(from, message)
         break
-      case ReplicaMessage.STATUS:
+      case OptimisticMessage.STATUS:
         this.#status(from, message)
         break
-      case ReplicaMessage.MARKER:
+      case OptimisticMessage.MARKER:
         this.#marker(from, message)
         break
-      case ReplicaMessage.CHUNK:
+      case OptimisticMessage.CHUNK:
         this.#chunk(from, message)
         break
-      case ReplicaMessage.READY:
+      case OptimisticMessage.READY:
         this.#ready(from)
     }
     this.#review()
@@ -374,8 +374,8 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     const { incarnation } = this.#options
     const counter = ++this.#counter
     const members = this.#everyone
-    if (strangers.length === 0) this.#send({ type: ReplicaMessage.COLLECT, incarnation, counter, members })
-    else this.#send({ type: ReplicaMessage.COLLECT_EXCEPT, incarnation, counter, members, strangers })
+    if (strangers.length === 0) this.#send({ type: OptimisticMessage.COLLECT, incarnation, counter, members })
+    else this.#send({ type: OptimisticMessage.COLLECT_EXCEPT, incarnation, counter, members, strangers })
   }
 
   /** A member that was taken for a stranger is a replica when it speaks like one. */
@@ -397,7 +397,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     this.#strangers = strangers
     this.#members = without(this.#everyone, strangers)
     this.#side = without(this.#side, strangers)
-    this.#collect(from, { type: ReplicaMessage.COLLECT, incarnation, counter, members: this.#members })
+    this.#collect(from, { type: OptimisticMessage.COLLECT, incarnation, counter, members: this.#members })
   }
 
   #collect(from: Member, message: CollectMessage): void {
@@ -411,7 +411,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     const id: RoundId = { nodeId: from.nodeId, pid: from.pid, incarnation, counter }
     this.#round = { id, statuses: new Map(), heard: new Set() }
     this.#send({
-      type: ReplicaMessage.STATUS,
+      type: OptimisticMessage.STATUS,
       incarnation: this.#options.incarnation,
       round: id,
       held: this.#held,
@@ -437,7 +437,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     for (const status of round.statuses.values()) term = Math.max(term, status.term)
     this.#term = term
     const statuses = this.#members.map(member => round.statuses.get(keyOf(member))!)
-    const winner = prevailingStatus(statuses, this.#options.quorum)
+    const winner = winningStatus(statuses, this.#options.quorum)
     if (winner !== undefined) {
       for (const [i, member] of this.#members.entries()) {
         if (sameState(statuses[i]!, winner)) this.#established.set(keyOf(member), member)
@@ -490,7 +490,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     if (this.#donor === undefined || !sameMember(this.#donor, this.#self)) return
     if (this.#established.size === this.#members.length) return
     const { incarnation } = this.#options
-    this.#send({ type: ReplicaMessage.MARKER, incarnation, counter: ++this.#counter })
+    this.#send({ type: OptimisticMessage.MARKER, incarnation, counter: ++this.#counter })
   }
 
   #marker(from: Member, message: MarkerMessage): void {
@@ -518,7 +518,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     const { incarnation, chunkBytes = DEFAULT_CHUNK_BYTES } = this.#options
     const chunk = outgoing.take(chunkBytes)
     if (outgoing.isSent) this.#outgoing = undefined
-    return encodeReplicaMessage({ type: ReplicaMessage.CHUNK, incarnation, counter: outgoing.counter, ...chunk })
+    return encodeOptimisticMessage({ type: OptimisticMessage.CHUNK, incarnation, counter: outgoing.counter, ...chunk })
   }
 
   #chunk(from: Member, message: ChunkMessage): void {
@@ -560,7 +560,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
         return
       }
     }
-    this.#send({ type: ReplicaMessage.READY, incarnation: this.#options.incarnation })
+    this.#send({ type: OptimisticMessage.READY, incarnation: this.#options.incarnation })
   }
 
   #ready(from: Member): void {
@@ -696,7 +696,7 @@ export class ReplicaCore<Result> implements ReplicatedCore<Result> {
     output.wake()
   }
 
-  #send(message: Parameters<typeof encodeReplicaMessage>[0]): void {
-    this.#control.push(encodeReplicaMessage(message))
+  #send(message: Parameters<typeof encodeOptimisticMessage>[0]): void {
+    this.#control.push(encodeOptimisticMessage(message))
   }
 }

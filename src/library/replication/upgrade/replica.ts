@@ -21,10 +21,10 @@ import { GroupMessage } from '../consensus/messages.js'
 import { addToFingerprint, type Fingerprint } from '../consensus/term.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
-import type { ReplicaState, ReplicatedCore } from '../machine/types.js'
-import { CommittedCore, type CommittedCoreOptions, type InheritedState } from '../majority/replica.js'
-import { encodeReplicaMessage, ReplicaMessage } from '../optimistic/messages.js'
-import { ReplicaCore } from '../optimistic/replica.js'
+import type { ReplicaState, ReplicationAlgorithm } from '../machine/types.js'
+import { type InheritedState, MajorityReplica, type MajorityReplicaOptions } from '../majority/replica.js'
+import { encodeOptimisticMessage, OptimisticMessage } from '../optimistic/messages.js'
+import { OptimisticReplica } from '../optimistic/replica.js'
 import {
   decodeHandOver,
   encodeUpgradeMessage,
@@ -40,14 +40,14 @@ import { ReplicaVersions } from './versions.js'
  * may be busy, and have the only copy of the state.
  */
 const QUESTIONS_MAX = 20
-/** Questions have numbers that those of `ReplicaCore` do not reach. */
+/** Questions have numbers that those of `OptimisticReplica` do not reach. */
 const FIRST_QUESTION = 0x8000_0000
 /** Some configured nodes may never have a replica. After so many seconds without one, the others change. */
 const PATIENCE = 60
 /** Tells states that older replicas began from all others. */
 const OLD_STATE: Fingerprint = [1, 1]
 
-export interface UpgradingCoreOptions<Result> extends CommittedCoreOptions<Result> {
+export interface UpgradingReplicaOptions<Result> extends MajorityReplicaOptions<Result> {
   /** Nodes that must hold the state for commands to be applied as older replicas do. */
   readonly oldQuorum: number
 }
@@ -57,9 +57,9 @@ interface RingId {
   readonly seq: number
 }
 
-export class UpgradingCore<Result> implements ReplicatedCore<Result> {
-  readonly #options: UpgradingCoreOptions<Result>
-  #core: CommittedCore<Result> | ReplicaCore<Result>
+export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
+  readonly #options: UpgradingReplicaOptions<Result>
+  #core: MajorityReplica<Result> | OptimisticReplica<Result>
   readonly #versions = new ReplicaVersions()
   /** The group has agreed delivery only. */
   #confirmsByMessage = false
@@ -91,7 +91,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   #isOrdered = false
   readonly #reported = new Set<string>()
 
-  constructor(options: UpgradingCoreOptions<Result>) {
+  constructor(options: UpgradingReplicaOptions<Result>) {
     this.#options = options
     const core = this.#createCommitted()
     this.#core = core
@@ -99,17 +99,17 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     if (!core.isBlank) this.#isUndecided = false
   }
 
-  #createCommitted(inherited?: InheritedState): CommittedCore<Result> {
+  #createCommitted(inherited?: InheritedState): MajorityReplica<Result> {
     const output = {
       ...this.#options.output,
       // Which members are replicas is found out here.
       ignored: () => {},
       changed: () => {
-        if (!this.#core.awaitsAnswers) this.#isOrdered = false
+        if (!this.#core.awaitsReplies) this.#isOrdered = false
         this.#options.output.changed()
       },
     }
-    const core = new CommittedCore({ ...this.#options, output, ...(inherited === undefined ? {} : { inherited }) })
+    const core = new MajorityReplica({ ...this.#options, output, ...(inherited === undefined ? {} : { inherited }) })
     if (this.#confirmsByMessage) core.confirmByMessage()
     return core
   }
@@ -117,12 +117,12 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   /** Before anything else: the group has agreed delivery only. */
   confirmByMessage(): void {
     this.#confirmsByMessage = true
-    if (this.#core instanceof CommittedCore) this.#core.confirmByMessage()
+    if (this.#core instanceof MajorityReplica) this.#core.confirmByMessage()
   }
 
   /** Undefined when commands are committed. */
-  get #old(): ReplicaCore<Result> | undefined {
-    return this.#core instanceof ReplicaCore ? this.#core : undefined
+  get #old(): OptimisticReplica<Result> | undefined {
+    return this.#core instanceof OptimisticReplica ? this.#core : undefined
   }
 
   get state(): ReplicaState {
@@ -146,15 +146,15 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   get obstacle(): ReplicaObstacle | undefined {
-    return this.#core instanceof CommittedCore ? this.#core.obstacle : undefined
+    return this.#core instanceof MajorityReplica ? this.#core.obstacle : undefined
   }
 
   get voters(): readonly number[] {
-    return this.#core instanceof CommittedCore ? this.#core.voters : []
+    return this.#core instanceof MajorityReplica ? this.#core.voters : []
   }
 
-  get awaitsAnswers(): boolean {
-    if (this.#core.awaitsAnswers) return true
+  get awaitsReplies(): boolean {
+    if (this.#core.awaitsReplies) return true
     if (this.#old !== undefined) return !this.#hasProposed && this.#canHandOver
     return this.#core.state !== 'closed' && this.#questions <= QUESTIONS_MAX && this.#silent.length > 0
   }
@@ -168,7 +168,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     placed?: () => void,
   ): void {
     const early = this.#waiting
-    const core: ReplicatedCore<Result> = this.#core
+    const core: ReplicationAlgorithm<Result> = this.#core
     if (early === undefined) core.submit(data, resolve, reject, placed)
     else early.push(() => this.submit(data, resolve, reject, placed))
   }
@@ -182,7 +182,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
     const early = this.#waiting
     if (early !== undefined) early.push(() => this.setVoter(nodeId, isVoter, resolve, reject))
-    else if (this.#core instanceof CommittedCore) this.#core.setVoter(nodeId, isVoter, resolve, reject)
+    else if (this.#core instanceof MajorityReplica) this.#core.setVoter(nodeId, isVoter, resolve, reject)
     else reject(callError(CsError.TRY_AGAIN, 'a change of the voters', 'older replicas have none'))
   }
 
@@ -198,25 +198,25 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** Older replicas do not wait for a quorum. */
-  get quorumOverdue(): (() => void) | undefined {
+  get quorumTimedOut(): (() => void) | undefined {
     const core = this.#core
-    if (!(core instanceof CommittedCore)) return undefined
+    if (!(core instanceof MajorityReplica)) return undefined
     return () => {
       this.#callEarly()
-      core.quorumOverdue()
+      core.quorumTimedOut()
     }
   }
 
-  confirmationsOverdue(): void {
+  confirmationsTimedOut(): void {
     // The others would begin without the members that are silent.
     if (this.#isUndecided && this.#isAsking) return
-    if (this.#core instanceof CommittedCore) this.#core.confirmationsOverdue()
+    if (this.#core instanceof MajorityReplica) this.#core.confirmationsTimedOut()
   }
 
   /** When all replicas can change, it means that they do not wait for missing nodes any longer. */
   begin(): boolean {
     const core = this.#core
-    if (core instanceof CommittedCore) return core.begin()
+    if (core instanceof MajorityReplica) return core.begin()
     const canAll = core.members.every(member => this.#versions.isNew(member))
     if (core.state === 'closed' || this.#uncertain !== undefined || !canAll) return false
     this.#propose(true)
@@ -228,7 +228,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   get placed(): (() => void) | undefined {
-    return this.#core instanceof CommittedCore ? this.#core.placed : undefined
+    return this.#core instanceof MajorityReplica ? this.#core.placed : undefined
   }
 
   close(error: Error): void {
@@ -253,7 +253,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     this.#hasProposed = false
     // Before the answers of older kind: those that come have to know who can change.
     if (this.#old !== undefined && joined.length > 0) this.#introduce()
-    if (this.#core instanceof CommittedCore) this.#tellMembers(this.#core, left, joined)
+    if (this.#core instanceof MajorityReplica) this.#tellMembers(this.#core, left, joined)
     else this.#core.membershipChanged(everyone, left, joined)
     this.#review()
   }
@@ -268,7 +268,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     this.#uncertain = undefined
     this.#hasProposed = false
     this.#isOrdered = false
-    if (this.#core instanceof CommittedCore) this.#core.ringChanged(ring, nodes)
+    if (this.#core instanceof MajorityReplica) this.#core.ringChanged(ring, nodes)
     else {
       this.#core.inOrder(() => {
         this.#placeRing = ring
@@ -285,7 +285,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
       return
     }
     this.#uncertain = isTorn ? { nodes: this.#uncertain?.nodes ?? nodes, isTorn } : { nodes, isTorn }
-    if (this.#core instanceof CommittedCore) this.#core.uncertain(nodes, isTorn)
+    if (this.#core instanceof MajorityReplica) this.#core.uncertain(nodes, isTorn)
   }
 
   messageDelivered(from: Member, bytes: Uint8Array): void {
@@ -306,12 +306,12 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     const old = this.#old
     if (old !== undefined) {
       old.messageDelivered(from, bytes)
-      if (bytes[3] !== ReplicaMessage.COMMAND) this.#review()
+      if (bytes[3] !== OptimisticMessage.COMMAND) this.#review()
       return
     }
     const isNews = this.#versions.hearOld(from, bytes)
     if (this.#isUndecided) this.#decide()
-    else if (isNews && this.#core instanceof CommittedCore) {
+    else if (isNews && this.#core instanceof MajorityReplica) {
       this.#tellMembers(this.#core)
       this.#reportOnce(from, 'outdated', true)
     }
@@ -325,7 +325,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
       this.#versions.hearNew(from, showsLog(bytes))
     }
     const core = this.#core
-    if (core instanceof CommittedCore) {
+    if (core instanceof MajorityReplica) {
       if (!isOfUpgrade) {
         core.messageDelivered(from, bytes)
         if (this.#isUndecided) this.#settle(core)
@@ -344,22 +344,22 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** `replicas`: the members that are in the group of replicas, which older ones do not join. */
-  answersOverdue(replicas: readonly Member[] = this.#everyone): readonly Member[] {
+  repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     const core = this.#core
     this.#seconds++
-    if (core instanceof ReplicaCore) {
+    if (core instanceof OptimisticReplica) {
       this.#review()
-      return core.answersOverdue([...replicas, ...this.#everyone.filter(member => this.#versions.isOld(member))])
+      return core.repliesTimedOut([...replicas, ...this.#everyone.filter(member => this.#versions.isOld(member))])
     }
     if (this.#isOrdered && core.begin()) this.#isOrdered = false
     const silent = this.#silent.filter(member => !includesMember(replicas, member))
-    const isPatient = this.#questions++ < QUESTIONS_MAX
-    this.#isAsking = isPatient && silent.length > 0
+    const mayWait = this.#questions++ < QUESTIONS_MAX
+    this.#isAsking = mayWait && silent.length > 0
     if (this.#isAsking) this.#ask()
     else for (const member of silent) if (!this.#versions.isOld(member)) this.#reportOnce(member, 'ignored')
     // No state begins before it is known what they are.
-    const mayHaveState = silent.filter(member => this.#isUndecided && (isPatient || this.#versions.isOld(member)))
-    return core.answersOverdue([...replicas, ...mayHaveState])
+    const mayHaveState = silent.filter(member => this.#isUndecided && (mayWait || this.#versions.isOld(member)))
+    return core.repliesTimedOut([...replicas, ...mayHaveState])
   }
 
   // Who speaks which version.
@@ -376,7 +376,9 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   #ask(): void {
     const { incarnation } = this.#options
     const counter = FIRST_QUESTION + this.#questions
-    this.#send(encodeReplicaMessage({ type: ReplicaMessage.COLLECT, incarnation, counter, members: this.#everyone }))
+    this.#send(
+      encodeOptimisticMessage({ type: OptimisticMessage.COLLECT, incarnation, counter, members: this.#everyone }),
+    )
   }
 
   #introduce(): void {
@@ -387,7 +389,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
 
   /** Once there is a log, older replicas are none. */
   #tellMembers(
-    core: CommittedCore<Result>,
+    core: MajorityReplica<Result>,
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
   ): void {
@@ -410,7 +412,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   #decide(): void {
     const { configured, output } = this.#options
     if (!this.#isUndecided || !this.#versions.shouldJoinOld(configured, this.#nodes)) return
-    const core: ReplicaCore<Result> = new ReplicaCore({
+    const core: OptimisticReplica<Result> = new OptimisticReplica({
       ...this.#options,
       quorum: this.#options.oldQuorum,
       output: {
@@ -437,7 +439,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** There is a log now, of this replica or of another one. */
-  #settle(core: CommittedCore<Result>): void {
+  #settle(core: MajorityReplica<Result>): void {
     if (core.isBlank) return
     this.#isUndecided = false
     if (this.#everyone.some(member => this.#versions.isOld(member))) this.#tellMembers(core)
@@ -480,7 +482,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
     this.#send(encodeUpgradeMessage({ type: UpgradeMessage.HAND_OVER, incarnation, isOrdered, members }))
   }
 
-  #handOver(old: ReplicaCore<Result>, from: Member, message: HandOverMessage): void {
+  #handOver(old: OptimisticReplica<Result>, from: Member, message: HandOverMessage): void {
     if (this.#isDue(old, message)) {
       this.#isOrdered = message.isOrdered && old.state !== 'active' && sameMember(from, this.#options.self)
       this.#change(old)
@@ -492,7 +494,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** All replicas come to the same answer, for it follows from the order. */
-  #isDue(old: ReplicaCore<Result>, { members, isOrdered }: HandOverMessage): boolean {
+  #isDue(old: OptimisticReplica<Result>, { members, isOrdered }: HandOverMessage): boolean {
     if (this.#uncertain?.isTorn) return false
     if (members.length !== old.members.length || !members.every(member => includesMember(old.members, member)))
       return false
@@ -500,7 +502,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** Takes the state over as the beginning of a log. */
-  #change(old: ReplicaCore<Result>): void {
+  #change(old: OptimisticReplica<Result>): void {
     const waiting = old.retire()
     const { count, hash } = old.point
     const inherited: InheritedState = {
@@ -535,7 +537,7 @@ export class UpgradingCore<Result> implements ReplicatedCore<Result> {
   }
 
   /** Acts when the machine has done everything that came before this place. */
-  #inOrder(old: ReplicaCore<Result>, action: () => void): void {
+  #inOrder(old: OptimisticReplica<Result>, action: () => void): void {
     const later: (() => void)[] = []
     this.#later = later
     old.inOrder(() => {

@@ -3,7 +3,7 @@
 
 import type { Member } from '../../core/events.js'
 import { keyOf } from '../../core/members.js'
-import { decodeReplicaMessage, ReplicaMessage } from '../optimistic/messages.js'
+import { decodeOptimisticMessage, OptimisticMessage } from '../optimistic/messages.js'
 
 interface HeardMessage {
   readonly from: Member
@@ -49,9 +49,9 @@ export class ReplicaVersions {
 
   /** True when it is the first message of an older replica. */
   hearOld(from: Member, bytes: Uint8Array): boolean {
-    const type = decodeReplicaMessage(bytes)?.type
-    const isAnswer = type === ReplicaMessage.STATUS
-    if (!isAnswer && type !== ReplicaMessage.COLLECT && type !== ReplicaMessage.COLLECT_EXCEPT) return false
+    const type = decodeOptimisticMessage(bytes)?.type
+    const isAnswer = type === OptimisticMessage.STATUS
+    if (!isAnswer && type !== OptimisticMessage.COLLECT && type !== OptimisticMessage.COLLECT_EXCEPT) return false
     this.#heard.push({ from, bytes })
     if (!isAnswer || this.#old.has(keyOf(from))) return false
     this.#old.add(keyOf(from))
@@ -70,8 +70,8 @@ export class ReplicaVersions {
     let answers = 0
     let hasOld = false
     for (const { from, bytes } of this.#heard) {
-      const message = decodeReplicaMessage(bytes)
-      if (message?.type !== ReplicaMessage.STATUS) continue
+      const message = decodeOptimisticMessage(bytes)
+      if (message?.type !== OptimisticMessage.STATUS) continue
       answers++
       if (message.held) holders.add(from.nodeId)
       if (!this.isNew(from)) hasOld = true

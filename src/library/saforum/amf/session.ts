@@ -1,7 +1,7 @@
 // One program's use of the availability management framework. In: calls of the agent. Out: callbacks that the program
 // dispatches, and its answers (spec: ais 9.5).
 
-import { ComponentLink } from '../../availability/agent/component-connection.js'
+import { ComponentConnection } from '../../availability/agent/component-connection.js'
 import type { ComponentCall, ProtectionMember } from '../../availability/agent/component-frames.js'
 import { workNameOf } from '../../availability/agent/component-work.js'
 import {
@@ -40,11 +40,11 @@ export class ManagedSession extends SaSession {
   /** Calls that the program has not answered, and how. */
   readonly #unanswered = new Map<SaInvocationT, 'answer' | 'quiescing' | 'quiesced'>()
   readonly #tracked = new Map<SaNameT, ProtectionTracking>()
-  #link: ComponentLink | undefined
+  #link: ComponentConnection | undefined
 
   static async open(callbacks: SaAmfCallbacksT): Promise<ManagedSession> {
     const session = new ManagedSession(callbacks)
-    const link = await ComponentLink.open({
+    const link = await ComponentConnection.open({
       called: (invocation, component, call) => session.#called(invocation, component, call),
       membersChanged: (work, members) => session.#membersChanged(work, members),
       lost: () => session.lose(),
@@ -60,7 +60,7 @@ export class ManagedSession extends SaSession {
   }
 
   /** Throws LIBRARY when the agent has gone. */
-  get link(): ComponentLink {
+  get link(): ComponentConnection {
     this.checkConnected()
     return this.#link!
   }

@@ -2,7 +2,7 @@
 // node measures when sections and checkpoints expire. If others took the program for gone, for example because its node
 // was cut off, it says again what it has open. Must not know: handles and error codes, except that of a missing quorum.
 
-import { OverdueWatch } from '../../coordination/backend/expiry.js'
+import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
@@ -24,7 +24,7 @@ export type CheckpointRequest = Untimed<CheckpointCommand>
 
 export class CheckpointState {
   readonly replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
-  readonly #overdue: OverdueWatch<CheckpointDeadline>
+  readonly #overdue: ExpiryWatch<CheckpointDeadline>
   /** Numbers of checkpoints by those of openings; 0 while the answer is on its way. */
   readonly #openings = new Map<number, number>()
   #lastOpening = 0
@@ -33,7 +33,7 @@ export class CheckpointState {
   readonly #waiting = new Set<() => void>()
 
   constructor(cluster: ClusterHandle) {
-    this.#overdue = new OverdueWatch(deadlines => {
+    this.#overdue = new ExpiryWatch(deadlines => {
       const numbers = deadlines.map(({ number }) => number)
       this.replica.submitIfOpen(commandOf({ kind: 'expire', deadlines: numbers })).catch(() => {})
     })

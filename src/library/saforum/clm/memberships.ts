@@ -8,7 +8,7 @@ import { ClosedError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
 import type { Group } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { type Closable, SharedUse } from '../../core/ref-counted.js'
+import { type Closable, RefCounted } from '../../core/ref-counted.js'
 import { NodeDirectory } from './node-directory.js'
 import {
   changesBetween,
@@ -164,6 +164,6 @@ export class Memberships implements Closable {
 }
 
 /** One for all who use it in this program: a process can be in a group once. */
-export function membershipsOf(cluster: ClusterHandle): SharedUse<Memberships> {
-  return cluster.context.feature('memberships', () => new SharedUse(() => Memberships.open(cluster)))
+export function membershipsOf(cluster: ClusterHandle): RefCounted<Memberships> {
+  return cluster.context.feature('memberships', () => new RefCounted(() => Memberships.open(cluster)))
 }

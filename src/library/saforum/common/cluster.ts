@@ -5,12 +5,12 @@
 
 import { existsSync } from 'node:fs'
 import { ClusterHandle } from '../../core/handle.js'
-import { SharedUse } from '../../core/ref-counted.js'
+import { RefCounted } from '../../core/ref-counted.js'
 import { connectHandle } from '../../remote/connect.js'
 import type { SaSession } from './session.js'
 
 let chosen: ClusterHandle | undefined
-const own = new SharedUse(async () => {
+const own = new RefCounted(async () => {
   const cluster = await connectHandle(ClusterHandle)
   const connection = { cluster, isOver: false, users: 0, hasState: false, close: () => cluster.close() }
   cluster.once('end', () => {

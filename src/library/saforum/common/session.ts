@@ -2,7 +2,7 @@
 // the program dispatches them, and error codes in place of exceptions. In: calls of programs. Out: codes, callbacks in
 // order. Must not know: what a service is for.
 
-import { WaitingLine } from '../../coordination/state/wait-queue.js'
+import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
@@ -129,7 +129,7 @@ export interface SaCallback {
 
 /** One initialization of a service. */
 export class SaSession {
-  readonly #callbacks = new WaitingLine<SaCallback>()
+  readonly #callbacks = new WaitQueue<SaCallback>()
   #isOver = false
   #isLost = false
   #waiting: (() => void)[] = []

@@ -3,7 +3,7 @@
 // the node has been cut off, the others have closed its channels, and they are opened again. Must not know: handles.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { OverdueWatch } from '../../coordination/backend/expiry.js'
+import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -41,7 +41,7 @@ const EXPIRED_AT_ONCE = 10_000
 
 export class EvtState {
   readonly replica: ServiceReplica<ChannelTable, EvtAnswer>
-  readonly #overdue = new OverdueWatch<ServiceEvent>(events => this.#expire(events))
+  readonly #overdue = new ExpiryWatch<ServiceEvent>(events => this.#expire(events))
   /** When the time of a retained event is over, by the clock of this host. */
   readonly #ends = new WeakMap<ServiceEvent, number>()
   readonly #users = new Map<number, EvtChannelUser>()

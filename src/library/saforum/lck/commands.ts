@@ -33,7 +33,7 @@ const LOCK = recordOf({
   /** It may wait. */
   isQueued: FLAG,
   /** It has time to wait. */
-  isPatient: FLAG,
+  mayWait: FLAG,
   /** For the holders that it waits for; 0: they are not told. */
   signal: U64,
 })

@@ -3,7 +3,7 @@
 // beside it. Out: a verdict. Changes nothing. Must not know: how commands get here.
 
 import type { Ticket } from '../../coordination/state/tickets.js'
-import type { WaitingLine } from '../../coordination/state/wait-queue.js'
+import type { WaitQueue } from '../../coordination/state/wait-queue.js'
 
 /** One initialization of the service by a program. It waits, and is waited for, as a whole. */
 export interface LckConnection {
@@ -48,8 +48,8 @@ export interface LckResource {
   /** The one of the holders that excludes others. */
   exclusive: LckLock | undefined
   /** In the order of requests. */
-  readonly waiting: WaitingLine<LckLock>
-  readonly waitingExclusive: WaitingLine<LckLock>
+  readonly waiting: WaitQueue<LckLock>
+  readonly waitingExclusive: WaitQueue<LckLock>
   /** Locks whose programs have died: only their number matters. */
   sharedOrphans: number
   exclusiveOrphans: number
@@ -62,7 +62,7 @@ export type LckVerdict = 'granted' | 'waiting' | 'duplicate' | 'orphaned' | 'dea
 export function judgeLckRequest(
   request: LckLock,
   isQueued: boolean,
-  isPatient: boolean,
+  mayWait: boolean,
   contended: ReadonlySet<LckResource>,
 ): LckVerdict {
   const { isExclusive, open } = request
@@ -76,7 +76,7 @@ export function judgeLckRequest(
   // Who waits may be many, so that is looked at only if there can be a cycle.
   if (mayBeWaitedFor(request, contended) && closesCycle(request)) return 'deadlock'
   if (!isQueued) return 'not queued'
-  return isPatient ? 'waiting' : 'busy'
+  return mayWait ? 'waiting' : 'busy'
 }
 
 /** With all that is held, by programs or by nobody. */

@@ -114,7 +114,7 @@ export class LckState {
       },
     })
     this.#claims = new Claims({
-      ask: (number, lock, isPatient) => this.#ask(number, lock, isPatient),
+      ask: (number, lock, mayWait) => this.#ask(number, lock, mayWait),
       find: number => {
         const lock = this.replica.machine.find(this.replica.self, number)
         return lock?.isGranted === false ? 'waiting' : lock
@@ -231,11 +231,11 @@ export class LckState {
     await this.#submitOpened(opened, () => this.#submit(purgeLckCommand(opened.number)))
   }
 
-  async #ask(number: number, lock: WantedLck, isPatient: boolean): Promise<boolean> {
+  async #ask(number: number, lock: WantedLck, mayWait: boolean): Promise<boolean> {
     const { opened, wish } = lock
     lock.number = number
     this.#locks.set(number, lock)
-    const command = lockLckCommand({ ...wish, number, open: opened.number, isPatient })
+    const command = lockLckCommand({ ...wish, number, open: opened.number, mayWait })
     const answer = await this.#submitOpened(opened, () => {
       // While the resource was opened again, the program may have given up. Nobody would end a request that waits.
       if (this.#locks.get(number) !== lock) throw new SaError(SA_AIS_ERR_INTERRUPT)

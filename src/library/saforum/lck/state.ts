@@ -16,7 +16,7 @@ import {
   U64,
 } from '../../codecs/codecs.js'
 import { OWNER, type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
-import { WaitingLine } from '../../coordination/state/wait-queue.js'
+import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
 import {
   conflictsWithHolders,
@@ -158,7 +158,7 @@ export class LckTable {
     if (open === undefined) return 'absent'
     const order = ++this.#order
     const lock: LckLock = { owner, number, open, isExclusive, isOrphanable, signal, isGranted: false, order }
-    const verdict = judgeLckRequest(lock, request.isQueued, request.isPatient, this.#contended)
+    const verdict = judgeLckRequest(lock, request.isQueued, request.mayWait, this.#contended)
     if (verdict !== 'granted' && verdict !== 'waiting') return verdict
     if (this.#count >= this.#limit) return 'full'
     lock.isGranted = verdict === 'granted'
@@ -217,8 +217,8 @@ export class LckTable {
       holders: new Set(),
       holding: new Map(),
       exclusive: undefined,
-      waiting: new WaitingLine(),
-      waitingExclusive: new WaitingLine(),
+      waiting: new WaitQueue(),
+      waitingExclusive: new WaitQueue(),
       sharedOrphans: 0,
       exclusiveOrphans: 0,
     }

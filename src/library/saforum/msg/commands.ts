@@ -115,7 +115,7 @@ const BODY = variantOf({
   /** `replyRoom`: undefined for a message without a reply. */
   send: recordOf({ destination: TEXT, content: CONTENT_RECORD, replyRoom: optional(U53) }),
   reply: recordOf({ senderNode: U32, slot: U32, content: CONTENT_RECORD }),
-  get: recordOf({ ...OPENED, room: U53, isPatient: FLAG }),
+  get: recordOf({ ...OPENED, room: U53, mayWait: FLAG }),
   cancel: recordOf(OPENED),
   /** The time of a request has passed. */
   expire: recordOf({ request: U53 }),

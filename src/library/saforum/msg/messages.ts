@@ -123,10 +123,10 @@ export function saMsgMessageGet(
 ): SaResult<{ message: SaMsgMessageT; sendTime: SaTimeT; senderId: SaMsgSenderIdT; size: SaSizeT }> {
   return resultWith(async () => {
     checkSa(isSaSize(bufferSize))
-    const isPatient = timeout !== 0n
-    const waitMs = isPatient ? waitMsOf(timeout) : undefined
+    const mayWait = timeout !== 0n
+    const waitMs = mayWait ? waitMsOf(timeout) : undefined
     const { session, queue, open } = OPENED_QUEUES.get(queueHandle)
-    const answer = await session.ask({ kind: 'get', queue, open, room: bufferSize, isPatient }, waitMs)
+    const answer = await session.ask({ kind: 'get', queue, open, room: bufferSize, mayWait }, waitMs)
     const { message, size } = answer
     if (message === undefined) return { rc: msgCodeOf(answer), ...(size > 0 ? { size } : {}) }
     const { slot, senderNode, sendTime } = message

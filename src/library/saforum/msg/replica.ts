@@ -2,7 +2,7 @@
 // closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch. Time is that of
 // each node's own clock, from when it has heard of the beginning: a little longer, and never shorter.
 
-import { OverdueWatch } from '../../coordination/backend/expiry.js'
+import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -34,7 +34,7 @@ export class MsgState {
   readonly #watchers = new Set<MsgWatcher>()
   /** Full queues and groups, as the watchers know them. */
   #reached = new Map<string, CapacityChange>()
-  readonly #retained = new OverdueWatch<MsgQueue>(queues => this.#expire(queues))
+  readonly #retained = new ExpiryWatch<MsgQueue>(queues => this.#expire(queues))
   #lastConnection = firstNumberOf(process.pid)
 
   /** Created by `msgStateOf`. */

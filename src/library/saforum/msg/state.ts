@@ -235,7 +235,7 @@ export class MsgTable {
       }
       case 'get': {
         if (firstMessage(queue) !== undefined) return this.#flow.take(queue, body.room)
-        if (!body.isPatient) return 'expired'
+        if (!body.mayWait) return 'expired'
         const request = { ...this.#newRequest(asking), queue: queue.id, room: body.room }
         this.#flow.add(request)
         return 'waiting'

@@ -6,7 +6,7 @@ import { constants } from 'node:os'
 import { CsError } from '../../../base/cs-errors.js'
 import { type Bytes, checkFunction, checkWhole, wrongArgument } from '../../core/arguments.js'
 import { ClusterError } from '../../core/errors.js'
-import { checkSupervisor, isSupervised, SupervisorLink } from '../../supervision/child.js'
+import { checkSupervisor, isSupervised, SupervisorConnection } from '../../supervision/child.js'
 import { storedData } from '../../supervision/messages.js'
 import { superviseAs } from '../../supervision/supervise.js'
 import type { SaAisErrorT } from '../common/ais.js'
@@ -33,7 +33,7 @@ interface Registration {
   data: Uint8Array
   callback: sam_hc_callback_t | undefined
   /** In the child, from `sam_register` on. */
-  link: SupervisorLink | undefined
+  link: SupervisorConnection | undefined
   /** In the parent, if the policy needs it. */
   cluster: Awaited<ReturnType<typeof acquireCluster>> | undefined
 }
@@ -104,7 +104,7 @@ export function sam_register(): Result<{ instance_id: number }> {
       // It must not become a supervisor itself.
       checkSupervisor()
       if (!isSupervised()) return await standBy(begun)
-      begun.link = await SupervisorLink.open()
+      begun.link = await SupervisorConnection.open()
     } catch (error) {
       begun.state = 'initialized'
       throw error

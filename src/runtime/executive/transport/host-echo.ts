@@ -8,14 +8,14 @@ import { Epoll } from '../../../base/sys/layout.js'
 import { readU32, writeU32 } from '../../../base/wire/cursor.js'
 import { parseIp } from '../../../engine/config/ip.js'
 import { scopeOf } from '../../net/host-addresses.js'
-import type { TransportHost } from './transport.js'
+import type { TransportEnvironment } from './transport.js'
 
 /** A request holds random bytes that tell it from those of other programs, then the node id. */
 const MARK_BYTES = 8
 const DATA_BYTES = MARK_BYTES + 4
 
 export class HostEcho {
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   readonly #ownNodeId: number
   readonly #addressesOf: (nodeId: number) => readonly string[]
   /** Null where this process may not open one. */
@@ -24,7 +24,7 @@ export class HostEcho {
   readonly #answeredAt = new Map<number, number>()
   #data: Uint8Array | undefined
 
-  constructor(host: TransportHost, ownNodeId: number, addressesOf: (nodeId: number) => readonly string[]) {
+  constructor(host: TransportEnvironment, ownNodeId: number, addressesOf: (nodeId: number) => readonly string[]) {
     this.#host = host
     this.#ownNodeId = ownNodeId
     this.#addressesOf = addressesOf

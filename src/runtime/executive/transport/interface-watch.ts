@@ -4,16 +4,16 @@
 import { SysError } from '../../../base/sys/errno.js'
 import { Epoll } from '../../../base/sys/layout.js'
 import { type InterfaceAddress, InterfaceMonitor } from '../../../base/sys/netlink.js'
-import type { TransportHost } from './transport.js'
+import type { TransportEnvironment } from './transport.js'
 
 export class InterfaceWatch {
   /** Something changed since `list` was called last. */
   changed = true
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   readonly #monitor = new InterfaceMonitor()
   #last: readonly InterfaceAddress[] | undefined
 
-  constructor(host: TransportHost) {
+  constructor(host: TransportEnvironment) {
     this.#host = host
     host.addFd(this.#monitor.fd, Epoll.IN, () => {
       this.#monitor.drain()

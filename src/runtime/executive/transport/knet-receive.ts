@@ -10,7 +10,7 @@ import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import { SourceTexts } from '../../net/source-texts.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { KnetErrors } from './knet-errors.js'
-import type { TransportHost } from './transport.js'
+import type { TransportEnvironment } from './transport.js'
 
 /** Messages taken per system call; each may hold up to 64 datagrams. */
 const BATCH_MESSAGES = 16
@@ -21,7 +21,7 @@ export interface KnetReceiverOptions {
   readonly endpoint: Pick<KnetEndpointApi, 'receive'>
   readonly errors: KnetErrors
   readonly stats: TransportStats
-  readonly host: TransportHost
+  readonly host: TransportEnvironment
   /** Death notices are not knet packets: their sender has no key. */
   readonly deathNotice: (now: number, buf: Uint8Array, off: number) => void
   /** Nothing more is to be read now. */

@@ -29,7 +29,7 @@ import { type KnetSocket, KnetSockets } from './knet-sockets.js'
 import { KnetStats } from './knet-stats.js'
 import { KnetStatus } from './knet-status.js'
 import { KnetTransmitter } from './knet-transmit.js'
-import type { ListedRefusal, MeasuredLink, RingTransport, TransportHost, TransportTuning } from './transport.js'
+import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
 /** Calls to empty a socket after a pause: more than its buffer holds, less than a flood brings. */
 const DISCARD_ROUNDS_MAX = 512
@@ -54,7 +54,7 @@ export class KnetTransport implements RingTransport {
   readonly noticeLinks: NoticeLinks = { ports: () => this.#ports, addressesOf: nodeId => this.addressesOf(nodeId) }
   readonly #echo: HostEcho
   readonly #config: KnetTransportConfig
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   readonly #paths: KnetPaths
   readonly #sockets: KnetSockets
   readonly #transmitter: KnetTransmitter
@@ -75,7 +75,7 @@ export class KnetTransport implements RingTransport {
   #local: readonly (LocalLink | undefined)[] = []
   #keys: KnetStats | undefined
 
-  constructor(config: KnetTransportConfig, host: TransportHost) {
+  constructor(config: KnetTransportConfig, host: TransportEnvironment) {
     const { nodeId, linkMode, settings, members, ports, crypto, compression, typeOfService, offload } = config
     const { log, clock } = host
     this.#config = config

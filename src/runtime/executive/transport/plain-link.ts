@@ -18,11 +18,11 @@ import { PlainErrors } from './plain-errors.js'
 import { type DatagramTaker, Receiver } from './plain-receive.js'
 import { closeRingSockets, openRingSockets, type RingSockets } from './plain-sockets.js'
 import { Transmitter } from './plain-transmit.js'
-import type { TransportHost } from './transport.js'
+import type { TransportEnvironment } from './transport.js'
 
 export interface PlainLinkOptions {
   readonly config: PlainTransportConfig
-  readonly host: TransportHost
+  readonly host: TransportEnvironment
   readonly stats: TransportStats
   /** Takes what explains why a node does not join. */
   readonly refusals: Refusals
@@ -45,7 +45,7 @@ export class PlainLink {
   readonly state: LinkState
   readonly errors: PlainErrors
   readonly #config: PlainTransportConfig
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   #sockets: RingSockets | undefined
   #failure: TransportError | undefined
 

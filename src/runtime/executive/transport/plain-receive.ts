@@ -15,7 +15,7 @@ import { ADDRESS_PLACES, type AddressBook } from '../../net/members.js'
 import type { TransportStats } from '../../net/stats.js'
 import type { PlainErrors } from './plain-errors.js'
 import type { RingSockets } from './plain-sockets.js'
-import type { TransportHost } from './transport.js'
+import type { TransportEnvironment } from './transport.js'
 
 /** Messages taken per system call; each may hold up to 64 datagrams. */
 const BATCH_MESSAGES = 16
@@ -40,7 +40,7 @@ const STRANGERS_MS = 100
 export type DatagramTaker = Pick<DrivenNode, 'receive'>
 
 export interface ReceiverOptions {
-  readonly host: TransportHost
+  readonly host: TransportEnvironment
   readonly book: AddressBook
   readonly nodeId: number
   /** Source addresses must be members' (udpu with block_unlisted_ips). */

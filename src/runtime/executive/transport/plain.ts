@@ -17,7 +17,7 @@ import { HostEcho } from './host-echo.js'
 import { InterfaceWatch } from './interface-watch.js'
 import { PlainLink } from './plain-link.js'
 import { PlainLinkStatus, type RingView } from './plain-status.js'
-import type { ListedRefusal, RingTransport, TransportHost, TransportTuning } from './transport.js'
+import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
 export class PlainTransport implements RingTransport {
   readonly stats = new TransportStats()
@@ -33,14 +33,14 @@ export class PlainTransport implements RingTransport {
   }
   readonly #echo: HostEcho
   readonly #config: PlainTransportConfig
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   readonly #interfaces: InterfaceWatch
   readonly #link: PlainLink
   readonly #refusals = new Refusals()
   #node: DrivenNode | undefined
   #ringSequence = 0
 
-  constructor(config: PlainTransportConfig, host: TransportHost) {
+  constructor(config: PlainTransportConfig, host: TransportEnvironment) {
     this.#config = config
     this.#host = host
     this.#echo = new HostEcho(host, config.nodeId, nodeId => this.addressesOf(nodeId))

@@ -23,7 +23,7 @@ import type { RingView } from './plain-status.js'
 import { RingEnvelope } from './ring-envelope.js'
 import { RingsReport } from './rings-report.js'
 import { RingsStatus } from './rings-status.js'
-import type { ListedRefusal, RingTransport, TransportHost, TransportTuning } from './transport.js'
+import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
 /** What this transport needs besides plain data. */
 export interface RingsParts {
@@ -40,7 +40,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   readonly stats = new TransportStats()
   readonly #config: RingsTransportConfig
   readonly #parts: RingsParts
-  readonly #host: TransportHost
+  readonly #host: TransportEnvironment
   readonly #interfaces: InterfaceWatch
   readonly #links: readonly PlainLink[]
   readonly #rings: RedundantRingsApi
@@ -53,7 +53,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
   #draining = false
   #discardings = 0
 
-  constructor(config: RingsTransportConfig, parts: RingsParts, host: TransportHost) {
+  constructor(config: RingsTransportConfig, parts: RingsParts, host: TransportEnvironment) {
     const { wire, rings, nodeId, redundancy } = config
     this.#config = config
     this.#parts = parts

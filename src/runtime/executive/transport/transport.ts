@@ -23,7 +23,7 @@ import type { RingView } from './plain-status.js'
 export type FdHandler = (now: number, events: number) => void
 
 /** What a transport needs of the loop. */
-export interface TransportHost {
+export interface TransportEnvironment {
   readonly log: LogSink
   /** The time that the node is told. */
   readonly clock: () => number

@@ -7,7 +7,7 @@ import { overviewOf } from '../../../../src/cli/services/overview.js'
 import type { Cluster } from '../../../../src/index.js'
 import { serviceReplica } from '../../../../src/library/services.js'
 import * as sa from '../../../../src/sa.js'
-import { SharedHosts } from '../../../support/coordination/shared-hosts.js'
+import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
 import { quiesce } from '../../../support/library/fake-cluster.js'
 
 const VERSION = { releaseCode: 'B', majorVersion: 1, minorVersion: 1 }
@@ -17,7 +17,7 @@ const TIME = '\\d{4}-\\d\\d-\\d\\dT\\d\\d:\\d\\d:\\d\\d\\.\\d{3}Z'
 
 /** A host on each of three nodes. It has begun these services. */
 async function threeHosts(t: TestContext, ...services: readonly string[]) {
-  const { cpg, shared, run } = await SharedHosts.start(t)
+  const { cpg, shared, run } = await CoordinationServers.start(t)
   const begin = async (node: number) => {
     const cluster = shared.program(node)
     for (const service of services) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { expectedSteps, loadTranscript, Replay } from '../../../support/engine/transcript.js'
 
-// Handles behave as in the C engine here: see ConnectionHost.reusableHandles.
+// Handles behave as in the C engine here: see ConnectionOwner.reusableHandles.
 function replay(name: string): void {
   const transcript = loadTranscript(name)
   const expected = expectedSteps(transcript)

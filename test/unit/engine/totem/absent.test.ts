@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createJoin, type Join } from '../../../../src/base/wire/generation.js'
-import { Absent, CIRCLE_ROUNDS, PATIENCE_ROUNDS } from '../../../../src/engine/totem/absent.js'
+import { Absent, CIRCLE_ROUNDS, READMIT_ROUNDS } from '../../../../src/engine/totem/absent.js'
 import type { Grounds } from '../../../../src/engine/totem/gather-sets.js'
 
 /** The ring is {1, 2}, formed without 3. */
 const MEMBERS = [1, 2]
 const ROUND_MS = 10
-const PATIENT_UNTIL = PATIENCE_ROUNDS * ROUND_MS
+const PATIENT_UNTIL = READMIT_ROUNDS * ROUND_MS
 
 function without3(grounds: Grounds): Absent {
   const absent = new Absent()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { FieldReader, FieldWriter } from '../../../../src/library/codecs/fields.js'
-import { keptBytes, passingBytes } from '../../../../src/library/codecs/pooled-bytes.js'
+import { keptBytes, pooledBytes } from '../../../../src/library/codecs/pooled-bytes.js'
 
 describe('fields of messages', () => {
   it('come back as they were written, whatever room there was at first', () => {
@@ -48,7 +48,7 @@ describe('what stays of passing bytes', () => {
     const [most, little] = [message.subarray(40), message.subarray(60)]
     assert.equal(keptBytes(most), most)
     assert.equal(keptBytes(little).buffer.byteLength, 40)
-    const piece = passingBytes(100)
+    const piece = pooledBytes(100)
     assert.equal(keptBytes(piece).buffer.byteLength, 100)
   })
 })

@@ -5,14 +5,18 @@ import { linkSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { connect, createServer, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { HostLink } from '../../../../src/library/coordination/backend/server-connection.js'
-import { decodeFrame, encodeFrame, type HostFrame } from '../../../../src/library/coordination/backend/server-frames.js'
+import { ServerConnection } from '../../../../src/library/coordination/backend/server-connection.js'
+import {
+  decodeFrame,
+  encodeFrame,
+  type ServerFrame,
+} from '../../../../src/library/coordination/backend/server-frames.js'
 import { type AnyServiceReplica, ServiceReplica } from '../../../../src/library/coordination/backend/service-replica.js'
 import type { Lock } from '../../../../src/library/coordination/locks/api.js'
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
-import { SharingHost } from '../../../../src/library/coordination/server.js'
+import { CoordinationServer } from '../../../../src/library/coordination/server.js'
 import { NoQuorumError, QueueFullError } from '../../../../src/library/core/errors.js'
-import { SharedHosts } from '../../../support/coordination/shared-hosts.js'
+import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
 import { SharingModel } from '../../../support/coordination/sharing-model.js'
 import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../support/library/fake-cpg.js'
@@ -20,7 +24,7 @@ import { FakeCpg } from '../../../support/library/fake-cpg.js'
 const MODELS = 4
 
 async function threeHosts(t: TestContext) {
-  const { cpg, shared, run } = await SharedHosts.start(t)
+  const { cpg, shared, run } = await CoordinationServers.start(t)
   // The first start of a service needs all nodes.
   const firsts = [1, 2, 3].map(node => shared.program(node))
   await run(Promise.all(firsts.map(async cluster => [await cluster.locks(), await cluster.map('m').entries()])))
@@ -131,7 +135,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       if (++refusals === 2) dying.close(() => next.listen())
     })
     await run(new Promise<void>(resolve => dying.listen(pathOf(4), resolve)))
-    const next = new SharingHost({ ...options[0]!, path: pathOf(4) })
+    const next = new CoordinationServer({ ...options[0]!, path: pathOf(4) })
     t.after(() => next.close())
     a.context.serverSocket = pathOf(4)
     const again = new Promise<Lock>((resolve, reject) => {
@@ -147,21 +151,21 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
   it('takes the place of one that was killed, and of nothing else', async t => {
     const { hosts, log, pathOf, run } = await threeHosts(t)
     const options = { mode: 0o600, replicaOf: async () => undefined, log: (line: string) => log.push(line) }
-    await assert.rejects(run(new SharingHost({ ...options, path: pathOf(1) }).listen()), { code: 'EADDRINUSE' })
+    await assert.rejects(run(new CoordinationServer({ ...options, path: pathOf(1) }).listen()), { code: 'EADDRINUSE' })
     // Another name of the socket stays when the host takes the first one away.
     linkSync(pathOf(1), pathOf(4))
     await run(hosts[0]!.close())
-    const next = new SharingHost({ ...options, path: pathOf(4) })
+    const next = new CoordinationServer({ ...options, path: pathOf(4) })
     await run(next.listen())
     await run(next.close())
     writeFileSync(pathOf(5), 'mine')
-    await assert.rejects(run(new SharingHost({ ...options, path: pathOf(5) }).listen()), { code: 'EADDRINUSE' })
+    await assert.rejects(run(new CoordinationServer({ ...options, path: pathOf(5) }).listen()), { code: 'EADDRINUSE' })
     assert.equal(readFileSync(pathOf(5), 'utf8'), 'mine')
   })
 
   it('leaves the socket of the next host alone when it ends', async t => {
     const { options, pathOf, run } = await threeHosts(t)
-    const [old, next] = [1, 2].map(() => new SharingHost({ ...options[0]!, path: pathOf(4) }))
+    const [old, next] = [1, 2].map(() => new CoordinationServer({ ...options[0]!, path: pathOf(4) }))
     await run(old!.listen())
     const ending = old!.close()
     await run(next!.listen())
@@ -176,12 +180,14 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(new Promise<void>(resolve => busy.listen({ path: pathOf(4), backlog: 1 }, resolve)))
     t.after(() => busy.close())
     for (let i = 0; i < 4; i++) connect(pathOf(4)).on('error', () => {})
-    await assert.rejects(run(new SharingHost({ ...options[0]!, path: pathOf(4) }).listen()), { code: 'EADDRINUSE' })
+    await assert.rejects(run(new CoordinationServer({ ...options[0]!, path: pathOf(4) }).listen()), {
+      code: 'EADDRINUSE',
+    })
   })
 
   it('says why a program cannot work with it', async t => {
     const { pathOf, program, run } = await threeHosts(t)
-    const frames: HostFrame[] = []
+    const frames: ServerFrame[] = []
     const other = createServer(socket => {
       socket.on('error', () => {})
       socket.once('data', () => {
@@ -241,20 +247,20 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
         new Promise<void>(resolve => submitted.push({ connection, commit: () => resolve() })),
     }
     const replicaOf = async () => stalled as unknown as AnyServiceReplica
-    const host = new SharingHost({ path: pathOf(4), mode: 0o600, replicaOf, log: line => assert.fail(line) })
+    const host = new CoordinationServer({ path: pathOf(4), mode: 0o600, replicaOf, log: line => assert.fail(line) })
     await host.listen()
     t.after(() => host.close())
     const link = async () => {
       const { cluster } = fakeCluster(new FakeCpg(), 1)
       const events = { welcomed: () => {}, replaced: () => {}, changed: () => {}, ended: () => {} }
-      const opened = await HostLink.open({
+      const opened = await ServerConnection.open({
         cluster,
         path: pathOf(4),
         service: 'maps',
         machine: new MapTable(() => {}),
         ...events,
       })
-      assert.ok(opened instanceof HostLink)
+      assert.ok(opened instanceof ServerConnection)
       return opened
     }
     const [greedy, other] = [await link(), await link()]
@@ -287,7 +293,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
   it('frees locks of a program that tried again at once after it was refused', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
     let isReady = false
-    const late = new SharingHost({
+    const late = new CoordinationServer({
       ...options[0]!,
       path: pathOf(4),
       replicaOf: async service => {
@@ -311,7 +317,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
 
   it('tells its programs from those of another host on its machine', async t => {
     const { options, pathOf, program, run } = await threeHosts(t)
-    const other = new SharingHost({ ...options[0]!, path: pathOf(4) })
+    const other = new CoordinationServer({ ...options[0]!, path: pathOf(4) })
     await other.listen()
     t.after(() => other.close())
     const programs = [1, 2, 3, 4].map(() => program(1))
@@ -328,7 +334,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     a.context.serverSocket = pathOf(4)
     const before = a.listenerCount('end')
     for (let i = 0; i < 3; i++) {
-      const host = new SharingHost({ ...options[0]!, path: pathOf(4) })
+      const host = new CoordinationServer({ ...options[0]!, path: pathOf(4) })
       await host.listen()
       await run(a.locks())
       await run(host.close())
@@ -368,7 +374,7 @@ describe('hosts of shared services on a ring that breaks and merges', { timeout:
   it('serve programs', async () => {
     for (let seed = 1; seed <= MODELS; seed++) {
       const cpg = new FakeCpg()
-      const shared = new SharedHosts(cpg)
+      const shared = new CoordinationServers(cpg)
       cpg.reconfigure([[1, 2, 3]])
       await shared.listen()
       const programs = [1, 1, 2, 3].map(node => shared.program(node))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
-import { type Closable, SharedUse } from '../../../../src/library/core/ref-counted.js'
+import { type Closable, RefCounted } from '../../../../src/library/core/ref-counted.js'
 
 class Thing implements Closable {
   isOver = false
@@ -17,7 +17,7 @@ class Thing implements Closable {
 describe('what parts of a program use together', () => {
   it('opens again when everything before it has closed', async () => {
     const things: Thing[] = []
-    const shared = new SharedUse(async () => {
+    const shared = new RefCounted(async () => {
       things.push(new Thing())
       return things.at(-1)!
     })

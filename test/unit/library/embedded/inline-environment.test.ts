@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
-import { inlineHost } from '../../../../src/library/embedded/inline-environment.js'
+import { inlineEnvironment } from '../../../../src/library/embedded/inline-environment.js'
 import { type CfgNode, cfgNodes, request } from '../../../support/engine/cfg-node.js'
 import { FakeCluster } from '../../../support/engine/fake-ring.js'
 
 function form() {
   const ends: string[] = []
   const cluster = new FakeCluster()
-  const host = inlineHost(
+  const host = inlineEnvironment(
     { killed: reason => ends.push(`killed: ${reason}`), leave: reason => ends.push(`leave: ${reason}`) },
     () => node!.cfg,
   )

@@ -10,7 +10,7 @@ import {
   type CpgListener,
 } from '../../../../src/engine/services/cpg/types.js'
 import type { SendAnswer } from '../../../../src/library/core/open-sends.js'
-import { ChannelClient } from '../../../../src/library/embedded/mailbox-client.js'
+import { MailboxClient } from '../../../../src/library/embedded/mailbox-client.js'
 import { LocalMembers } from '../../../../src/runtime/executive/local-members.js'
 import { EventKind } from '../../../../src/runtime/executive/mailbox.js'
 
@@ -54,7 +54,7 @@ function channel() {
       userRung = true
     },
   })
-  const client = new ChannelClient(
+  const client = new MailboxClient(
     bytes => new ArrayBuffer(bytes),
     () => {
       executiveRung = true

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { ReplicaState, ReplicatedCore } from '../../../../src/library/replication/machine/types.js'
-import { ReplicaPatience } from '../../../../src/library/replication/timeouts.js'
+import type { ReplicaState, ReplicationAlgorithm } from '../../../../src/library/replication/machine/types.js'
+import { ReplicaTimeouts } from '../../../../src/library/replication/timeouts.js'
 
 interface Shown {
   state: ReplicaState
-  awaitsAnswers: boolean
-  obstacle: ReplicatedCore<unknown>['obstacle']
+  awaitsReplies: boolean
+  obstacle: ReplicationAlgorithm<unknown>['obstacle']
 }
 
 describe('the log of a replica that waits', () => {
   it('says after five seconds why nothing is committed, once, and when it continues', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
-    const core: Shown = { state: 'active', awaitsAnswers: false, obstacle: undefined }
+    const core: Shown = { state: 'active', awaitsReplies: false, obstacle: undefined }
     const lines: string[] = []
-    const patience = new ReplicaPatience(core as unknown as ReplicatedCore<unknown>, {
+    const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
       quorumTimeoutMs: 10_000,
       replicas: () => undefined,
       report: (level, words) => lines.push(`${level}: ${words}`),
@@ -46,9 +46,9 @@ describe('a replica without a quorum', () => {
   it('lets commands wait as long as it was told, also for months', t => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     let refusals = 0
-    const core = { state: 'readonly', awaitsAnswers: false, quorumOverdue: () => refusals++ }
+    const core = { state: 'readonly', awaitsReplies: false, quorumTimedOut: () => refusals++ }
     for (const quorumTimeoutMs of [10_000, 3e9, Number.POSITIVE_INFINITY]) {
-      const patience = new ReplicaPatience(core as unknown as ReplicatedCore<unknown>, {
+      const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
         quorumTimeoutMs,
         replicas: () => undefined,
         report: () => {},

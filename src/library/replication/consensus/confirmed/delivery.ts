@@ -9,7 +9,7 @@
 //   a silent member   is left out: a new view opens without it. When it speaks again, another one opens with it.
 //   a ring ends       What waits is uncertain, and goes to the core as such.
 
-import type { CommitCore } from '../core.js'
+import type { ConsensusCore } from '../core.js'
 import { decodeGroupMessage } from '../messages.js'
 import { compareAddresses, type ReplicaAddress, type ReplicaId, sameReplica } from '../replica-id.js'
 import {
@@ -32,14 +32,14 @@ import { View } from './view.js'
 /** Room for the views of a ring between its number and the next one. */
 export const VIEWS_PER_RING = 2 ** 20
 /** A replica that may have missed the opening of a view waits so many times longer before it opens one itself. */
-const OUTSIDER_PATIENCE = 3
+const OUTSIDER_TIMEOUTS = 3
 
 type Waiting =
   | { readonly place: number; readonly from: ReplicaAddress; readonly bytes: Uint8Array }
   | { readonly place: number; readonly members: readonly ReplicaAddress[] }
 
 export class ConfirmedDelivery {
-  readonly #core: CommitCore
+  readonly #core: ConsensusCore
   readonly #self: ReplicaId
   readonly #isSafe: boolean
   readonly #roster = new Roster()
@@ -79,7 +79,7 @@ export class ConfirmedDelivery {
   #patience = 0
 
   /** `isSafe`: the group delivers safely, and calls `uncertain` and `torn`. */
-  constructor(core: CommitCore, isSafe: boolean) {
+  constructor(core: ConsensusCore, isSafe: boolean) {
     this.#core = core
     this.#self = core.options.self
     this.#isSafe = isSafe
@@ -150,7 +150,7 @@ export class ConfirmedDelivery {
   }
 
   /** Some time has passed: enough for every replica that runs to confirm what it has. */
-  confirmationsOverdue(): void {
+  confirmationsTimedOut(): void {
     if (this.#ring === undefined || this.#isEnding) return
     this.#leaveOut()
     // A C daemon may lose a message when its queue is full.
@@ -167,7 +167,7 @@ export class ConfirmedDelivery {
     const candidates = isIn ? this.#view!.participants : greeted
     const rank = candidates.findIndex(candidate => sameReplica(candidate, this.#self))
     const isSure = isIn || (this.#isInformed && this.#isVacant)
-    if (rank >= 0 && this.#patience++ > rank + (isSure ? 0 : OUTSIDER_PATIENCE)) this.#admitGreeted()
+    if (rank >= 0 && this.#patience++ > rank + (isSure ? 0 : OUTSIDER_TIMEOUTS)) this.#admitGreeted()
   }
 
   /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
@@ -401,7 +401,7 @@ export class ConfirmedDelivery {
   #leaveOut(): void {
     const view = this.#view
     if (!view?.isOwn) return
-    const late = view.takeLate(member => this.#roster.patienceWith(member))
+    const late = view.takeLate(member => this.#roster.timeoutsOf(member))
     const isWorking = !this.#isConfirming
     // Another confirmation comes back if the ring works. Otherwise nobody can confirm.
     this.#isConfirming = false

@@ -47,11 +47,11 @@ export class Roster {
    * it might never be in a view for as long as it needs to get a state.
    */
   leftOut(replica: ReplicaId): void {
-    this.#patience.set(addressKey(replica), Math.min(2 * this.patienceWith(replica), MAX_PATIENCE))
+    this.#patience.set(addressKey(replica), Math.min(2 * this.timeoutsOf(replica), MAX_PATIENCE))
   }
 
   /** How often time passes until it is left out. */
-  patienceWith(replica: ReplicaId): number {
+  timeoutsOf(replica: ReplicaId): number {
     return this.#patience.get(addressKey(replica)) ?? 1
   }
 

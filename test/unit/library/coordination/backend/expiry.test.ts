@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { OverdueWatch } from '../../../../../src/library/coordination/backend/expiry.js'
+import { ExpiryWatch } from '../../../../../src/library/coordination/backend/expiry.js'
 
 /** Lets that much time pass, which is that of the test, and lists the overdue: '20 at 21'. */
 function watch(t: TestContext) {
@@ -8,7 +8,7 @@ function watch(t: TestContext) {
   t.mock.timers.enable({ apis: ['setTimeout'] })
   t.mock.method(performance, 'now', () => now)
   const seen: string[] = []
-  const overdue = new OverdueWatch<{ ttlMs: number; renewals: number }>(items => {
+  const overdue = new ExpiryWatch<{ ttlMs: number; renewals: number }>(items => {
     for (const item of items) {
       seen.push(`${item.ttlMs} at ${now}`)
       overdue.delete(item)

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster.js'
 import { lockServiceOf } from '../../../../../src/library/coordination/locks/api.js'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
-import { SharedHosts } from '../../../../support/coordination/shared-hosts.js'
+import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { VirtualTime } from '../../../../support/library/virtual-time.js'
@@ -48,7 +48,7 @@ describe('locks of which a node is missing', () => {
 
   it('begin by order to a host', async () => {
     const cpg = new FakeCpg()
-    const shared = new SharedHosts(cpg)
+    const shared = new CoordinationServers(cpg)
     cpg.reconfigure([[1, 2]])
     await shared.listen()
     const program = shared.program(1)

@@ -20,7 +20,7 @@ class Table {
   })
 
   ask(node: number, number: number, name: string, options: Partial<Parameters<typeof acquireCommand>[0]> = {}) {
-    const request = { number, kind: LockKind.LOCK, name, isShared: false, isPatient: true, pid: 7, ttlMs: 0, clock: 0 }
+    const request = { number, kind: LockKind.LOCK, name, isShared: false, mayWait: true, pid: 7, ttlMs: 0, clock: 0 }
     const answer = this.table.apply(acquireCommand({ ...request, ...options }), owner(node))
     return answer.state === 'held' ? answer.fence : answer.state
   }
@@ -43,7 +43,7 @@ describe('a lock', () => {
     assert.equal(locks.ask(1, 1, 'a'), 1)
     assert.equal(locks.ask(2, 1, 'a'), 'waiting')
     assert.equal(locks.ask(3, 1, 'a'), 'waiting')
-    assert.equal(locks.ask(3, 2, 'a', { isPatient: false }), 'busy')
+    assert.equal(locks.ask(3, 2, 'a', { mayWait: false }), 'busy')
     assert.equal(locks.of('a'), '1/1 | 2/1 3/1')
     locks.free(1, 1)
     locks.free(2, 1)

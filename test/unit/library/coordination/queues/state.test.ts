@@ -25,7 +25,7 @@ class Queues {
   }
 
   take(node: number, number: number, options: Partial<Parameters<typeof takeCommand>[0]> = {}) {
-    const request = { number, queue: 'q', isPatient: true, pid: 7, ttlMs: 0, clock: 0 }
+    const request = { number, queue: 'q', mayWait: true, pid: 7, ttlMs: 0, clock: 0 }
     return this.table.apply(takeCommand({ ...request, ...options }), owner(node)).state
   }
 
@@ -47,8 +47,8 @@ describe('a queue', () => {
     queues.take(2, 1)
     queues.put(1, 2, 3)
     assert.equal(queues.content, '3 | 1:1 2:2 | ')
-    assert.equal(queues.take(3, 1, { isPatient: false }), 'given')
-    assert.equal(queues.take(3, 2, { isPatient: false }), 'empty')
+    assert.equal(queues.take(3, 1, { mayWait: false }), 'given')
+    assert.equal(queues.take(3, 2, { mayWait: false }), 'empty')
     assert.equal(queues.take(3, 1), 'given')
     assert.deepEqual(queues.told, ['1 gets 1', '2 gets 2', '3 gets 3'])
   })

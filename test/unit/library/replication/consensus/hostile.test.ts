@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConfirmedDelivery } from '../../../../../src/library/replication/consensus/confirmed/delivery.js'
-import { CommitCore } from '../../../../../src/library/replication/consensus/core.js'
+import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { Prng } from '../../../../../src/sim/prng.js'
 import { CommitJudge } from '../../../../../src/sim/replicas/judge.js'
 import { runReplicaHistory } from '../../../../../src/sim/replicas/run.js'
@@ -23,7 +23,7 @@ function forge(prng: Prng, message: Uint8Array): Uint8Array {
 
 /** Each kind of replica has messages of its own. */
 const KINDS = [
-  { words: 'with safe delivery', receiver: CommitCore.prototype, deliveries: ['direct'] },
+  { words: 'with safe delivery', receiver: ConsensusCore.prototype, deliveries: ['direct'] },
   { words: 'that confirms by message', receiver: ConfirmedDelivery.prototype, deliveries: ['safe', 'agreed'] },
 ] as const
 

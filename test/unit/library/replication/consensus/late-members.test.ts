@@ -2,20 +2,21 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConfirmedDelivery } from '../../../../../src/library/replication/consensus/confirmed/delivery.js'
-import type { CommitOutput } from '../../../../../src/library/replication/consensus/context.js'
-import { CommitCore } from '../../../../../src/library/replication/consensus/core.js'
+import type { ConsensusOutput } from '../../../../../src/library/replication/consensus/context.js'
+import { ConsensusCore } from '../../../../../src/library/replication/consensus/core.js'
 import { EntryKind } from '../../../../../src/library/replication/consensus/log.js'
 
 const NODES = [1, 2, 3]
 
 class Group {
-  readonly members: { nodeId: number; pid: number; core: CommitCore; delivery: ConfirmedDelivery; text: string }[] = []
+  readonly members: { nodeId: number; pid: number; core: ConsensusCore; delivery: ConfirmedDelivery; text: string }[] =
+    []
 
   /** What this node sends waits. */
   silent = 0
 
   join(nodeId: number): this {
-    const output: CommitOutput = {
+    const output: ConsensusOutput = {
       founded() {},
       committed({ entry }) {
         if (entry.kind === EntryKind.COMMAND) member.text += new TextDecoder().decode(entry.data)
@@ -30,7 +31,7 @@ class Group {
       },
     }
     const self = { nodeId, pid: 1, incarnation: nodeId }
-    const core = new CommitCore({ self, configured: NODES, voters: NODES, output })
+    const core = new ConsensusCore({ self, configured: NODES, voters: NODES, output })
     const member = { nodeId, pid: 1, core, delivery: new ConfirmedDelivery(core, true), text: '' }
     this.members.push(member)
     const addresses = this.members.map(({ nodeId, pid }) => ({ nodeId, pid })).sort((a, b) => a.nodeId - b.nodeId)

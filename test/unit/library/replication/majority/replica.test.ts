@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
-import { CommittedCore } from '../../../../../src/library/replication/majority/replica.js'
+import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
 import { Diary } from '../../../../support/replication/diary.js'
 
 const NODES = [1, 2, 3]
@@ -12,7 +12,7 @@ const MEMBERS = NODES.map(nodeId => ({ nodeId, pid: 1 }))
 class Ring {
   readonly cores = MEMBERS.map(
     self =>
-      new CommittedCore<number>({
+      new MajorityReplica<number>({
         self,
         incarnation: self.nodeId,
         machine: new Diary(),
@@ -22,7 +22,7 @@ class Ring {
   )
   #seq = 0
 
-  reform(running: readonly CommittedCore<number>[] = this.cores): void {
+  reform(running: readonly MajorityReplica<number>[] = this.cores): void {
     this.#seq += 4
     for (const core of running) core.uncertain(NODES, false)
     for (const core of running) core.membershipChanged(MEMBERS)
@@ -30,16 +30,16 @@ class Ring {
     this.run(running)
   }
 
-  passTime(running: readonly CommittedCore<number>[], seconds: number): void {
+  passTime(running: readonly MajorityReplica<number>[], seconds: number): void {
     for (let i = 0; i < seconds; i++) {
-      for (const core of running) core.answersOverdue()
-      for (const core of running) core.confirmationsOverdue()
+      for (const core of running) core.repliesTimedOut()
+      for (const core of running) core.confirmationsTimedOut()
       this.run(running)
     }
   }
 
   /** Until no message is left. */
-  run(running: readonly CommittedCore<number>[] = this.cores): void {
+  run(running: readonly MajorityReplica<number>[] = this.cores): void {
     for (let isBusy = true; isBusy; ) {
       isBusy = false
       for (const sender of running) {
@@ -56,7 +56,7 @@ describe('the members of a replica', () => {
   it('are the same list while nobody comes or goes', () => {
     const ring = new Ring()
     ring.reform()
-    const [core] = ring.cores as [CommittedCore<number>]
+    const [core] = ring.cores as [MajorityReplica<number>]
     const { members } = core
     ring.reform()
     assert.equal(core.members, members)
@@ -68,7 +68,7 @@ describe('a replica whose others stand still', () => {
   it('stays active for a moment, and then says that nothing is committed', () => {
     const ring = new Ring()
     ring.reform()
-    const [core] = ring.cores as [CommittedCore<number>]
+    const [core] = ring.cores as [MajorityReplica<number>]
     assert.equal(core.state, 'active')
     ring.reform([core])
     ring.passTime([core], 1)
@@ -82,7 +82,7 @@ describe('a replica whose others stand still', () => {
       () => assert.fail(),
       error => errors.push(error),
     )
-    core.quorumOverdue()
+    core.quorumTimedOut()
     // It is refused at once now.
     core.submit(
       new Uint8Array(1),
@@ -99,10 +99,10 @@ describe('a replica whose others stand still', () => {
   it('takes commands again as soon as the ring has changed', () => {
     const ring = new Ring()
     ring.reform()
-    const [core] = ring.cores as [CommittedCore<number>]
+    const [core] = ring.cores as [MajorityReplica<number>]
     ring.reform([core])
     ring.passTime([core], 5)
-    core.quorumOverdue()
+    core.quorumTimedOut()
     const results: number[] = []
     for (const each of ring.cores) each.ringChanged({ nodeId: 1, seq: 100 }, NODES)
     core.submit(new Uint8Array(1), result => results.push(result), assert.ifError)

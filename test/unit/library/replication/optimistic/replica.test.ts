@@ -199,7 +199,7 @@ describe('a member of the group that is no replica', () => {
     return connection
   }
   const overdue = (world: World) => {
-    for (const replica of world.open) replica.core.answersOverdue(world.everyReplica)
+    for (const replica of world.open) replica.core.repliesTimedOut(world.everyReplica)
     world.settle()
   }
 
@@ -663,7 +663,7 @@ class History extends World {
         if (node !== undefined) this.joinSilently(node)
         break
       case 'late':
-        replica?.core.answersOverdue(this.everyReplica)
+        replica?.core.repliesTimedOut(this.everyReplica)
         break
       case 'leave':
         replica?.leave()
@@ -755,7 +755,7 @@ class History extends World {
     this.#reconfigure(1, 1)
     this.settle()
     this.check()
-    for (const replica of this.open) replica.core.answersOverdue(this.everyReplica)
+    for (const replica of this.open) replica.core.repliesTimedOut(this.everyReplica)
     this.settle()
     this.check()
     if (this.#strangers.length > 0) {

@@ -43,7 +43,7 @@ class Locks {
   }
 
   lock(node: number, open: number, number: number, options: Partial<LckLockRequest> = {}) {
-    const wish = { isExclusive: false, isOrphanable: false, isQueued: true, isPatient: true, signal: 0n }
+    const wish = { isExclusive: false, isOrphanable: false, isQueued: true, mayWait: true, signal: 0n }
     return this.table.apply(lockLckCommand({ ...wish, number, open, ...options }), owner(node))
   }
 
@@ -103,7 +103,7 @@ describe('a resource', () => {
     assert.equal(locks.lock(1, a, 1, EX), 'granted')
     assert.equal(locks.lock(1, a, 2, EX), 'duplicate')
     assert.equal(locks.lock(2, b, 1, { isQueued: false }), 'not queued')
-    assert.equal(locks.lock(2, b, 1, { isPatient: false }), 'busy')
+    assert.equal(locks.lock(2, b, 1, { mayWait: false }), 'busy')
     assert.equal(locks.lock(2, 99, 1), 'absent')
     assert.equal(locks.table.size, 1)
   })
@@ -287,7 +287,7 @@ describe('the locks', () => {
           isExclusive: (flags & 3) === 0,
           isOrphanable: (flags & 12) === 0,
           isQueued: (flags & 48) !== 0,
-          isPatient: true,
+          mayWait: true,
           signal: BigInt(flags),
         }
         const bytes = command ?? lockLckCommand({ number, open, ...wish })

@@ -49,8 +49,8 @@ class Messages {
     return this.do(node, { kind: 'send', destination, content, replyRoom: room }).state
   }
 
-  get(node: number, opened: { queue: number; open: number }, { room = ANY_ROOM, isPatient = false } = {}): string {
-    return this.words(this.do(node, { kind: 'get', ...opened, room, isPatient }))
+  get(node: number, opened: { queue: number; open: number }, { room = ANY_ROOM, mayWait = false } = {}): string {
+    return this.words(this.do(node, { kind: 'get', ...opened, room, mayWait }))
   }
 
   words({ state, message, size }: MsgAnswer): string {
@@ -89,8 +89,8 @@ describe('a message queue', () => {
   it('gives a message that does not fit in the queue to a program that waits', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q', { sizes: [10, 0, 0, 0] })
-    assert.equal(messages.get(1, q, { isPatient: true }), 'waiting')
-    assert.equal(messages.get(1, q, { isPatient: true, room: 4 }), 'waiting')
+    assert.equal(messages.get(1, q, { mayWait: true }), 'waiting')
+    assert.equal(messages.get(1, q, { mayWait: true, room: 4 }), 'waiting')
     assert.equal(messages.send(2, 'q', 7, { size: 20 }), 'done')
     assert.equal(messages.send(2, 'q', 8, { size: 20 }), 'full')
     assert.equal(messages.send(2, 'q', 9, { size: 10 }), 'done')
@@ -113,7 +113,7 @@ describe('a message queue', () => {
     const q = messages.open(1, 'q')
     for (const value of [1, 2, 3, 4]) messages.send(2, 'q', value)
     const epoch = messages.table.epochOf(owner(1))
-    messages.do(1, { kind: 'get', ...q, room: 9, isPatient: false }, { number: 100 })
+    messages.do(1, { kind: 'get', ...q, room: 9, mayWait: false }, { number: 100 })
     messages.get(1, q)
     messages.get(1, q)
     messages.do(1, { kind: 'abandon', requests: [], connections: [] }, { taken: [100] })
@@ -127,9 +127,9 @@ describe('a message queue', () => {
     const messages = new Messages()
     const q = messages.open(1, 'q')
     for (const value of [1, 2, 3]) messages.send(2, 'q', value)
-    const get: MsgBody = { kind: 'get', ...q, room: 9, isPatient: true }
+    const get: MsgBody = { kind: 'get', ...q, room: 9, mayWait: true }
     for (const number of [100, 101, 102]) messages.do(1, get, { number })
-    assert.equal(messages.get(1, q, { isPatient: true }), 'waiting')
+    assert.equal(messages.get(1, q, { mayWait: true }), 'waiting')
     messages.told.length = 0
     messages.do(1, { kind: 'abandon', requests: [100, 101, 102], connections: [] })
     assert.deepEqual(messages.told, ['1: 1', 'q got one', 'q got one'])
@@ -206,7 +206,7 @@ describe('a message queue', () => {
       const began = performance.now()
       for (let n = 0; n < 10_000; n++) {
         messages.send(2, 'q', 1)
-        messages.do(1, { kind: 'get', ...q, room: 9, isPatient: false }, { number: ++number, taken: [number - 1] })
+        messages.do(1, { kind: 'get', ...q, room: 9, mayWait: false }, { number: ++number, taken: [number - 1] })
       }
       return performance.now() - began
     }
@@ -271,8 +271,8 @@ describe('a snapshot of the message service', () => {
     for (const value of [1, 2, 3, 4, 5]) messages.send(1, 'group', value, { priority: value % 2 })
     messages.send(2, 'a', 6, { replyRoom: 3 })
     messages.get(1, a!)
-    messages.get(2, b!, { isPatient: true })
-    messages.get(2, b!, { isPatient: true, room: 1 })
+    messages.get(2, b!, { mayWait: true })
+    messages.get(2, b!, { mayWait: true, room: 1 })
     messages.do(3, { kind: 'unlink', name: 'd' })
     messages.table.left([owner(4)])
     return { messages, a: a!, b: b! }
