@@ -1,7 +1,7 @@
 // What programs share through services of the SA Forum, for a person who wants to know who holds what. In: states of
 // these services. Out: lists.
 
-import { dateOf } from '../../library/coordination/backend/service-replica.js'
+import { dateOf } from '../../library/coordination/backend/clock.js'
 import { FIRST_CONNECTION } from '../../library/coordination/state/connections.js'
 import { type Owner, processOf } from '../../library/coordination/state/tickets.js'
 import type { LckLock } from '../../library/saforum/lck/locks.js'

@@ -1,11 +1,12 @@
-// The host of shared services: one replica of each service for all programs of this machine. In: programs on a socket.
-// Out: the state of a service, and each change of it, in order; answers. The state outlives the programs, and a program
-// that ends loses what it had, at one place in the order. Which services there are, Applications says.
+// The coordination server: one replica of each service for all clients on this host. In: requests on a Unix socket.
+// Out: a snapshot of a service, then every command in order, and replies. The state outlives the clients. A client that
+// disconnects loses what it held, at one position in the order. ../services.ts lists the services.
 
 import { randomInt } from 'node:crypto'
 import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
+import type { StateFollower } from './backend/served-clients.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
   type ClientFrame,
@@ -15,15 +16,15 @@ import {
   SERVER_VERSION,
   type ServerFrame,
 } from './backend/server-frames.js'
-import type { AnyServiceReplica, StateFollower } from './backend/service-replica.js'
+import type { AnyServiceReplica } from './backend/service-replica.js'
 import { FIRST_CONNECTION } from './state/connections.js'
 import type { Owner } from './state/tickets.js'
 
-/** Half of the numbers, so that as many are left to count on. */
+/** The first connection number is in the lower half of the range, which leaves room to count. */
 const CONNECTION_STARTS = 2 ** 30
-/** What may wait for a program that does not read, beside the state that it begins with. */
+/** Unsent bytes for a client that does not read, in addition to its initial snapshot. */
 const UNREAD_BYTES_MAX = 256 << 20
-/** With so many commands or bytes on their way, no more are read from a program. The others do not wait for it. */
+/** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
 
@@ -32,7 +33,7 @@ export type OpenService = (service: string) => Promise<AnyServiceReplica | undef
 
 export interface CoordinationServerOptions {
   readonly path: string
-  /** Of the socket: who may use the services. */
+  /** The permissions of the socket. */
   readonly mode: number
   readonly replicaOf: OpenService
   readonly log: (line: string) => void
@@ -41,8 +42,8 @@ export interface CoordinationServerOptions {
 export class CoordinationServer {
   readonly #options: CoordinationServerOptions
   readonly #server: Server
-  readonly #programs = new Set<ServedClient>()
-  /** Another host on this machine must not give the same numbers: its programs would be the same owners. */
+  readonly #clients = new Set<ServedClient>()
+  /** Random, because clients of two servers on one host must not be the same owners. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
   constructor(options: CoordinationServerOptions) {
@@ -50,12 +51,12 @@ export class CoordinationServer {
     this.#server = createServer(socket => this.#accept(socket))
   }
 
-  /** Resolves when programs can connect. Rejects if another host is there. */
+  /** Resolves when clients can connect. Rejects if another server listens on the socket. */
   async listen(): Promise<void> {
     const { path, mode } = this.#options
-    // The system would say that it is forbidden.
+    // `listen` would report EACCES.
     if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
-    // A host that was killed leaves its socket behind.
+    // A server that was killed leaves its socket behind.
     if (existsSync(path) && !(await isServed(path))) rmSync(path)
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject)
@@ -65,18 +66,18 @@ export class CoordinationServer {
   }
 
   async close(): Promise<void> {
-    for (const program of this.#programs) program.end()
+    for (const client of this.#clients) client.end()
     await new Promise(resolve => this.#server.close(resolve))
   }
 
   #accept(socket: Socket): void {
-    const program = new ServedClient(socket, ++this.#lastConnection, this.#options)
-    this.#programs.add(program)
-    socket.on('close', () => this.#programs.delete(program))
+    const client = new ServedClient(socket, ++this.#lastConnection, this.#options)
+    this.#clients.add(client)
+    socket.on('close', () => this.#clients.delete(client))
   }
 }
 
-/** True also for what is no socket, and for one that does not answer now: they are left alone. */
+/** Also true for a file that is not a socket and for a busy server, so that neither is removed. */
 export function isServed(path: string): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connect(path, () => {
@@ -89,7 +90,7 @@ export function isServed(path: string): Promise<boolean> {
   })
 }
 
-/** One program's use of one service. */
+/** One client's connection, which is for one service. */
 class ServedClient implements StateFollower {
   readonly #socket: Socket
   readonly #connection: number
@@ -98,7 +99,7 @@ class ServedClient implements StateFollower {
   #replica: AnyServiceReplica | undefined
   #isOpening = false
   #stateBytes = 0
-  /** Commands of the program that are not committed yet. */
+  /** The client's commands that are not committed yet. */
   #commands = 0
   #commandBytes = 0
 
@@ -108,7 +109,7 @@ class ServedClient implements StateFollower {
     this.#options = options
     socket.on('data', chunk => this.#take(chunk))
     socket.on('error', () => {})
-    socket.on('close', () => this.#replica?.unfollow(this, connection))
+    socket.on('close', () => this.#replica?.clients.remove(this, connection))
   }
 
   end(): void {
@@ -143,7 +144,7 @@ class ServedClient implements StateFollower {
     }
   }
 
-  /** The service may have no state yet, so nobody can open it. */
+  /** The service may have no state yet, so this cannot wait for `open`. */
   async #begin({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
     try {
       const replica = await this.#serviceOf(service)
@@ -163,9 +164,9 @@ class ServedClient implements StateFollower {
   async #submit(replica: AnyServiceReplica, { number, command }: ClientFrame & { kind: 'submit' }): Promise<void> {
     this.#count(1, command.length)
     try {
-      await replica.submitFor(this.#connection, number, command)
+      await replica.clients.submit(this.#connection, number, command)
     } catch (error) {
-      // What the service itself refuses is refused by the program's copy, too, and before this.
+      // If the state machine threw, the client's copy has already thrown the same error.
       this.#fail(number, error as Error)
     }
     this.#count(-1, -command.length)
@@ -198,14 +199,14 @@ class ServedClient implements StateFollower {
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
       this.#send({ kind: 'welcome', self, snapshot: replica.machine.snapshot() })
-      replica.follow(this)
+      replica.clients.add(this)
     } catch (error) {
       this.#fail(0, error as Error)
       this.#socket.end()
     }
   }
 
-  // What the replica tells.
+  // Notifications of the replica.
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
     this.#send({ kind: 'applied', owner, number, command })

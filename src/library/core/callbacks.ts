@@ -1,12 +1,16 @@
-// Calls of functions that a program has given to the library, such as `onEvent`. What they throw is the program's
-// mistake: it is reported as any other that nobody catches, and the library goes on.
+// Calls of application callbacks, such as `onEvent`. An exception there is reported like any other uncaught one, and
+// the library continues.
 
 export function invokeCallback(call: () => void): void {
   try {
     call()
   } catch (error) {
-    queueMicrotask(() => {
-      throw error
-    })
+    reportUncaught(error)
   }
+}
+
+export function reportUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error
+  })
 }

@@ -6,8 +6,8 @@ import type { MemberConnection } from './member-connection.js'
 import type { ServiceAccess } from './service-client.js'
 
 export interface EngineListener {
-  /** The node has done something: requests performed, events there, room made. */
-  rung(): void
+  /** The node has completed requests, queued events or freed space. */
+  readonly rung: () => void
   /** A ring was formed and its services are in step. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void
   /** The node has ended; `error` is undefined when it was asked to. Nothing follows. */

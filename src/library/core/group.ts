@@ -1,6 +1,6 @@
-// A process's membership in a closed process group: one stream of messages and membership changes, in the order that
-// all members see, taken by an async iterator or a callback; and sending. In: events from the channel to the node; out:
-// requests to it. What is not taken waits in the channel or behind it; when it is too much, the membership ends.
+// A process's membership in a closed process group. It sends messages, and delivers messages and membership changes in
+// total order, through an async iterator or a callback. Unread events wait in the connection to the node; if there are
+// too many, the node ends the membership.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
@@ -13,7 +13,7 @@ import {
 } from '../../engine/services/cpg/types.js'
 import { type Bytes, bytesOf, checkBoolean, checkFunction, checkOptions, checkText, checkWord } from './arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
-import { invokeCallback } from './callbacks.js'
+import { invokeCallback, reportUncaught } from './callbacks.js'
 import type { EngineConnection } from './engine-connection.js'
 import {
   ClosedError,
@@ -34,24 +34,24 @@ interface EventOptions<Event> {
   /** With `onEvent`: called at the end; with an error if the membership did not end by `leave` or `close`. */
   readonly onEnd?: (error: Error | undefined) => void
   /**
-   * Others got a long message of this member, and this process did not: it joined while the message was under way.
+   * This process missed a large message of that member, because it joined while the message was in flight.
    * Called between the events before and after the message.
    */
   readonly onMissed?: (from: Member) => void
 }
 
 export interface JoinOptions extends EventOptions<GroupEvent> {
-  /** Events come as soon as their place in the order is known. */
+  /** Events are delivered as soon as their position in the order is known. */
   readonly delivery?: 'agreed'
 }
 
 export interface SafeJoinOptions extends EventOptions<SafeGroupEvent> {
-  /** Events come when every node of the ring has them. A daemon of C corosync cannot tell. */
+  /** Events are delivered when every node of the ring has them. C corosync does not support this. */
   readonly delivery: 'safe'
 }
 
 export interface SendOptions {
-  /** `send` resolves when every node of the ring has the message. A daemon of C corosync cannot tell. */
+  /** `send` resolves when every node of the ring has the message. C corosync does not support this. */
   readonly safe?: boolean
 }
 
@@ -68,27 +68,27 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
   readonly #member: MemberConnection
-  /** Events that arrived while joining, not yet passed to the program. */
+  /** Events that arrived while joining, not yet delivered. */
   readonly #early = new Fifo<SafeGroupEvent>()
-  /** Came before the membership, and may come again right after it. */
+  /** A ring event that preceded the first membership event, and may be repeated right after it. */
   #earlyRing: RingEvent | undefined
   #state: 'joining' | 'joined' | 'leaving' | 'ended' = 'joining'
   #members: readonly Member[] = []
-  /** Why the membership ended, if the program did not end it. */
+  /** Why the membership ended, unless the application ended it. */
   #endError: Error | undefined
-  /** The engine has stopped or the membership was abandoned: no more events arrive in the channel. */
+  /** The engine has stopped or the membership was abandoned: no more events will arrive. */
   #cut = false
   #iterating = false
   #scheduled = false
   /** Messages whose senders wait until every node has them. */
   #safeSends = 0
-  /** The program has called `leave`. */
+  /** The application has called `leave`. */
   #left = false
   /** Wakes the iterator, or a pending `join` or `leave`. */
   #wake: (() => void)[] = []
 
   /** Created by `cluster.cpg.join`. */
-  constructor(link: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions) {
+  constructor(engine: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions) {
     checkText('name', name)
     checkOptions(options, {
       onEvent: checkFunction,
@@ -102,11 +102,11 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       const limit = `names of groups have at most ${CPG_MAX_NAME_LENGTH} bytes, not ${this.#nameBytes.length}`
       throw callError(CsError.NAME_TOO_LONG, `joining '${name}'`, limit)
     }
-    this.#engine = link
-    // Those of agreed delivery never get the events that their type lacks.
+    this.#engine = engine
+    // The cast is safe: agreed delivery produces only the events of its type.
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
-    this.#member = link.open()
+    this.#member = engine.open()
   }
 
   /** All members of the group, as of the last event that was read. */
@@ -151,7 +151,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
-   * Leaves the group, as soon as messages sent with `safe` have their answers. Resolves when all members know. An
+   * Leaves the group, once messages sent with `safe` are acknowledged. Resolves when the leave is delivered. An
    * iterator or callback still receives the earlier events, and the leave event as the last one.
    */
   async leave(): Promise<void> {
@@ -186,14 +186,19 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
-   * For replicas, which hear of the end of the membership in any case: resolves when the message is accepted, or never
-   * will be. `isQuiet`: perhaps only with the next event. `placed`: see MemberConnection.
+   * Resolves when the message is accepted, or never will be. See `mcast` of MemberConnection for the arguments.
+   * @internal
+   * @deprecated Use `send`.
    */
   async post(bytes: Uint8Array, isQuiet: boolean, placed?: () => void): Promise<void> {
     if (this.#state === 'joined') await this.#member.mcast(bytes, isQuiet, placed)
   }
 
-  /** What is posted during `act` costs one wake-up of the node, and not one each. */
+  /**
+   * Wakes the node once for all messages that are posted during `act`.
+   * @internal
+   * @deprecated Not part of the API.
+   */
   together(act: () => void): void {
     if (this.#member.together === undefined) act()
     else this.#member.together(act)
@@ -201,17 +206,29 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
 
   // The methods below are for the cluster handle that created the group.
 
-  /** The service has released this membership: the process can join the same group again. */
+  /**
+   * True when the process can join the same group again.
+   * @internal
+   * @deprecated Not part of the API.
+   */
   get released(): boolean {
     return this.#state === 'ended' || this.#cut || this.#member.ended
   }
 
-  /** Nothing is left to be served. */
+  /**
+   * True when no more events will be delivered.
+   * @internal
+   * @deprecated Not part of the API.
+   */
   get finished(): boolean {
     return this.#state === 'ended'
   }
 
-  /** Joins; resolves when all members know. */
+  /**
+   * Joins, and resolves when the join is delivered.
+   * @internal
+   * @deprecated `cluster.cpg.join` has already joined.
+   */
   async start(): Promise<void> {
     const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | (this.#isSafe ? JOIN_SAFELY : 0)
     const code = await this.#member.join(this.#nameBytes, process.pid, flags)
@@ -223,7 +240,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
       this.#finish(failure)
       throw failure
     }
-    // The ring is told after the next membership change of any group, so perhaps before that of this one.
+    // The ring event follows the next membership change of any group, so it can precede this group's.
     let ring: RingEvent | undefined
     while (this.#state === 'joining') {
       const event = this.#read()
@@ -242,17 +259,25 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.service()
   }
 
-  /** The node has signalled that something changed. */
+  /**
+   * Handles completed requests and new events.
+   * @internal
+   * @deprecated Not part of the API.
+   */
   service(): void {
     if (this.#state === 'ended') return
     this.#member.service()
-    // Ended, and not by the program: nothing that waits will be sent. The reason comes as the last event.
+    // The node has ended the membership, so queued messages will not be sent. The last event has the reason.
     if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)
     if (this.#options.onEvent !== undefined && this.#state !== 'joining') this.#callBack(this.#options.onEvent)
     this.#changed()
   }
 
-  /** The engine has stopped; events that have arrived can still be read. */
+  /**
+   * The engine has stopped. Events that have arrived can still be read.
+   * @internal
+   * @deprecated Not part of the API.
+   */
   cut(error: Error): void {
     if (this.#state === 'ended') return
     this.#endError ??= error
@@ -262,7 +287,11 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     if (this.#state === 'joining') this.#finish(error)
   }
 
-  /** The program has closed the cluster. */
+  /**
+   * The application has closed the cluster.
+   * @internal
+   * @deprecated Use `leave`.
+   */
   close(): void {
     this.#finish(undefined)
   }
@@ -272,7 +301,11 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     for (let n = 0; n < EVENTS_PER_TURN; n++) {
       const event = this.#take()
       if (event === undefined) return
-      invokeCallback(() => onEvent(event))
+      try {
+        onEvent(event)
+      } catch (error) {
+        reportUncaught(error)
+      }
     }
     this.#scheduled = true
     setImmediate(() => {
@@ -294,12 +327,12 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     const { nodeId, pid } = this.self
     const own = event.left.find(member => member.nodeId === nodeId && member.pid === pid)
     if (own === undefined) return
-    // A process that has gone hears nothing: this one has lost its place, when a C node came.
+    // A live process sees its own `procdown` only if it was expelled from a full group when a C node joined.
     const isExpelled = own.reason === 'procdown' && !this.#left
     this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `the end of '${this.name}'`, MEMBERS_LIMIT) : undefined)
   }
 
-  /** The next event of the channel. */
+  /** The next event of the connection. */
   #read(): SafeGroupEvent | undefined {
     const event = this.#next()
     const early = this.#earlyRing
@@ -330,7 +363,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#member.close(CsError.BAD_HANDLE)
     this.#changed()
     const { onEnd } = this.#options
-    // After the event that is being handed over.
+    // Deferred until the current event has been delivered.
     if (onEnd !== undefined && joined) queueMicrotask(() => onEnd(error))
   }
 

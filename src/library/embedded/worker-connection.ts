@@ -1,4 +1,4 @@
-// The link to a node whose executive runs in a worker thread: channels over shared memory, rings over doorbells.
+// The connection to a node that runs in a worker thread. Each group member has a mailbox in shared memory.
 
 import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/handle.js'
 import { MAILBOX_WORDS, MailboxWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
@@ -47,7 +47,7 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
     }
     const embedded: EmbeddedListener = {
       log,
-      rung: () => listener.rung(),
+      rung: listener.rung,
       ringChanged: (ring, members) => listener.ringChanged(ring, members),
       synchronized: () => {},
       service: message => this.services.take(message),

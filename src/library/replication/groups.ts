@@ -1,5 +1,5 @@
-// The two process groups of a replica: one carries its messages, and the other one says which members are replicas. In:
-// messages, taken from the replica while the ring accepts them. Out: events of the first group.
+// The two process groups of a replica. One carries its messages; the other only shows which members are replicas.
+// Messages are taken from the algorithm as fast as the ring accepts them, and events are passed to it.
 
 import { createHash } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
@@ -10,69 +10,76 @@ import type { Member, SafeGroupEvent } from '../core/events.js'
 import type { Group, SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
+import { concernsUpgrade } from './upgrade/messages.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
 const SEND_WINDOW = 64
 const SEND_WINDOW_BYTES = 1 << 20
 
-export interface ReplicaGroupsOwner {
-  take(): Uint8Array | undefined
-  /** To be called when the message that was taken last has its place in the order. */
-  placed?(): (() => void) | undefined
-  event(event: SafeGroupEvent): void
-  ended(error: Error | undefined): void
+/** See the fields of ReplicaDriver. */
+export interface Algorithms {
+  readonly front: ReplicationAlgorithm<unknown>
+  readonly algorithm: ReplicationAlgorithm<unknown>
 }
 
 export class ReplicaGroups {
   readonly #name: string
   readonly #cluster: ClusterHandle
-  readonly #owner: ReplicaGroupsOwner
+  readonly #algorithms: Algorithms
+  readonly #onEnd: (error: Error | undefined) => void
   #messages: Group<SafeGroupEvent> | undefined
-  /** Whoever is only in the other group is no replica. */
+  /** A process that is only in the group of messages is not a replica. */
   #replicas: Group | undefined
   #leaving: Promise<void> | undefined
   #unacceptedMessages = 0
   #unacceptedBytes = 0
   #pumping = false
 
-  constructor(cluster: ClusterHandle, name: string, owner: ReplicaGroupsOwner) {
+  constructor(cluster: ClusterHandle, name: string, algorithms: Algorithms, onEnd: (error: Error | undefined) => void) {
     this.#cluster = cluster
     this.#name = name
-    this.#owner = owner
+    this.#algorithms = algorithms
+    this.#onEnd = onEnd
   }
 
-  /** Undefined before this process is one of them. */
+  /** Undefined until this process has joined. */
   get replicas(): readonly Member[] | undefined {
     return this.#replicas?.members
   }
 
-  async join(delivery: 'agreed' | 'safe'): Promise<void> {
+  /** The majority algorithm needs safe delivery. A C daemon lacks it, so the replicas then confirm by message. */
+  async join(): Promise<void> {
+    const { front } = this.#algorithms
+    if (front.confirmByMessage === undefined) return this.#join('agreed')
+    try {
+      await this.#join('safe')
+    } catch (error) {
+      if (!(error instanceof ClusterError) || error.number !== CsError.NOT_SUPPORTED) throw error
+      front.confirmByMessage()
+      await this.#join('agreed')
+    }
+  }
+
+  async #join(delivery: 'agreed' | 'safe'): Promise<void> {
     const { cpg } = this.#cluster
-    // First this one: others that see this process in the group of the name know at once that it is a replica.
+    // This group comes first, so that the others know at once that the new member of the other is a replica.
     try {
       this.#replicas ??= await cpg.join(replicasGroup(this.#name), { onEvent: () => {} })
     } catch (error) {
       throw error instanceof AlreadyJoinedError ? new AlreadyJoinedError(this.#name, error.pid) : error
     }
-    // Those of agreed delivery get fewer kinds of events.
-    const options = {
-      delivery,
-      onEvent: (event: SafeGroupEvent) => this.#owner.event(event),
-      onEnd: (error: Error | undefined) => this.#owner.ended(error),
-    } as SafeJoinOptions
+    // The cast is safe: agreed delivery produces a subset of the events.
+    const options = { delivery, onEvent: this.#onEvent, onEnd: this.#onEnd } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
     this.wake()
   }
 
-  /** With safe delivery. Where a C daemon has none, the replica has to do more, and is told so first. */
-  async joinCommitted(confirmByMessage: () => void): Promise<void> {
-    try {
-      await this.join('safe')
-    } catch (error) {
-      if (!(error instanceof ClusterError) || error.number !== CsError.NOT_SUPPORTED) throw error
-      confirmByMessage()
-      await this.join('agreed')
-    }
+  readonly #onEvent = (event: SafeGroupEvent): void => {
+    const { front, algorithm } = this.#algorithms
+    if (event.type === 'message') (concernsUpgrade(event.data) ? front : algorithm).messageDelivered(event, event.data)
+    else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
+    else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
+    else front.uncertain?.(event.nodes, event.torn)
   }
 
   async leave(): Promise<void> {
@@ -80,17 +87,17 @@ export class ReplicaGroups {
     await this.leaveReplicas()
   }
 
-  /** The other one is over. Whoever calls this later waits for the same end. */
+  /** For when the group of messages has been left. Later calls return the same promise. */
   leaveReplicas(): Promise<void> {
     this.#leaving ??= this.#replicas?.leave() ?? Promise.resolve()
     return this.#leaving
   }
 
-  /** There may be something to take. */
+  /** The algorithm may have messages to send. */
   wake(): void {
     if (this.#pumping || this.#messages === undefined) return
     this.#pumping = true
-    // Not from within the event that woke it: its other consequences come first.
+    // Deferred, so that the current event is handled completely first.
     queueMicrotask(() => {
       this.#pumping = false
       this.#messages?.together(() => this.#pump())
@@ -101,13 +108,14 @@ export class ReplicaGroups {
     const group = this.#messages
     if (group === undefined) return
     while (this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES) {
-      const message = this.#owner.take()
+      const { algorithm } = this.#algorithms
+      const message = algorithm.take()
       if (message === undefined) return
       this.#unacceptedMessages++
       this.#unacceptedBytes += message.length
-      // The message itself comes back soon. Until then there is room for others, unless this one takes the last.
+      // The delivery of the message wakes this thread anyway. Only a full window needs an earlier wake-up.
       const isQuiet = this.#unacceptedMessages < SEND_WINDOW && this.#unacceptedBytes < SEND_WINDOW_BYTES
-      group.post(message, isQuiet, this.#owner.placed?.()).then(() => {
+      group.post(message, isQuiet, algorithm.placed).then(() => {
         this.#unacceptedMessages--
         this.#unacceptedBytes -= message.length
         this.wake()
@@ -116,14 +124,7 @@ export class ReplicaGroups {
   }
 }
 
-export function passEvent(core: ReplicationAlgorithm<unknown>, event: SafeGroupEvent): void {
-  if (event.type === 'message') core.messageDelivered(event, event.data)
-  else if (event.type === 'membership') core.membershipChanged(event.members, event.left, event.joined)
-  else if (event.type === 'ring') core.ringChanged?.(event.ring, event.members)
-  else core.uncertain?.(event.nodes, event.torn)
-}
-
-/** The group by which replicas tell each other from other members of the group of their name. */
+/** The name of the group that only replicas join. */
 function replicasGroup(name: string): string {
   const group = `replicas of ${name}`
   if (textLength(group) <= CPG_MAX_NAME_LENGTH) return group

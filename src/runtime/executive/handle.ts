@@ -246,11 +246,11 @@ export class ExecutiveThread implements ExecutiveHandle {
     if (this.#ended) return
     const wait = (Atomics as unknown as WaitAsync).waitAsync(this.#words, SharedWord.TO_MAIN, 0)
     // Rung in the meantime: a turn of the event loop all the same, or the rest of the program starves.
-    if (wait.async) wait.value.then(() => this.#rung())
-    else setImmediate(() => this.#rung())
+    if (wait.async) wait.value.then(this.#rung)
+    else setImmediate(this.#rung)
   }
 
-  #rung(): void {
+  readonly #rung = (): void => {
     Atomics.store(this.#words, SharedWord.TO_MAIN, 0)
     try {
       this.#listener.rung?.()

@@ -43,7 +43,7 @@ export class AmfService {
         for (const listener of this.#listeners) listener.activeChanged(isActive)
       },
       // It was told before that nothing is committed here.
-      ended: () => {},
+      closed: () => {},
     })
   }
 

@@ -1,21 +1,20 @@
-// Finds what has been there for longer than it may: locks of programs that hang, entries with a time to live. In: what
-// is there, and no longer. Out: what is overdue. The time is that of this host, from when it heard of the item: a
-// little longer, and never shorter.
+// Expires items with a time to live, such as locks of clients that hang and map entries. In: added and removed items.
+// Out: expired items. The time counts on this host from when it learned of an item, so nothing expires early.
 
 export interface Expiring {
-  /** 0 for what stays. */
+  /** 0 for an item that never expires. */
   readonly ttlMs: number
-  /** How often its time has begun again. */
+  /** How often its time to live was restarted. */
   readonly renewals: number
 }
 
-/** Items do not say when their time begins again: it counts from the next look. */
+/** Renewals are noticed by polling, and count from then. */
 const SWEEP_MS = 1000
-/** Until all have heard that it is gone. */
+/** An expired item that is still present after this time is reported again. */
 const AGAIN_MS = 5000
-/** What is overdue in this time after another item goes together. */
+/** Items that expire within this time are reported together. */
 const TOGETHER_MS = 50
-/** Looking at all items takes at most one part in so many of the time. */
+/** Sweeps use at most one twentieth of the time. */
 const SHARE = 20
 
 interface Watched {
@@ -25,16 +24,16 @@ interface Watched {
 }
 
 export class ExpiryWatch<Item extends Expiring> {
-  readonly #overdue: (items: readonly Item[]) => void
+  readonly #expired: (items: readonly Item[]) => void
   readonly #watched = new Map<Item, Watched>()
   #timer: NodeJS.Timeout | undefined
-  /** When the timer ends. */
+  /** When the timer fires. */
   #next = Number.POSITIVE_INFINITY
-  /** Not before. */
+  /** The earliest time of the next sweep. */
   #earliest = 0
 
-  constructor(overdue: (items: readonly Item[]) => void) {
-    this.#overdue = overdue
+  constructor(expired: (items: readonly Item[]) => void) {
+    this.#expired = expired
   }
 
   /** `graceMs`: how much longer this host waits than others. */
@@ -66,7 +65,7 @@ export class ExpiryWatch<Item extends Expiring> {
 
   #sweep(): void {
     const now = performance.now()
-    const overdue: Item[] = []
+    const expired: Item[] = []
     let next = Number.POSITIVE_INFINITY
     for (const [item, watched] of this.#watched) {
       if (item.renewals !== watched.renewals) {
@@ -74,7 +73,7 @@ export class ExpiryWatch<Item extends Expiring> {
         watched.until = now + item.ttlMs + watched.graceMs
       } else if (now >= watched.until) {
         watched.until = now + AGAIN_MS
-        overdue.push(item)
+        expired.push(item)
       }
       next = Math.min(next, watched.until)
     }
@@ -82,6 +81,6 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#earliest = end + Math.max(TOGETHER_MS, SHARE * (end - now))
     this.#next = Number.POSITIVE_INFINITY
     this.#sweepAt(next, end)
-    if (overdue.length > 0) this.#overdue(overdue)
+    if (expired.length > 0) this.#expired(expired)
   }
 }

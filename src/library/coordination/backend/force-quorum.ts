@@ -1,18 +1,18 @@
-// An administrator's order: a service continues without the nodes that are missing. In: its replica in this program, or
-// the socket of the host that has one. Out: whether there was a need.
+// Forced recovery of a coordination service, which then continues without the missing nodes. In: the replica in this
+// process, or the socket of the coordination server. Out: whether a recovery was needed.
 
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError, ConnectionLostError } from '../../core/errors.js'
-import type { AnyReplica } from '../../replication/replicate.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
 import { decodeFrame, encodeFrame, FrameReader, SERVER_FRAME_BYTES_MAX, type ServerFrame } from './server-frames.js'
 
 /** How long the replicas may take to find out what is missing, and to continue. */
-const ORDER_MAX_MS = 30_000
-const ORDER_AGAIN_MS = 100
+const TIMEOUT_MS = 30_000
+const RETRY_MS = 100
 
-/** Undefined if there is no host at that place. */
+/** Undefined if no server listens on that socket. */
 export function forceQuorumOnServer(path: string, service: string): Promise<boolean | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path)
@@ -43,16 +43,17 @@ export function forceQuorumOnServer(path: string, service: string): Promise<bool
 }
 
 /**
- * Resolves when commands are committed, with false if that took no order. Replicas that have just met find out first
- * what is missing.
+ * Resolves when commands are committed, with false if that needed no recovery. It retries, because replicas that have
+ * just joined must first find out which nodes are missing.
  */
-export async function forceReplicaQuorum(replica: AnyReplica): Promise<boolean> {
-  let isOrdered = false
-  for (let waitedMs = 0; waitedMs < ORDER_MAX_MS; waitedMs += ORDER_AGAIN_MS) {
-    if (replica.state === 'active' || replica.state === 'closed') return isOrdered
-    if (replica.begin()) isOrdered = true
-    await pause(ORDER_AGAIN_MS)
+export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promise<boolean> {
+  let isForced = false
+  for (let waitedMs = 0; waitedMs < TIMEOUT_MS; waitedMs += RETRY_MS) {
+    const { algorithm } = driver
+    if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
+    if (algorithm.begin?.()) isForced = true
+    await pause(RETRY_MS)
   }
-  const reason = replica.obstacle?.text ?? 'the replicas have not agreed on a state'
-  throw new ClusterError(CsError.TRY_AGAIN, `'${replica.name}' cannot continue, in spite of the order: ${reason}`)
+  const reason = driver.algorithm.obstacle?.text ?? 'the replicas have not agreed on a state'
+  throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, in spite of the order: ${reason}`)
 }

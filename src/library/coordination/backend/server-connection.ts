@@ -1,14 +1,13 @@
-// A program's way to the host of shared services on its machine. In: commands. Out: their results. The program has a
-// copy of the service's state, to which it applies what the host tells it, in the same order; so it reads without
-// asking.
+// A client's connection to the coordination server of its host. In: commands. Out: their results. The client keeps a
+// copy of the service's state and applies every command that the server forwards, so it can read locally.
 
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
 import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { WAITING_COMMANDS_MAX } from '../../replication/replicate.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import {
@@ -23,17 +22,17 @@ import {
 import type { ServiceBackend } from './service-backend.js'
 
 export interface ServerConnectionOptions<Result> {
-  /** The link ends with it. */
+  /** The connection closes with it. */
   readonly cluster: ClusterHandle
   readonly path: string
   readonly service: string
   readonly machine: OwnedMachine<Result>
-  /** The program is this owner from now on. Called once, before anything is applied. */
+  /** The client is this owner from now on. Called once, before anything is applied. */
   readonly welcomed: (self: Owner) => void
-  /** The machine has got a later state. */
+  /** A later state has replaced the current one. */
   readonly replaced: () => void
   readonly changed: (state: ReplicaState) => void
-  /** Not called for a link that `open` has not returned: that rejects. */
+  /** Not called before `open` has returned; `open` rejects instead. */
   readonly ended: (error: Error) => void
 }
 
@@ -49,29 +48,33 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   readonly #submitted = new Map<number, Waiting<Result>>()
   readonly #syncs = new Map<number, Waiting<void>>()
   #self: Owner | undefined
-  /** Number 0 opens the link. */
+  /** Request 0 opens the connection. */
   #last = -1
   #closedBy: Error | undefined
   state: ReplicaState = 'joining'
 
   /**
-   * Undefined if there is no host at that place. 'ending': there is one that accepts programs and does not answer them,
-   * as the system does for a process that ends.
+   * Undefined if no server listens on the socket. 'ending' if the connection was accepted and then closed without a
+   * reply, which happens while the server exits.
    */
   static async open<Result>(
     options: ServerConnectionOptions<Result>,
   ): Promise<ServerConnection<Result> | 'ending' | undefined> {
-    const link = new ServerConnection(options)
+    const connection = new ServerConnection(options)
     const isThere = await new Promise<boolean>(resolve => {
-      link.#socket.once('connect', () => resolve(true))
-      link.#socket.once('close', () => resolve(false))
+      connection.#socket.once('connect', () => resolve(true))
+      connection.#socket.once('close', () => resolve(false))
     })
     if (!isThere) return undefined
     try {
-      await link.#ask(link.#syncs, () => ({ kind: 'open', version: SERVER_VERSION, service: options.service }))
-      return link
+      await connection.#ask(connection.#syncs, () => ({
+        kind: 'open',
+        version: SERVER_VERSION,
+        service: options.service,
+      }))
+      return connection
     } catch (error) {
-      if (error instanceof ConnectionLostError && link.#closedBy === undefined) return 'ending'
+      if (error instanceof ConnectionLostError && connection.#closedBy === undefined) return 'ending'
       throw error
     }
   }
@@ -118,7 +121,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         if (frame !== undefined) this.#handle(frame as ServerFrame)
       }
     } catch (error) {
-      // The copy may not be that of the others any more.
+      // The local copy may have diverged.
       const words = `this program cannot follow the host of shared services: ${(error as Error).message}`
       this.#close(new ConnectionLostError(words, { cause: error }))
     }
@@ -164,7 +167,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
       const result = this.#options.machine.apply(command, owner)
       waiting?.resolve(result)
     } catch (error) {
-      // A machine that refuses a command refuses it everywhere.
+      // A deterministic state machine throws on every replica.
       waiting?.reject(error)
     }
   }
@@ -195,12 +198,12 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     if (wasOpen) this.#options.ended(error)
   }
 
-  /** `error`: why, if that was not the program's wish. */
+  /** `error` is absent if the application has closed the cluster. */
   readonly #clusterEnded = (error: Error = new ClosedError(`the service of ${this.#options.service}`)): void => {
     this.#close(error)
   }
 
-  /** The host frees what this program has. */
+  /** The server then releases everything that this client held. */
   #close(error: Error): void {
     this.#closedBy ??= error
     this.#socket.destroy()

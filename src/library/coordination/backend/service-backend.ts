@@ -1,13 +1,12 @@
-// Where the state of a service comes from: a replica in this program, or the host of shared services on this machine
-// (host-link.ts), which has one for all programs.
+// The source of a service's state: a replica in this process, or the coordination server of this host
+// (server-connection.ts), which holds one replica for all local clients.
 
 import type { ReplicaState } from '../../replication/machine/types.js'
 
-/** What a service needs of either. */
 export interface ServiceBackend<Result> {
   readonly state: ReplicaState
-  /** `placed`: see `submit` of a replica. */
+  /** See `submit` of `Replica`. */
   submit(command: Uint8Array, placed?: () => void): Promise<Result>
-  /** Resolves when the machine has everything that was answered anywhere before. */
+  /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void>
 }

@@ -1,112 +1,90 @@
-// The replica behind one kind of service (locks, maps, ...): started when the service is first used, and again after it
-// has ended. In: a machine of ../../apps. Out: results of commands, word of changes. All programs that use the service
-// hold its state, and a majority of the nodes decides that the configuration names for it.
+// The replicated state of one coordination service, such as locks or maps. It starts at the first use, and again after
+// it has closed. It connects to the coordination server if this host has one, and otherwise runs a majority replica in
+// this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the replica's status.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
 import { ClosedError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { checkNodelist } from '../../replication/arguments.js'
+import { createAlgorithm } from '../../replication/algorithm.js'
+import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
+import { submitCommand, syncReplica } from '../../replication/commands.js'
+import { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { type Replica, replicate } from '../../replication/replicate.js'
-import {
-  ConnectedMachine,
-  connectionCommand,
-  connectionEndCommand,
-  directCommand,
-  type MachineFollower,
-  type OwnedMachine,
-} from '../state/connections.js'
+import { ConnectedMachine, directCommand, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
+import { ServedClients } from './served-clients.js'
 import { ServerConnection } from './server-connection.js'
 import type { ServiceBackend } from './service-backend.js'
 
-const MICROSECONDS_PER_MS = 1000
-const HOST_AGAIN_MS = 1000
-const GONE_AGAIN_MS = 1000
-/** How soon a program looks for the next host while the last one ends, and for how long. */
-const HOST_ENDING_MS = 50
-const HOST_ENDING_MAX_MS = 10_000
-const CUT_OFF = 'this node is cut off from the majority'
-
-/** The time of day as commands tell it, in microseconds. */
-export function clock(): number {
-  return Date.now() * MICROSECONDS_PER_MS
-}
-
-export function dateOf(microseconds: number): Date {
-  return new Date(microseconds / MICROSECONDS_PER_MS)
-}
-
-export type ServiceMachine<Result> = OwnedMachine<Result>
+const RESTART_MS = 1000
+/** While a coordination server exits, a client looks for the next one this often, and for this long. */
+const SERVER_RETRY_MS = 50
+const SERVER_TIMEOUT_MS = 10_000
+const PARTITIONED = 'this node is cut off from the majority'
+const RECOVERY_HINT = 'continue without (corosync-services --begin, or beginShared() of the cluster)'
 
 export interface StateListener {
-  /** The state is a later one, and nobody was told of each change. */
+  /** A later state has replaced the current one, without a notification of each change. */
   replaced(): void
-  /** Whether commands are committed here: otherwise, others may decide without this program, for this reason. */
+  /** Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why. */
   activeChanged(isActive: boolean, reason: string): void
-  /** Everything is lost here. The next use starts again. */
-  ended(error: Error): void
+  /** The local state is gone. The next use starts the service again. */
+  closed(error: Error): void
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: who passes commands on does not know their results.
+// biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
 
-/** A program of this machine that is no replica itself, and follows the state. */
-export interface StateFollower extends MachineFollower {
-  /** The state is a later one. */
-  replaced(snapshot: Uint8Array): void
-  activeChanged(isActive: boolean): void
-  ended(): void
-}
-
-export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
+export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
+  /** Used if this process is a coordination server. */
+  readonly clients: ServedClients
   readonly #cluster: ClusterHandle
-  readonly #kind: string
+  readonly #service: string
   readonly #create: () => Machine
   readonly #listener: StateListener
   #machine: Machine | undefined
   #self: Owner
   #backend: Promise<ServiceBackend<Result>> | undefined
-  /** The same once it is there. It may have ended since. */
+  /** The result of `#backend`. It may have closed since. */
   #ready: ServiceBackend<Result> | undefined
-  /** Commands that wait for it. */
+  /** Commands that wait for the backend. */
   #waiting = 0
-  readonly #followers = new Set<StateFollower>()
-  /** Programs that have gone, of which the others have not heard yet. */
-  readonly #gone = new Set<number>()
-  /** Undefined while there is none in this program. */
-  #replica: Replica<Result | undefined> | undefined
   #isActive = false
-  #isHost = false
-  #hosting: NodeJS.Timeout | undefined
-  #isEnding = false
-  #awaitingEnd: (() => void)[] = []
+  #keepsRunning = false
+  #restartTimer: NodeJS.Timeout | undefined
+  #isClosing = false
+  #awaitingClose: (() => void)[] = []
 
-  constructor(cluster: ClusterHandle, kind: string, create: () => Machine, listener: StateListener) {
+  constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
+    this.clients = new ServedClients(service)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.#cluster = cluster
-    this.#kind = kind
+    this.#service = service
     this.#create = create
     this.#listener = listener
   }
 
-  /** As far as this replica has got. */
+  /** The local state, which may be stale. */
   get machine(): Machine {
     this.#machine ??= this.#create()
     return this.#machine
   }
 
-  /** This program, as the owner of what it has. */
+  /** This process as an owner of locks, jobs and entries. */
   get self(): Owner {
     return this.#self
   }
 
-  /** Resolves when the command is committed and applied here. Rejects as `submit` of a replica does. */
+  isOwn({ owner: { nodeId, pid } }: Ticket): boolean {
+    return nodeId === this.#self.nodeId && pid === this.#self.pid
+  }
+
+  /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
   submit(command: Uint8Array, placed?: () => void): Promise<Result> {
     const ready = this.#ready
-    // None overtakes those that wait.
+    // No command may overtake those that wait.
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0) {
       return this.#submitWhenOpen(command, placed)
     }
@@ -124,93 +102,56 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
     return backend.submit(command, placed)
   }
 
-  /** The same, if the replica runs: whatever it had is free once it has ended. */
+  /** For commands that release something: a closed replica holds nothing, and need not start again for them. */
   async submitIfOpen(command: Uint8Array, placed?: () => void): Promise<void> {
-    // By the same way, so that it does not overtake the request that it takes back.
-    if (this.#backend !== undefined && !this.#isEnding) await this.submit(command, placed)
+    // Through `submit`, so that a release does not overtake the request that it cancels.
+    if (this.#backend !== undefined && !this.#isClosing) await this.submit(command, placed)
   }
 
-  // For programs of this machine that are no replicas.
-
-  /** From now on. */
-  follow(follower: StateFollower): void {
-    this.#followers.add(follower)
-    follower.activeChanged(this.#isActive)
-  }
-
-  /** What the program had is free for others. */
-  unfollow(follower: StateFollower, connection: number): void {
-    this.#followers.delete(follower)
-    this.#gone.add(connection)
-    this.#tellGone()
-  }
-
-  async submitFor(connection: number, number: number, command: Uint8Array): Promise<void> {
-    const replica = this.#replica
-    if (replica === undefined) throw new ClosedError(`the service of ${this.#kind}`)
-    await replica.submitForGuest(connectionCommand(connection, number, command))
-  }
-
-  async #tellGone(): Promise<void> {
-    const replica = this.#replica
-    if (!this.#isActive || replica === undefined) return
-    for (const connection of this.#gone) {
-      this.#gone.delete(connection)
-      replica.submitForGuest(connectionEndCommand(connection)).catch(() => {
-        this.#gone.add(connection)
-        setTimeout(() => this.#tellGone(), GONE_AGAIN_MS).unref()
-      })
-    }
-  }
-
-  /** Resolves when the machine has everything that was answered anywhere before. */
+  /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   async sync(): Promise<Machine> {
     await (await this.#open()).sync()
     return this.machine
   }
 
-  /** Resolves when the machine has a state, which may be out of date. */
+  /** Resolves when the state machine has a state, which may be stale. */
   async open(): Promise<Machine> {
-    const replica = await this.#open()
-    // Before it has a state, this waits for a majority, but not for ever.
-    if (replica.state !== 'active' && replica.state !== 'readonly') await replica.sync()
+    const backend = await this.#open()
+    // Without a state, this waits for a majority until the quorum timeout.
+    if (backend.state !== 'active' && backend.state !== 'readonly') await backend.sync()
     return this.machine
   }
 
-  /** An administrator's order: continues without the nodes that are missing. False if there is no need. */
+  /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */
   async forceQuorum(): Promise<boolean> {
     const path = this.#cluster.context.serverSocket
-    const isNeeded = path === undefined ? undefined : await forceQuorumOnServer(path, this.#kind)
+    const isNeeded = path === undefined ? undefined : await forceQuorumOnServer(path, this.#service)
     if (isNeeded !== undefined) return isNeeded
     await this.#open()
-    return this.#replica !== undefined && forceReplicaQuorum(this.#replica)
+    const { driver } = this.clients
+    return driver !== undefined && forceReplicaQuorum(driver)
   }
 
-  /** Keeps the state for the programs of other nodes, until the cluster is closed. */
+  /** Holds the state for the clients on other nodes, and restarts after errors, until the cluster closes. */
   keepRunning(): void {
-    if (!this.#isHost) this.#cluster.once('end', () => this.#stopHosting())
-    this.#isHost = true
-    this.#open().catch(error => this.#hostAgain(error))
+    if (!this.#keepsRunning) {
+      this.#cluster.once('end', () => {
+        this.#keepsRunning = false
+        clearTimeout(this.#restartTimer)
+      })
+    }
+    this.#keepsRunning = true
+    this.#open().catch(error => this.#restartLater(error))
   }
 
-  #hostAgain(error: unknown): void {
-    if (!this.#isHost || error instanceof ClosedError) return
-    clearTimeout(this.#hosting)
-    this.#hosting = setTimeout(() => this.keepRunning(), HOST_AGAIN_MS).unref()
-  }
-
-  #stopHosting(): void {
-    this.#isHost = false
-    clearTimeout(this.#hosting)
-  }
-
-  isOwn({ owner: { nodeId, pid } }: Ticket): boolean {
-    return nodeId === this.#self.nodeId && pid === this.#self.pid
+  #restartLater(error: unknown): void {
+    if (!this.#keepsRunning || error instanceof ClosedError) return
+    clearTimeout(this.#restartTimer)
+    this.#restartTimer = setTimeout(() => this.keepRunning(), RESTART_MS).unref()
   }
 
   async #open(): Promise<ServiceBackend<Result>> {
-    // `onEnd` follows.
-    while (this.#isEnding) await new Promise<void>(resolve => this.#awaitingEnd.push(resolve))
+    while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
     this.#backend ??= this.#start()
     return this.#backend
   }
@@ -219,7 +160,7 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
     const machine = this.#create()
     this.#machine = machine
     try {
-      this.#ready = (await this.#startLink(machine)) ?? (await this.#startReplica(machine))
+      this.#ready = (await this.#connectToServer(machine)) ?? (await this.#startReplica(machine))
       return this.#ready
     } catch (error) {
       this.#backend = undefined
@@ -227,98 +168,78 @@ export class ServiceReplica<Machine extends ServiceMachine<Result>, Result> {
     }
   }
 
-  /** Undefined if this machine has no host of shared services. */
-  async #startLink(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
-    for (let waitedMs = 0; ; waitedMs += HOST_ENDING_MS) {
+  /** Undefined if this host has no coordination server. */
+  async #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
+    for (let waitedMs = 0; ; waitedMs += SERVER_RETRY_MS) {
       const path = this.#cluster.context.serverSocket
       if (path === undefined) return undefined
-      const link = await this.#openLink(machine, path)
-      if (link !== 'ending') return link
-      if (waitedMs >= HOST_ENDING_MAX_MS) throw new ConnectionLostError(`the host of shared services does not answer`)
-      await pause(HOST_ENDING_MS)
+      const connection = await ServerConnection.open({
+        cluster: this.#cluster,
+        path,
+        service: this.#service,
+        machine,
+        welcomed: self => {
+          this.#self = self
+        },
+        replaced: () => this.#listener.replaced(),
+        changed: state => this.#changed(state),
+        ended: error => this.#closed(error),
+      })
+      if (connection !== 'ending') return connection
+      if (waitedMs >= SERVER_TIMEOUT_MS) throw new ConnectionLostError(`the host of shared services does not answer`)
+      await pause(SERVER_RETRY_MS)
     }
   }
 
-  #openLink(machine: Machine, path: string): Promise<ServerConnection<Result> | 'ending' | undefined> {
-    return ServerConnection.open({
-      cluster: this.#cluster,
-      path,
-      service: this.#kind,
-      machine,
-      welcomed: self => {
-        this.#self = self
-      },
-      replaced: () => this.#listener.replaced(),
-      changed: state => this.#changed(state),
-      ended: error => this.#ended(error),
+  async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
+    const cluster = this.#cluster
+    checkNodelist(cluster, 'what programs share needs')
+    this.#self = { nodeId: cluster.nodeId, pid: process.pid }
+    const machine = new ConnectedMachine(state, this.clients, () => {
+      this.#listener.replaced()
+      this.clients.replaced(state)
     })
-  }
-
-  async #startReplica(machine: Machine): Promise<ServiceBackend<Result>> {
-    checkNodelist(this.#cluster, 'what programs share needs')
-    this.#self = { nodeId: this.#cluster.nodeId, pid: process.pid }
-    const connected = new ConnectedMachine(machine, {
-      applied: (owner, number, command) => {
-        for (const follower of this.#followers) follower.applied(owner, number, command)
-      },
-      left: owners => {
-        for (const follower of this.#followers) follower.left(owners)
-      },
+    const configured = await configuredVoters(cluster, true)
+    const driver = new ReplicaDriver(cluster, `${SHARED_GROUP_PREFIX}${this.#service}`, {
+      create: output =>
+        createAlgorithm(cluster, { machine, quorum: 'majority', configured, recoveryHint: RECOVERY_HINT }, output),
+      onChange: status => this.#changed(status),
+      onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
     })
-    const replica = await replicate<Result | undefined>(
-      this.#cluster,
-      `${SHARED_GROUP_PREFIX}${this.#kind}`,
-      {
-        apply: (command, { nodeId, pid }) => connected.apply(command, { nodeId, pid }),
-        membersChanged: ({ left }) => connected.left(left),
-        snapshot: () => connected.snapshot(),
-        restore: snapshot => {
-          connected.restore(snapshot)
-          this.#listener.replaced()
-          for (const follower of this.#followers) follower.replaced(machine.snapshot())
-        },
-      },
-      {
-        quorum: 'majority',
-        followConfiguration: true,
-        onChange: state => this.#changed(state),
-        onEnd: error => this.#ended(error ?? new ClosedError(`the service of ${this.#kind}`)),
-      },
-    )
-    this.#replica = replica
+    await driver.join()
+    this.clients.driver = driver
     return {
       get state() {
-        return replica.state
+        return driver.algorithm.state
       },
-      // Only the end of a connection has no result.
-      submit: (command, placed) => replica.submit(directCommand(command), placed) as Promise<Result>,
-      sync: () => replica.sync(),
+      // Only the command for a closed connection has no result.
+      submit: (command, placed) => submitCommand(driver, directCommand(command), placed) as Promise<Result>,
+      sync: () => syncReplica(driver),
     }
   }
 
   #changed(state: ReplicaState): void {
-    if (state === 'closed') this.#isEnding = true
+    // `#closed` follows.
+    if (state === 'closed') this.#isClosing = true
     this.#setActive(state === 'active')
   }
 
-  #setActive(isActive: boolean, reason = CUT_OFF): void {
+  #setActive(isActive: boolean, reason = PARTITIONED): void {
     if (isActive === this.#isActive) return
     this.#isActive = isActive
     this.#listener.activeChanged(isActive, reason)
-    for (const follower of this.#followers) follower.activeChanged(isActive)
-    this.#tellGone()
+    this.clients.activeChanged(isActive)
   }
 
-  #ended(error: Error): void {
-    this.#isEnding = false
-    for (const resolve of this.#awaitingEnd.splice(0)) resolve()
+  #closed(error: Error): void {
+    this.#isClosing = false
+    for (const resolve of this.#awaitingClose.splice(0)) resolve()
     this.#backend = undefined
     this.#ready = undefined
-    this.#replica = undefined
+    this.clients.driver = undefined
     this.#setActive(false, error.message)
-    this.#listener.ended(error)
-    for (const follower of this.#followers) follower.ended()
-    this.#followers.clear()
-    this.#hostAgain(error)
+    this.#listener.closed(error)
+    this.clients.close()
+    this.#restartLater(error)
   }
 }

@@ -1,14 +1,15 @@
-// Locks and elections for programs. In: calls. Out: locks and leads, with a signal that aborts when they are lost. Who
-// holds what is decided by ../../apps/locks.ts, on a majority of the nodes.
+// The API of locks and elections. Each grant has a signal that aborts when it is lost. state.ts is the state machine
+// that decides who holds what, and ../backend/claims.ts tracks the requests of this process.
 
 import { checkBoolean, checkOptions } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
-import { type ClaimKind, ClaimService } from '../backend/claim-service.js'
-import type { Claim, ClaimRequest } from '../backend/claims.js'
-import { clock, dateOf, type ServiceReplica } from '../backend/service-replica.js'
+import type { Claim, ClaimRequest } from '../backend/claim.js'
+import { clock, dateOf } from '../backend/clock.js'
+import { ExpiringClaims } from '../backend/expiring-claims.js'
+import { ServiceReplica } from '../backend/service-replica.js'
 import {
   acquireCommand,
   expireCommand,
@@ -23,21 +24,21 @@ import {
 } from './state.js'
 
 export interface LockOptions extends WaitOptions {
-  /** Others may hold the lock at the same time, if they say the same. */
+  /** Acquires the lock in shared mode, together with other shared holders. */
   readonly shared?: boolean
-  /** After this time the lock is taken away, also if the program hangs. `renew` begins it again. */
+  /** The lock expires after this time, even if its holder hangs. `renew` restarts the time. */
   readonly ttlMs?: number
 }
 
 export interface ElectionOptions extends WaitOptions {
-  /** After this time the lead ends, also if the program hangs. `renew` begins it again. */
+  /** The leadership expires after this time, even if the leader hangs. `renew` restarts the time. */
   readonly ttlMs?: number
 }
 
 export interface LockHolder {
   readonly nodeId: number
   readonly pid: number
-  /** When it got the lock, or asked for it, by the clock of its node. */
+  /** The time of the grant, or of the request for a waiter, by the clock of the client's node. */
   readonly since: Date
 }
 
@@ -48,12 +49,12 @@ export interface LockInfo {
 }
 
 export interface Leader extends LockHolder {
-  /** Rises from leader to leader. */
+  /** Increases with every new leader. */
   readonly term: number
 }
 
 export interface LeaderEvent {
-  /** Undefined while nobody leads. */
+  /** Undefined while there is no leader. */
   readonly leader: Leader | undefined
 }
 
@@ -63,13 +64,13 @@ interface Request extends ClaimRequest {
   readonly isShared: boolean
 }
 
-/** What was granted, until it is given back or lost. */
+/** A grant, until it is released or lost. */
 class Ownership {
   readonly name: string
-  readonly #service: ClaimService<LockTable, Request, LockTicket, LockAnswer>
+  readonly #service: LockService
   readonly #claim: Claim<Request, LockTicket>
 
-  constructor(service: ClaimService<LockTable, Request, LockTicket, LockAnswer>, claim: Claim<Request, LockTicket>) {
+  constructor(service: LockService, claim: Claim<Request, LockTicket>) {
     this.name = claim.request.name
     this.#service = service
     this.#claim = claim
@@ -81,10 +82,10 @@ class Ownership {
   }
 
   protected get number(): number {
-    return this.#claim.given!.fence
+    return this.#claim.ticket!.fence
   }
 
-  /** Its `ttlMs` begins again. Rejects with OwnershipLostError if it is lost. */
+  /** Restarts its `ttlMs`. Rejects with OwnershipLostError if it is lost. */
   renew(): Promise<void> {
     return this.#service.renew(this.#claim)
   }
@@ -100,14 +101,15 @@ class Ownership {
 
 export class Lock extends Ownership {
   /**
-   * Higher than that of every earlier holder of any lock. Pass it to whatever the lock protects: what refuses lower
-   * numbers than it has seen is safe from holders that do not know yet that they have lost the lock.
+   * The fencing token, which is higher than that of every earlier holder of any lock. Pass it to the protected
+   * resource. A resource that rejects lower tokens than it has seen is safe from a holder that has lost the lock
+   * without noticing.
    */
   get fence(): number {
     return this.number
   }
 
-  /** Resolves when others can have the lock. */
+  /** Resolves when other clients can acquire the lock. */
   release(): Promise<void> {
     return this.free()
   }
@@ -119,7 +121,7 @@ export class Lead extends Ownership {
     return this.number
   }
 
-  /** Resolves when others can lead. */
+  /** Resolves when another client can become the leader. */
   resign(): Promise<void> {
     return this.free()
   }
@@ -135,47 +137,37 @@ export function lockServiceOf(cluster: ClusterHandle): LockService {
   return cluster.context.feature('locks', () => new LockService(cluster))
 }
 
-export class LockService {
-  readonly #service: ClaimService<LockTable, Request, LockTicket, LockAnswer>
+export class LockService extends ExpiringClaims<Request, LockTicket> {
+  readonly replica: ServiceReplica<LockTable, LockAnswer>
   readonly #followers = new Set<Follower>()
 
   constructor(cluster: ClusterHandle) {
-    this.#service = new ClaimService(cluster, {
-      ...LOCKS,
-      changed: ticket => this.#changed(ticket),
-      ended: error => {
-        for (const { stream } of this.#followers) stream.end(error)
-        this.#followers.clear()
-      },
-    })
-  }
-
-  get replica(): ServiceReplica<LockTable, LockAnswer> {
-    return this.#service.replica
+    super()
+    this.replica = new ServiceReplica(cluster, 'locks', () => new LockTable(this), this)
   }
 
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkName('name', name)
     checkOptions(options, { ...WAIT_CHECKS, shared: checkBoolean, ttlMs: checkTime })
     const request = { kind: LockKind.LOCK, name, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
-    return new Lock(this.#service, await this.#service.claim(request, options))
+    return new Lock(this, await this.claim(request, options))
   }
 
   async elect(name: string, options: ElectionOptions = {}): Promise<Lead> {
     checkName('name', name)
     checkOptions(options, { ...WAIT_CHECKS, ttlMs: checkTime })
     const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false }
-    return new Lead(this.#service, await this.#service.claim(request, options))
+    return new Lead(this, await this.claim(request, options))
   }
 
-  /** Those that are held, with those that wait for them. */
+  /** The locks or elections that are held, with their waiters. */
   async list(kind: LockKindCode = LockKind.LOCK): Promise<readonly LockInfo[]> {
-    return lockInfosOf(await this.#service.replica.sync(), kind)
+    return lockInfosOf(await this.replica.sync(), kind)
   }
 
   async leader(name: string): Promise<Leader | undefined> {
     checkName('name', name)
-    return leaderOf((await this.#service.replica.sync()).holder(LockKind.ELECTION, name))
+    return leaderOf((await this.replica.sync()).holder(LockKind.ELECTION, name))
   }
 
   async followLeader(name: string): Promise<Tracking<LeaderEvent>> {
@@ -189,41 +181,61 @@ export class LockService {
     return stream
   }
 
-  #changed(ticket: LockTicket | undefined): void {
+  override closed(error: Error): void {
+    super.closed(error)
+    for (const { stream } of this.#followers) stream.end(error)
+    this.#followers.clear()
+  }
+
+  protected override changed(ticket: LockTicket | undefined): void {
     if (ticket?.kind === LockKind.LOCK || this.#followers.size === 0) return
-    // After the command: one leader may follow another at once.
+    // Deferred until the command is applied, because the next leader may follow in the same command.
     queueMicrotask(() => {
       for (const follower of this.#followers) {
-        if (ticket === undefined || ticket.name === follower.name) this.#tell(follower)
+        if (ticket === undefined || ticket.name === follower.name) this.#notify(follower)
       }
     })
   }
 
-  #tell(follower: Follower): void {
-    const leader = leaderOf(this.#service.replica.machine.holder(LockKind.ELECTION, follower.name))
+  #notify(follower: Follower): void {
+    const leader = leaderOf(this.replica.machine.holder(LockKind.ELECTION, follower.name))
     if (leader?.term === follower.term) return
     follower.term = leader?.term
     follower.stream.push({ leader })
   }
-}
 
-const LOCKS: ClaimKind<LockTable, Request, LockTicket, LockAnswer> = {
-  service: 'locks',
-  create: output => new LockTable(output),
-  isHeld: ({ fence }) => fence > 0,
-  ask: (number, request, mayWait) => acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() }),
-  isRefusal: ({ state }) => state === 'busy',
-  free: numbers => releaseCommand(numbers, clock()),
-  renew: renewCommand,
-  expire: tickets => expireCommand(tickets, clock()),
-  nameOf: ({ kind, name }) => (kind === LockKind.ELECTION ? `the lead of '${name}'` : `the lock '${name}'`),
-  missing(request, table) {
-    const words = `${LOCKS.nameOf(request)} was not free`
-    const holder = table.holder(request.kind, request.name)
-    if (holder === undefined) return [words]
+  protected async ask({ request, number, mayWait }: Claim<Request, LockTicket>): Promise<boolean> {
+    const command = acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() })
+    return (await this.replica.submit(command)).state !== 'busy'
+  }
+
+  protected free(numbers: readonly number[], placed: () => void): Promise<void> {
+    return this.replica.submitIfOpen(releaseCommand(numbers, clock()), placed)
+  }
+
+  protected renewCommand(number: number): Uint8Array {
+    return renewCommand(number)
+  }
+
+  protected expireCommand(tickets: readonly LockTicket[]): Uint8Array {
+    return expireCommand(tickets, clock())
+  }
+
+  protected isGranted({ fence }: LockTicket): boolean {
+    return fence > 0
+  }
+
+  protected nameOf({ kind, name }: Request): string {
+    return kind === LockKind.ELECTION ? `the lead of '${name}'` : `the lock '${name}'`
+  }
+
+  protected unavailable(request: Request): readonly [string, string?] {
+    const text = `${this.nameOf(request)} was not free`
+    const holder = this.replica.machine.holder(request.kind, request.name)
+    if (holder === undefined) return [text]
     const { owner, pid, since } = holder
-    return [words, `process ${pid} on node ${owner.nodeId} has had it since ${dateOf(since).toISOString()}`]
-  },
+    return [text, `process ${pid} on node ${owner.nodeId} has had it since ${dateOf(since).toISOString()}`]
+  }
 }
 
 function leaderOf(holder: LockTicket | undefined): Leader | undefined {

@@ -1,5 +1,5 @@
-// Maps that programs share. In: calls. Out: values, changes. The entries are in ../../apps/maps.ts, equal on all nodes;
-// every change is committed by a majority of them.
+// The API of replicated maps. state.ts is the state machine that holds the entries. A write submits a command to it; a
+// read waits until the local copy is up to date, and then reads that.
 
 import { isDeepStrictEqual } from 'node:util'
 import { checkBoolean, checkFunction, checkOptions } from '../../core/arguments.js'
@@ -7,8 +7,9 @@ import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
+import { clock } from '../backend/clock.js'
 import { ExpiryWatch } from '../backend/expiry.js'
-import { clock, ServiceReplica } from '../backend/service-replica.js'
+import { ServiceReplica } from '../backend/service-replica.js'
 import {
   changeCommand,
   clearCommand,
@@ -19,37 +20,37 @@ import {
 } from './state.js'
 
 export interface EntryOptions {
-  /** The entry goes after this time, at most some seconds later, unless it is set again. */
+  /** The entry expires after this time, at most a few seconds late, unless it is set again. */
   readonly ttlMs?: number
-  /** The entry goes when this program ends or its node is cut off. */
+  /** The entry is deleted when this process exits or its node is partitioned. */
   readonly ephemeral?: boolean
 }
 
 export interface ReadOptions {
-  /** True: answers with what this node knows, without asking the others. It may be out of date. */
+  /** Reads the local copy without contacting other nodes. The result may be stale. */
   readonly local?: boolean
 }
 
 export interface EntryChange<Value> {
   readonly key: string
-  /** Undefined for an entry that has gone. */
+  /** Undefined for a deleted entry. */
   readonly value: Value | undefined
   /** Undefined for a new entry. */
   readonly before: Value | undefined
 }
 
-/** Changes, and what they began with. */
+/** A stream of changes, and the entries before the first of them. */
 export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
   readonly entries: ReadonlyMap<string, Value>
 }
 
-/** The node that has set an entry measures its time. This is for one that is away. */
+/** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
 const OWNER_FIRST_MS = 1000
 
 interface Watcher {
   readonly map: string
   readonly prefix: string
-  readonly tell: (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
+  readonly notify: (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
   readonly end: (error: Error) => void
 }
 
@@ -63,11 +64,11 @@ export function openMap<Value>(cluster: ClusterHandle, name: string, options?: V
 
 export class MapService {
   readonly replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
-  readonly #overdue: ExpiryWatch<SharedEntry>
+  readonly #expiry: ExpiryWatch<SharedEntry>
   readonly #watchers = new Set<Watcher>()
 
   constructor(cluster: ClusterHandle, kind: string) {
-    this.#overdue = new ExpiryWatch(entries => {
+    this.#expiry = new ExpiryWatch(entries => {
       this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
     })
     this.replica = new ServiceReplica(
@@ -77,8 +78,8 @@ export class MapService {
       {
         replaced: () => {},
         activeChanged: () => {},
-        ended: error => {
-          this.#overdue.clear()
+        closed: error => {
+          this.#expiry.clear()
           for (const { end } of this.#watchers) end(error)
           this.#watchers.clear()
         },
@@ -86,7 +87,7 @@ export class MapService {
     )
   }
 
-  /** `isLocal`: as far as this node knows. */
+  /** With `isLocal`, the result may be stale. */
   async table(isLocal = false): Promise<MapTable> {
     return isLocal ? this.replica.open() : this.replica.sync()
   }
@@ -117,18 +118,18 @@ export class MapService {
   }
 
   #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    if (before !== undefined) this.#overdue.delete(before)
-    if (after !== undefined) this.#overdue.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
+    if (before !== undefined) this.#expiry.delete(before)
+    if (after !== undefined) this.#expiry.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
     const { map, key } = (after ?? before)!
     for (const watcher of this.#watchers) {
-      if (watcher.map === map && key.startsWith(watcher.prefix)) this.#tell(watcher, before, after)
+      if (watcher.map === map && key.startsWith(watcher.prefix)) this.#notify(watcher, before, after)
     }
   }
 
-  /** What goes wrong there must not reach the state, which is the same on all nodes. */
-  #tell(watcher: Watcher, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
+  /** An exception in a watcher must not reach the state machine, or the replicas would diverge. */
+  #notify(watcher: Watcher, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
     try {
-      watcher.tell(before, after)
+      watcher.notify(before, after)
     } catch (error) {
       this.#watchers.delete(watcher)
       watcher.end(error as Error)
@@ -159,7 +160,7 @@ export class SharedMap<Value> {
     return (await this.#read(options)).find(this.name, key) !== undefined
   }
 
-  /** All entries whose keys begin like that, in the order in which they were first set. */
+  /** All entries with that key prefix, in the order in which they were first set. */
   async entries(prefix = '', options?: ReadOptions): Promise<ReadonlyMap<string, Value>> {
     checkName('prefix', prefix)
     return this.#entriesOf(await this.#read(options), prefix)
@@ -193,7 +194,7 @@ export class SharedMap<Value> {
     value: Value | undefined,
     options: EntryOptions = {},
   ): Promise<boolean> {
-    // As it comes back from the map.
+    // Compared after a round trip through the value format.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
     const bytes = this.#bytesOf(value)
     return this.#change(key, current => (isDeepStrictEqual(current, seen) ? { bytes } : undefined), options)
@@ -218,7 +219,7 @@ export class SharedMap<Value> {
     return value
   }
 
-  /** The entries whose keys begin like that, and each change from then on. */
+  /** The entries with that key prefix, and then every change. */
   async watch(prefix = ''): Promise<MapTracking<Value>> {
     checkName('prefix', prefix)
     const entries = this.#entriesOf(await this.#maps.table(), prefix)
@@ -228,7 +229,7 @@ export class SharedMap<Value> {
     const watcher: Watcher = {
       map: this.name,
       prefix,
-      tell: (before, after) => {
+      notify: (before, after) => {
         const { key } = (after ?? before)!
         const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
         stream.push({ key, value: this.#valueOf(after), before: this.#valueOf(before) }, bytes)
@@ -239,7 +240,7 @@ export class SharedMap<Value> {
     return Object.assign(stream, { entries })
   }
 
-  /** `decide`: undefined to leave it as it is. */
+  /** A compare-and-set loop. `decide` returns undefined to leave the entry unchanged. */
   async #change(
     key: string,
     decide: (current: Value | undefined) => { readonly bytes: Uint8Array | undefined } | undefined,
@@ -254,7 +255,7 @@ export class SharedMap<Value> {
       if (decision === undefined) return false
       const { bytes } = decision
       if (entry === undefined && bytes === undefined) return true
-      // If not, this node has the entry that has come in between.
+      // After a conflict, the local copy already has the newer entry.
       if (await this.#maps.change(this.name, key, bytes, entry?.version ?? 0, options)) return true
     }
   }

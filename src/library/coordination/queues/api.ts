@@ -1,16 +1,17 @@
-// Queues of jobs that programs share. In: calls. Out: jobs, each for one program at a time. What waits and who works on
-// what is in ../../apps/queues.ts, equal on all nodes; every step is committed by a majority of them.
+// The API of job queues. Delivery is at-least-once, to one worker at a time. state.ts is the state machine that holds
+// the jobs, and ../backend/claims.ts tracks the jobs that this process has taken.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { checkOptions } from '../../core/arguments.js'
-import { ClusterError } from '../../core/errors.js'
+import { ClusterError, OwnershipLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ValueFormat } from '../../core/values.js'
 import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
-import { type ClaimKind, ClaimService } from '../backend/claim-service.js'
-import type { Claim, ClaimRequest } from '../backend/claims.js'
-import { clock, dateOf } from '../backend/service-replica.js'
+import type { Claim, ClaimRequest } from '../backend/claim.js'
+import { clock, dateOf } from '../backend/clock.js'
+import { ExpiringClaims } from '../backend/expiring-claims.js'
+import { ServiceReplica } from '../backend/service-replica.js'
 import {
   clearQueueCommand,
   doneCommand,
@@ -25,22 +26,22 @@ import {
 } from './state.js'
 
 export interface TakeOptions extends WaitOptions {
-  /** After this time the job is given to another program, also if this one hangs. `renew` begins it again. */
+  /** The job is redelivered after this time, even if this worker hangs. `renew` restarts the time. */
   readonly ttlMs?: number
 }
 
 export interface JobInfo {
   readonly id: number
-  /** How often the job was given to a program. */
+  /** How often the job has been delivered. */
   readonly attempts: number
 }
 
 export interface QueueInfo {
   /** Jobs that wait, in their order. */
   readonly jobs: readonly JobInfo[]
-  /** Jobs that programs work on. */
+  /** Jobs that workers have taken. */
   readonly taken: readonly (JobInfo & { readonly nodeId: number; readonly pid: number; readonly since: Date })[]
-  /** Programs that wait for a job. */
+  /** Workers that wait for a job. */
   readonly waiting: readonly { readonly nodeId: number; readonly pid: number; readonly since: Date }[]
 }
 
@@ -48,24 +49,55 @@ interface Request extends ClaimRequest {
   readonly queue: string
 }
 
-export type Jobs = ClaimService<QueueTable, Request, JobTicket, QueueAnswer>
 type JobClaim = Claim<Request, JobTicket>
 
-const JOBS: ClaimKind<QueueTable, Request, JobTicket, QueueAnswer> = {
-  service: 'queues',
-  create: output => new QueueTable(output),
-  isHeld: ({ job }) => job !== undefined,
-  ask: (number, request, mayWait) => takeCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() }),
-  isRefusal: ({ state }) => state === 'empty',
-  free: numbers => returnCommand(numbers, clock()),
-  renew: renewJobCommand,
-  expire: tickets => expireJobsCommand(tickets, clock()),
-  nameOf: ({ queue }) => `a job of '${queue}'`,
-  missing: ({ queue }) => [`there was no job in '${queue}'`],
+export class Jobs extends ExpiringClaims<Request, JobTicket> {
+  readonly replica: ServiceReplica<QueueTable, QueueAnswer>
+
+  constructor(cluster: ClusterHandle) {
+    super()
+    this.replica = new ServiceReplica(cluster, 'queues', () => new QueueTable(this), this)
+  }
+
+  /** Rejects if the job was lost before. */
+  async acknowledge(claim: JobClaim): Promise<void> {
+    this.checkHeld(claim)
+    const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
+    if (state === 'gone') throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before`)
+  }
+
+  protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
+    const command = takeCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() })
+    return (await this.replica.submit(command)).state !== 'empty'
+  }
+
+  protected free(numbers: readonly number[], placed: () => void): Promise<void> {
+    return this.replica.submitIfOpen(returnCommand(numbers, clock()), placed)
+  }
+
+  protected renewCommand(number: number): Uint8Array {
+    return renewJobCommand(number)
+  }
+
+  protected expireCommand(tickets: readonly JobTicket[]): Uint8Array {
+    return expireJobsCommand(tickets, clock())
+  }
+
+  protected isGranted({ job }: JobTicket): boolean {
+    return job !== undefined
+  }
+
+  protected nameOf({ queue }: Request): string {
+    return `a job of '${queue}'`
+  }
+
+  protected unavailable({ queue }: Request): readonly [string] {
+    return [`there was no job in '${queue}'`]
+  }
 }
 
 export function jobsOf(cluster: ClusterHandle): Jobs {
-  return cluster.context.feature('queues', () => new ClaimService(cluster, JOBS))
+  return cluster.context.feature('queues', () => new Jobs(cluster))
 }
 
 export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {
@@ -73,17 +105,17 @@ export function openQueue<Value>(cluster: ClusterHandle, name: string, options?:
 }
 
 export class Job<Value> {
-  /** Rises from job to job. */
+  /** Increases with every job. */
   readonly id: number
   readonly value: Value
-  /** 1 for a job that no program has had before. */
+  /** 1 at the first delivery. */
   readonly attempts: number
   readonly #jobs: Jobs
   readonly #claim: JobClaim
 
   /** Created by `take`. */
   constructor(jobs: Jobs, claim: JobClaim, format: ValueFormat<Value>) {
-    const { id, value, attempts } = claim.given!.job!
+    const { id, value, attempts } = claim.ticket!.job!
     this.id = id
     this.value = format.decode(value)
     this.attempts = attempts
@@ -91,22 +123,22 @@ export class Job<Value> {
     this.#claim = claim
   }
 
-  /** Aborts when another program may get the job; `signal.reason` says why. */
+  /** Aborts when the job may be redelivered; `signal.reason` says why. */
   get signal(): AbortSignal {
     return this.#claim.signal
   }
 
-  /** Resolves when no program will get the job again. If it rejects, another one may. */
+  /** Acknowledges the job, which is then never redelivered. If the call rejects, it may be. */
   done(): Promise<void> {
-    return this.#jobs.finish(this.#claim, doneCommand(this.#claim.number))
+    return this.#jobs.acknowledge(this.#claim)
   }
 
-  /** The job comes before all that are younger. */
+  /** Returns the job to the queue, ahead of all newer jobs. */
   putBack(): Promise<void> {
     return this.#jobs.release(this.#claim)
   }
 
-  /** Its `ttlMs` begins again. Rejects with OwnershipLostError if another program may have the job. */
+  /** Restarts its `ttlMs`. Rejects with OwnershipLostError if the job may have been redelivered. */
   renew(): Promise<void> {
     return this.#jobs.renew(this.#claim)
   }
@@ -129,7 +161,7 @@ export class JobQueue<Value> {
     this.#format = format
   }
 
-  /** Resolves with the job's id when a program will get it, whatever fails. */
+  /** Resolves with the job's id when the job is committed. */
   async put(value: Value): Promise<number> {
     const answer = await this.#jobs.replica.submit(putCommand(this.name, this.#format.encode(value), clock()))
     if (answer.state !== 'added')
@@ -138,8 +170,8 @@ export class JobQueue<Value> {
   }
 
   /**
-   * Resolves with the next job, which no other program has. Say `done` when it is: the job of a program that ends
-   * before that is given to another one.
+   * Resolves with the next job, which no other worker has. Call `done` when it is finished. If this process exits
+   * before that, the job is redelivered.
    */
   async take(options: TakeOptions = {}): Promise<Job<Value>> {
     checkOptions(options, { ...WAIT_CHECKS, ttlMs: checkTime })
@@ -170,7 +202,7 @@ export class JobQueue<Value> {
     return queueInfoOf(await this.#jobs.replica.sync(), this.name)
   }
 
-  /** Deletes the jobs that wait. Those that programs work on stay. */
+  /** Deletes the waiting jobs. Jobs that workers have taken remain. */
   async clear(): Promise<void> {
     await this.#jobs.replica.submit(clearQueueCommand(this.name))
   }

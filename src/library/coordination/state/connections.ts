@@ -1,33 +1,33 @@
-// Programs for which a replica acts, as owners of their own (tickets.ts): a lock of one program is not freed with
-// another one, and all are when their replica goes. In: commands with the program that they come from, replicas that
-// have left. Out: calls of a service's machine, and word of them, so that programs can follow the state without being
-// replicas.
+// Makes a service's state machine a replicated one, in which each client of a coordination server is an owner of its
+// own (tickets.ts). A client that disconnects loses only its own locks; all clients lose theirs when the server leaves.
+// In: committed commands, membership changes. Out: calls of the state machine, and the same for its followers.
 //
-// A command begins with the connection of its program, u32, and the number that the program gave it, f64. Connection 0
-// is the replica itself, and has no number. A connection without a command has ended.
+// A command starts with the client's connection (u32) and the client's number for it (f64). Connection 0 is the replica
+// itself, and has no number. A header without a command means that the connection has closed.
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
 import { type Owner, ownerKey } from './tickets.js'
 
-/** Connections are owners in place of processes, whose ids stay far below. */
+/** Connection numbers take the place of process ids, which stay far below. */
 export const FIRST_CONNECTION = 2 ** 31
 
 export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
-  /** These owners have gone. */
+  /** Releases everything that these owners held. */
   left(owners: readonly Owner[]): void
   snapshot(): Uint8Array
   restore(snapshot: Uint8Array): void
 }
 
 export interface MachineFollower {
-  /** `number`: that of the program, if it is one that a replica acts for. */
+  /** `number` is the client's number for the command, or 0 for a command of a replica. */
   applied(owner: Owner, number: number, command: Uint8Array): void
   left(owners: readonly Owner[]): void
 }
 
-/** Of the replica itself. */
+/** A command of the replica itself. */
 export function directCommand(command: Uint8Array): Uint8Array {
   const bytes = pooledBytes(4 + command.length)
   bytes.set(command, 4)
@@ -46,40 +46,47 @@ export function connectionEndCommand(connection: number): Uint8Array {
   return connectionCommand(connection, 0, new Uint8Array())
 }
 
-export class ConnectedMachine<Result> {
+export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
-  /** Connections by replica. */
+  readonly #onRestored: () => void
+  /** The open connections of each replica. */
   readonly #connections = new Map<string, Set<number>>()
 
-  constructor(machine: OwnedMachine<Result>, follower: MachineFollower) {
+  constructor(machine: OwnedMachine<Result>, follower: MachineFollower, onRestored: () => void) {
     this.#machine = machine
     this.#follower = follower
+    this.#onRestored = onRestored
   }
 
-  /** Undefined for the end of a connection. */
+  /** Returns undefined for the command that closes a connection. */
   apply(bytes: Uint8Array, replica: Owner): Result | undefined {
     const fields = new FieldReader(bytes)
     const connection = fields.u32()
-    if (connection === 0) return this.#apply(replica, 0, fields.rest())
-    const number = fields.u53()
+    const number = connection === 0 ? 0 : fields.u53()
     const command = fields.rest()
-    if (!fields.isWhole) throw new RangeError('the command contradicts itself')
-    const owner = { nodeId: replica.nodeId, pid: connection }
-    const connections = this.#connections.get(ownerKey(replica)) ?? new Set()
-    this.#connections.set(ownerKey(replica), connections)
-    if (command.length === 0) {
-      connections.delete(connection)
-      this.#left([owner])
-      return undefined
+    const owner = { nodeId: replica.nodeId, pid: connection === 0 ? replica.pid : connection }
+    if (connection !== 0) {
+      if (!fields.isWhole) throw new RangeError('the command contradicts itself')
+      const connections = this.#connections.get(ownerKey(replica)) ?? new Set()
+      this.#connections.set(ownerKey(replica), connections)
+      if (command.length === 0) {
+        connections.delete(connection)
+        this.#left([owner])
+        return undefined
+      }
+      connections.add(connection)
     }
-    connections.add(connection)
-    return this.#apply(owner, number, command)
+    try {
+      return this.#machine.apply(command, owner)
+    } finally {
+      this.#follower.applied(owner, number, command)
+    }
   }
 
-  /** These replicas have gone, with the programs for which they acted. */
-  left(replicas: readonly Owner[]): void {
-    const owners = replicas.flatMap(replica => {
+  /** Replicas that leave take their clients with them. */
+  membersChanged({ left }: ReplicasChange): void {
+    const owners = left.flatMap(replica => {
       const key = ownerKey(replica)
       const connections = [...(this.#connections.get(key) ?? [])]
       this.#connections.delete(key)
@@ -105,14 +112,7 @@ export class ConnectedMachine<Result> {
     this.#machine.restore(fields.rest())
     this.#connections.clear()
     for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
-  }
-
-  #apply(owner: Owner, number: number, command: Uint8Array): Result {
-    try {
-      return this.#machine.apply(command, owner)
-    } finally {
-      this.#follower.applied(owner, number, command)
-    }
+    this.#onRestored()
   }
 
   #left(owners: readonly Owner[]): void {

@@ -1,10 +1,10 @@
-// The program's machine behind the log of a committed replica. The log runs ahead of the machine, which may take its
-// time: what it has to do waits in order. In: what the replica's core decides. Out: results of commands. Beside the
-// program's state, it keeps what belongs to that: the number of commands, and parts of commands that are not complete.
+// Feeds the committed log to the application's state machine. The log runs ahead of the state machine, which may be
+// asynchronous, so its work waits in a queue. In: decisions of the consensus core. Out: results of commands. Snapshots
+// include the number of applied commands, and the parts of incomplete commands.
 
 import { Fifo } from '../../../base/fifo.js'
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { bytesOf } from '../../core/arguments.js'
+import { bytesOf, isPromise } from '../../core/arguments.js'
 import { CommandOutdatedError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
 import type { AttendanceChange } from '../consensus/attendance.js'
@@ -16,13 +16,13 @@ import { MachineCalls } from './calls.js'
 import type { GivenSnapshot, StateMachine } from './types.js'
 
 export interface MachineOwner<Result> {
-  /** What waits for the result of that command, if it is of this replica. It is told now. */
+  /** Removes and returns the callbacks of that command, if this replica submitted it. */
   takeWaiting(number: number, from: ReplicaId): CommandCallbacks<Result> | undefined
-  /** The machine has got as far as this replica's mark of that number. */
+  /** The state machine has reached this replica's SYNC entry of that number. */
   synced(number: number): void
-  /** The machine cannot continue. */
+  /** The state machine cannot continue. */
   failed(error: unknown): void
-  /** A promise of the machine was settled: `run` has more to do. */
+  /** A promise of the state machine has settled, so `run` can continue. */
   settled(): void
 }
 
@@ -38,14 +38,14 @@ export class MachineQueue<Result> {
   readonly #calls: MachineCalls
   readonly #work = new Fifo<CommittedEntry | (() => void)>()
   #workBytes = 0
-  /** States that the machine is to get. */
+  /** Queued calls of `restore`. */
   #restores = 0
 
-  // Of the state, beside the program's.
+  // Replicated state, in addition to the application's.
   #index = 0
   #parts = new CommandParts()
 
-  /** `index`: of the state that the machine has. */
+  /** `index` is the number of commands that the state machine has already applied. */
   constructor(
     machine: StateMachine<Result, GivenSnapshot>,
     self: ReplicaId,
@@ -64,12 +64,12 @@ export class MachineQueue<Result> {
     return this.#index
   }
 
-  /** The machine is to get the state of another replica. */
+  /** The state of another replica is queued or being restored. */
   get isRestoring(): boolean {
     return this.#restores > 0
   }
 
-  /** The state that the machine has is the first one. */
+  /** Makes the current state the initial one. */
   begin(): void {
     this.#work.push(() => {
       this.#index = 0
@@ -80,13 +80,13 @@ export class MachineQueue<Result> {
   add(committed: CommittedEntry): void {
     this.#work.push(committed)
     this.#workBytes += committed.entry.data.length
-    // A machine that never gets on must not fill the memory.
+    // A state machine that hangs must not exhaust the memory.
     if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy) {
       this.#owner.failed(new Error('it takes too long: more than 64 MiB of commands wait for it'))
     }
   }
 
-  /** Calls back when the machine has done everything that was decided before. */
+  /** Runs the action after all work that is queued so far. */
   inOrder(action: () => void): void {
     this.#work.push(action)
   }
@@ -125,13 +125,20 @@ export class MachineQueue<Result> {
     })
   }
 
-  /** Does what can be done now. */
+  /** Runs queued work until the state machine returns a promise. */
   run(): void {
     while (!this.#calls.isBusy && !this.#calls.isClosed) {
       const next = this.#work.shift()
       if (next === undefined) return
-      if (typeof next === 'function') next()
-      else this.#perform(next)
+      if (typeof next === 'function') {
+        next()
+        continue
+      }
+      const { entry, attendance } = next
+      this.#workBytes -= entry.data.length
+      if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
+      else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
+      else if (attendance !== undefined) this.#changeMembers(attendance)
     }
   }
 
@@ -140,26 +147,25 @@ export class MachineQueue<Result> {
     this.#calls.close()
   }
 
-  #perform({ entry, attendance }: CommittedEntry): void {
-    const { kind, from, number, data } = entry
-    this.#workBytes -= data.length
-    if (kind === EntryKind.COMMAND) {
-      const command = this.#parts.take(from, data)
-      if (command === 'void') this.#owner.takeWaiting(number, from)?.reject(new CommandOutdatedError())
-      else if (command !== 'more') this.#apply(from, number, command)
-    } else if (kind === EntryKind.SYNC && sameReplica(from, this.#self)) this.#owner.synced(number)
-    else if (attendance !== undefined) this.#changeMembers(attendance)
-  }
-
-  #apply(from: ReplicaId, number: number, command: Uint8Array): void {
-    const { nodeId, pid } = from
-    const meta = { nodeId, pid, index: ++this.#index, own: sameReplica(from, this.#self) }
-    // A machine that throws throws everywhere: that is the command's result.
-    this.#calls.call(
-      () => this.#machine.apply(command, meta),
-      result => this.#owner.takeWaiting(number, from)?.resolve(result as Result),
-      error => this.#owner.takeWaiting(number, from)?.reject(error),
-    )
+  #apply({ from, number, data }: CommittedEntry['entry']): void {
+    const owner = this.#owner
+    const command = this.#parts.take(from, data)
+    if (command === 'void') owner.takeWaiting(number, from)?.reject(new CommandOutdatedError())
+    if (typeof command === 'string') return
+    const meta = { nodeId: from.nodeId, pid: from.pid, index: ++this.#index, own: sameReplica(from, this.#self) }
+    try {
+      const result = this.#machine.apply(command, meta)
+      if (isPromise(result)) {
+        this.#calls.await(
+          result as PromiseLike<Result>,
+          value => owner.takeWaiting(number, from)?.resolve(value),
+          error => owner.takeWaiting(number, from)?.reject(error),
+        )
+      } else owner.takeWaiting(number, from)?.resolve(result)
+    } catch (error) {
+      // A deterministic state machine throws on every replica, so the error is the command's result.
+      owner.takeWaiting(number, from)?.reject(error)
+    }
   }
 
   #changeMembers(attendance: AttendanceChange): void {
@@ -176,7 +182,7 @@ export class MachineQueue<Result> {
   }
 }
 
-/** Witnesses are none for the program. */
+/** The members as the application sees them: without witnesses. */
 export function membersOf(replicas: readonly ReplicaId[]): readonly Member[] {
   return replicas.filter(keepsState).map(({ nodeId, pid }) => ({ nodeId, pid }))
 }

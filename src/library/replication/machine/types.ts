@@ -1,6 +1,5 @@
-// The program's part of replicated state, what it is told, and what a replica's owner drives: types only, shared by
-// replicas that answer when a command is committed (committed-core.ts) and those that answer when it is applied
-// (replica-core.ts).
+// The types of replicated state: the application's state machine, and the interface of the majority and the optimistic
+// algorithm.
 
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
@@ -14,7 +13,7 @@ export interface CommandMeta extends Member {
   readonly own: boolean
 }
 
-/** Replicas that have come and gone. One that was restarted under its process id is in both lists. */
+/** Replicas that have joined and left. One that restarted with the same process id is in both lists. */
 export interface ReplicasChange {
   readonly members: readonly Member[]
   readonly left: readonly Member[]
@@ -22,8 +21,8 @@ export interface ReplicasChange {
 }
 
 /**
- * The program's part. `apply` must depend on nothing but the state and its arguments. Each function may return a
- * promise: the next call waits until it is settled.
+ * The application's state machine. `apply` must depend on nothing but the state and its arguments. Each function may
+ * return a promise: the next call waits until it is settled.
  */
 export interface StateMachine<Result, Snapshot = Uint8Array> {
   apply(command: Uint8Array, meta: CommandMeta): Result
@@ -32,7 +31,7 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
   /** Replaces the whole state. */
   restore(snapshot: Uint8Array): void
   /**
-   * With a quorum: replicas have come or gone. Called between the same two commands on every replica, so that it may
+   * With a quorum: replicas have joined or left. Called between the same two commands on every replica, so that it may
    * change the state, for example free the locks of those that left.
    */
   membersChanged?(change: ReplicasChange): void
@@ -41,7 +40,7 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
 /** What `snapshot` may return. */
 export type GivenSnapshot = Bytes | PromiseLike<Bytes>
 
-/** What this replica gave up when a partition was merged and the other side's state prevailed. */
+/** The commands that this replica lost when a partition merged and the other side's state won. */
 export interface Discarded {
   /** How many commands; an upper bound where the histories parted too long ago to be compared. */
   readonly count: number
@@ -50,9 +49,9 @@ export interface Discarded {
 }
 
 /**
- * `joining`: nothing is known yet. `electing`: the state that holds is being found. `waiting`: this replica is to get
- * the state of others, or too few nodes are there to begin with one. `active`: it applies commands. `readonly`: it
- * holds the state, but without the quorum nobody applies commands.
+ * `joining`: nothing is known yet. `electing`: the replicas are choosing a state. `waiting`: this replica is about to
+ * receive the state, or too few nodes are present to start one. `active`: it applies commands. `readonly`: it holds the
+ * state, but there is no quorum.
  */
 export type ReplicaState = 'joining' | 'electing' | 'waiting' | 'active' | 'readonly' | 'closed'
 
@@ -61,34 +60,36 @@ export interface ReplicaOutput {
   wake(): void
   /** `state`, members or quorum may have changed. */
   changed(): void
-  /** The program's state is about to be replaced, and this is lost. Called before `restore`. */
+  /** The state is about to be replaced, and these commands are lost. Called before `restore`. */
   discarded(lost: Discarded): void
-  /** The program's snapshot or restore has thrown: this replica cannot go on. */
+  /** This replica cannot continue, for example because `snapshot` or `restore` threw. */
   failed(error: unknown): void
-  /** A member of the group is no replica, and is left out from now on. */
+  /** A member of the group is not a replica, and is ignored from now on. */
   ignored?(member: Member): void
-  /** A member runs an older version. While it is there, all do as it does; or it has come too late, and waits. */
+  /** A member runs an older release. All replicas stay optimistic for it, or it joined too late and waits. */
   outdated?(member: Member, isWaiting: boolean): void
-  /** The last older member has gone: commands are answered when they are committed. */
+  /** The last older member has left, so commands are now acknowledged when they are committed. */
   upgraded?(): void
-  /** The state has so many bytes that replicas that lack it cannot get it. */
+  /** The state is too large for a transfer. */
   tooLarge?(bytes: number): void
   /** The replica cannot write to its directory. Undefined: it can again. */
   diskTroubled?(error: Error | undefined): void
 }
 
-/** A replica without its groups and timers. Results are called back. */
+/** A replica without its groups and timers. It reports results through callbacks. */
 export interface ReplicationAlgorithm<Result> {
+  /** Once set, it takes the commands, and the messages that do not concern an upgrade. */
+  readonly successor?: ReplicationAlgorithm<Result> | undefined
   readonly state: ReplicaState
   /** All replicas in the group. */
   readonly members: readonly Member[]
-  /** Those that hold the state. */
+  /** The replicas that hold the state. */
   readonly established: readonly Member[]
   /** Commands in the history of the state. */
   readonly index: number
-  /** Commands that have no answer yet. */
+  /** Commands that are not acknowledged yet. */
   readonly pending: number
-  /** It cannot get on before others have answered. */
+  /** It cannot proceed until other replicas have replied. */
   readonly awaitsReplies: boolean
   /** Why no command is committed. */
   readonly obstacle?: ReplicaObstacle | undefined
@@ -101,7 +102,7 @@ export interface ReplicationAlgorithm<Result> {
     placed?: () => void,
   ): void
   sync(resolve: () => void, reject: (error: unknown) => void): void
-  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  /** The next message to send, if any. Messages must be sent in the order in which they are taken. */
   take(): Uint8Array | undefined
   /** To be called when the message that was taken last has its place in the order. */
   readonly placed?: (() => void) | undefined
@@ -113,8 +114,10 @@ export interface ReplicationAlgorithm<Result> {
   repliesTimedOut(replicas?: readonly Member[]): readonly Member[]
   /** To be called regularly. A replica that has confirmed nothing since the last call may be left out. */
   confirmationsTimedOut?(): void
-  /** The quorum has been missing for as long as commands wait for it. */
+  /** To be called when the quorum timeout has expired. */
   readonly quorumTimedOut?: (() => void) | undefined
+  /** Present if the algorithm needs safe delivery. Called before the first event if the group lacks that. */
+  confirmByMessage?(): void
   begin?(): boolean
   setVoter?(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void
 }

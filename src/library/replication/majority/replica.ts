@@ -1,7 +1,6 @@
-// A replicated state machine whose commands are answered when nothing can take them back, as a pure machine: the core
-// of committed replicas (library/replication/consensus/core.ts), and the program's own machine behind it
-// (machine-queue.ts). In: what a group with safe delivery tells, commands of the program. Out: messages to send (taken
-// one by one), results of commands. Must not know: groups, clocks.
+// The majority algorithm: a command is acknowledged when it is committed, and is then never lost. This pure class
+// connects the consensus core (../consensus/core.ts) to the application's state machine (../machine/queue.ts). In:
+// events of a group with safe delivery, and commands. Out: messages to send, and results. It knows no groups or clocks.
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { NodeLists } from '../../core/configured-nodes.js'
@@ -31,7 +30,7 @@ import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { VoterChanges } from './voter-changes.js'
 
-/** Where a replica keeps its state. The simulator has another one. */
+/** The storage of a replica. The simulator has its own implementation. */
 export type StateDirectory = ReplicaStorage &
   Pick<ReplicaDirectory, 'attach' | 'home' | 'isSynced'> & {
     takeFound(): Pick<FoundFiles, 'saved'> | undefined
@@ -44,27 +43,26 @@ export interface MajorityReplicaOptions<Result> {
   readonly machine: StateMachine<Result, GivenSnapshot>
   /** Nodes of the cluster: the voters of a new state. */
   readonly configured: readonly number[]
-  /** The configuration as of now, if the voters are to follow it. Undefined while it is not known. */
+  /** The current configuration, if the voters follow it. Returns undefined while it is unknown. */
   readonly configuration?: (() => NodeLists | undefined) | undefined
   /** Nodes that must hold the state for commands to be committed, if that is more than a majority of the voters. */
   readonly quorum?: number
   readonly output: ReplicaOutput
-  /** Where the state is kept. */
   readonly directory?: StateDirectory | undefined
   readonly chunkBytes?: number
   readonly partBytes?: number
-  /** What an administrator does who will not wait for missing nodes, in words; without it, `begin()`. */
+  /** How an administrator forces a recovery, as text. The default names `begin()`. */
   readonly order?: string | undefined
-  /** The machine has a state already. */
+  /** Set if the state machine already has a state. */
   readonly inherited?: InheritedState
 }
 
-/** A state from the time before there was a log. */
+/** A state that the optimistic algorithm has built. */
 export interface InheritedState {
   readonly stateId: Fingerprint
   readonly origin: Omit<LogPoint, 'length'>
   readonly index: number
-  /** The replicas, until the group says who they are. */
+  /** The members until the first membership event. */
   readonly members: readonly Member[]
 }
 
@@ -87,18 +85,20 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   readonly #submissions = new Map<number, Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
-  /** The command in the message that was taken last. */
+  /** Messages of the upgrade protocol, which overtake all others. */
+  readonly #urgent: Uint8Array[] = []
+  /** The number of the command in the message that was taken last, or 0. */
   #taken = 0
-  /** For so long that commands wait no longer. */
+  /** The quorum timeout has expired, so commands fail at once. */
   #isWithoutQuorum = false
   #hasRing = false
   #closedBy: Error | undefined
   #everyone: readonly Member[] = []
-  /** Members of the group that are no replicas. */
-  #strangers: readonly Member[] = []
+  /** Members of the group that are not replicas. */
+  #nonReplicas: readonly Member[] = []
   #state: ReplicaState = 'joining'
-  #toldMembers: readonly Member[] = []
-  #toldWaits = false
+  #notifiedMembers: readonly Member[] = []
+  #notifiedAwaitsReplies = false
 
   constructor(options: MajorityReplicaOptions<Result>) {
     const { self, incarnation, quorum, chunkBytes, directory, inherited } = options
@@ -137,14 +137,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#state = 'active'
   }
 
-  /** For a new state. */
+  /** The nodes and voters of a new state. */
   get #lists(): NodeLists {
     const { configured, configuration } = this.#options
     const lists = configuration?.()
     return lists === undefined || lists.voters.length === 0 ? { nodes: configured, voters: configured } : lists
   }
 
-  /** It has no state, and has not seen one begin. */
+  /** This replica has no state, and has not seen one start. */
   get isBlank(): boolean {
     return sameFingerprint(this.#core.memory.log.stateId, NO_FINGERPRINT)
   }
@@ -159,7 +159,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return members.length === 0 ? this.#alone : members
   }
 
-  /** Those that hold the state. */
+  /** The replicas that hold the state. */
   get established(): readonly Member[] {
     return membersOf(this.#core.group.holders)
   }
@@ -188,9 +188,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#core.memory.log.voters
   }
 
-  // What the program wants.
+  // Calls of the application.
 
-  /** Calls back once: when the command is committed and applied here, or when that is not to be expected. */
+  /** Calls back once: when the command is committed and applied locally, or when it has failed. */
   submit(
     data: Uint8Array,
     resolve: (result: Result) => void,
@@ -204,7 +204,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.wake()
   }
 
-  /** Calls back when this replica has applied everything that was answered before. */
+  /** Calls back when this replica has applied all commands that were acknowledged before. */
   sync(resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#refuses(reject)) return
     const number = this.#core.sync()
@@ -214,7 +214,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#options.output.wake()
   }
 
-  /** Calls back when the node is a voter, or is none, as wanted. */
+  /** Calls back when the change of voters is committed. */
   setVoter(nodeId: number, isVoter: boolean, resolve: () => void, reject: (error: unknown) => void): void {
     if (this.#refuses(reject)) return
     this.#voters.add({ nodeId, isVoter, resolve, reject })
@@ -233,7 +233,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return isOrdered
   }
 
-  /** The quorum has been missing for as long as commands wait for it. */
+  /** Fails all pending calls, because the quorum timeout has expired. */
   quorumTimedOut(): void {
     if (this.#isClosed || this.#state === 'active' || this.#isGettingState) return
     this.#isWithoutQuorum = true
@@ -247,7 +247,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#voters.giveUp(this.#noQuorum())
   }
 
-  /** Commands wait for a state that is on its way, however large it is. */
+  /** Commands do not time out during a state transfer, however long it takes. */
   get #isGettingState(): boolean {
     return this.#core.isReceiving || this.#machine.isRestoring
   }
@@ -270,11 +270,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     for (const { reject } of waiting) reject(error)
   }
 
-  /** The next message to be sent, if there is one. What is taken must be sent, in this order. */
+  sendFirst(message: Uint8Array): void {
+    this.#urgent.push(message)
+  }
+
+  /** The next message to send, if any. Messages must be sent in the order in which they are taken. */
   take(): Uint8Array | undefined {
     if (this.#isClosed) return undefined
     const { lastSent } = this.#core.pending
-    const message = this.#group.take()
+    const message = this.#urgent.shift() ?? this.#group.take()
     this.#taken = this.#core.pending.lastSent > lastSent ? this.#core.pending.lastSent : 0
     return message
   }
@@ -282,13 +286,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   get placed(): (() => void) | undefined {
     const placed = this.#submissions.get(this.#taken)?.placed
     if (placed === undefined) return undefined
-    // While the replicas find out how to go on, a place may mean nothing.
+    // During an election, a position in the order guarantees nothing.
     return () => {
       if (this.#state === 'active') placed()
     }
   }
 
-  /** The membership is over: nothing that waits will be answered. */
+  /** Fails all pending calls. */
   close(error: Error): void {
     if (this.#isClosed) return
     this.#closedBy = error
@@ -304,9 +308,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#closedBy !== undefined
   }
 
-  // What the group tells.
+  // Events of the group.
 
-  /** Before anything else: the group has agreed delivery only. Replicas then confirm by messages of their own. */
+  /** Called before the first event if the group has agreed delivery only. Replicas then confirm by message. */
   confirmByMessage(): void {
     this.#group = new ConfirmedDelivery(this.#core, false)
   }
@@ -318,7 +322,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   ): void {
     if (this.#isClosed) return
     this.#everyone = everyone
-    this.#strangers = this.#strangers.filter(stranger => includesMember(everyone, stranger))
+    this.#nonReplicas = this.#nonReplicas.filter(member => includesMember(everyone, member))
     const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
     this.#group.membershipChanged(everyone, isOfRing)
     this.#review()
@@ -327,13 +331,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
     if (this.#isClosed) return
     this.#hasRing = true
-    // What was missing may be here.
+    // The missing nodes may have joined.
     this.#isWithoutQuorum = false
     this.#group.ringChanged(ring, nodes)
     this.#review()
   }
 
-  /** What follows may be missing at other nodes; only these come along to the next ring. */
+  /** Other nodes may lack the messages that follow. Only `nodes` move on to the next ring. */
   uncertain(nodes: readonly number[], isTorn: boolean): void {
     if (this.#isClosed) return
     if (isTorn) this.#group.torn()
@@ -348,17 +352,18 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   /**
-   * Some time has passed, and this replica does not follow the others. `replicas`: the members of the group that are
-   * replicas, if that is known. Returns those whose answer is missing.
+   * A timeout has expired, and this replica still follows no log. `replicas` lists the members that are known to be
+   * replicas. Returns the members whose reply is missing.
    */
   repliesTimedOut(replicas: readonly Member[] = this.#everyone): readonly Member[] {
     if (this.#isClosed) return []
-    const strangers = this.#everyone.filter(
+    const nonReplicas = this.#everyone.filter(
       member => !includesMember(replicas, member) && !sameMember(member, this.#self),
     )
-    for (const member of strangers) if (!includesMember(this.#strangers, member)) this.#options.output.ignored?.(member)
-    this.#strangers = strangers
-    this.#group.ignore(strangers)
+    for (const member of nonReplicas)
+      if (!includesMember(this.#nonReplicas, member)) this.#options.output.ignored?.(member)
+    this.#nonReplicas = nonReplicas
+    this.#group.ignore(nonReplicas)
     this.#core.repliesTimedOut()
     this.#review()
     const { obstacle } = this.#core
@@ -371,7 +376,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#review()
   }
 
-  // What the core decides: for the program's machine, in order.
+  // Decisions of the consensus core, which the state machine gets in order.
 
   founded(): void {
     this.#machine.begin()
@@ -387,7 +392,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   resultLost(number: number): void {
     this.#takeWaiting(number)?.reject(new ResultUnknownError('yes'))
-    // The state that came has it.
+    // The received state includes the command.
     this.#machine.inOrder(() => this.#synced(number))
   }
 
@@ -412,7 +417,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.restore(state)
   }
 
-  // What the program's machine has done.
+  // Results of the state machine.
 
   get #machineOwner(): MachineOwner<Result> {
     return {
@@ -435,9 +440,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     for (const { resolve } of waiting) resolve()
   }
 
-  // What the owner is told.
+  // Notifications of the owner.
 
-  /** After every event. */
+  /** Runs after every event. */
   #review(): void {
     this.#machine.run()
     this.#voters.review()
@@ -446,10 +451,14 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
     if (state === 'joining') return
-    if (state !== this.#state || this.members !== this.#toldMembers || this.awaitsReplies !== this.#toldWaits) {
+    if (
+      state !== this.#state ||
+      this.members !== this.#notifiedMembers ||
+      this.awaitsReplies !== this.#notifiedAwaitsReplies
+    ) {
       this.#state = state
-      this.#toldMembers = this.members
-      this.#toldWaits = this.awaitsReplies
+      this.#notifiedMembers = this.members
+      this.#notifiedAwaitsReplies = this.awaitsReplies
       output.changed()
     }
     output.wake()
@@ -462,13 +471,13 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isGettingState) return 'waiting'
     if (follows) {
       if (obstacle === undefined) return 'active'
-      // The others of a new state are about to get it.
+      // The other replicas of a new state are about to receive it.
       const isBeginning = this.#state === 'electing' || this.#state === 'waiting'
       const isExpected = obstacle.nodes.some(nodeId => this.members.some(member => member.nodeId === nodeId))
       return isBeginning && isExpected ? 'waiting' : 'readonly'
     }
     const isHolder = this.#state === 'active' || this.#state === 'readonly'
-    // While the replicas find out how to go on, which takes milliseconds, nothing has changed for the program.
+    // An election takes milliseconds, and is hidden from the application.
     if (obstacle === undefined || obstacle.kind === 'answers') return isHolder ? this.#state : 'electing'
     return memory.remembers ? 'readonly' : 'waiting'
   }

@@ -1,6 +1,5 @@
-// What replicas tell each other while replicas of an older version are in their group, or have just gone. The older
-// ones ignore these messages, as all of version 2 (library/replication/consensus/messages.ts,
-// library/replication/consensus/confirmed/messages.ts). Little-endian.
+// Messages that replicas exchange while older replicas are in their group, or have just left. Older replicas ignore
+// them, like all messages of version 2 (../consensus/messages.ts, ../consensus/confirmed/messages.ts). Little-endian.
 //
 //   +0 'R' 'M' | +2 version | +3 type | +4 incarnation u32
 //
@@ -9,24 +8,25 @@
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { Member } from '../../core/events.js'
+import { ViewMessage } from '../consensus/confirmed/messages.js'
 import { decodeGroupMessage, GroupMessage, MESSAGE_PREFIX } from '../consensus/messages.js'
 
 const MEMBER_BYTES = 8
 
 export const UpgradeMessage = { PRESENT: 96, HAND_OVER: 97 } as const
 
-/** The sender acts as an older replica does, and can change. Or it has changed, and has a log. */
+/** The sender supports version 2. It runs the optimistic algorithm, unless it has a log. */
 export interface PresentMessage {
   readonly type: typeof UpgradeMessage.PRESENT
   readonly incarnation: number
   readonly hasLog: boolean
 }
 
-/** At this place of the order all replicas change, if the members are still these. */
+/** All replicas switch at this position in the order, if the members are still these. */
 export interface HandOverMessage {
   readonly type: typeof UpgradeMessage.HAND_OVER
   readonly incarnation: number
-  /** An administrator wants it, whatever is missing. */
+  /** Forced by an administrator, even if nodes are missing. */
   readonly isOrdered: boolean
   readonly members: readonly Member[]
 }
@@ -64,7 +64,14 @@ export function versionOf(bytes: Uint8Array): number {
   return bytes.length >= 8 && bytes[0] === 0x52 && bytes[1] === 0x4d ? bytes[2]! : 0
 }
 
-/** The sender of this message has a state with a log, or has seen one begin. */
+/** False for the ordinary traffic of a log, which says nothing about versions once this replica has a log. */
+export function concernsUpgrade(bytes: Uint8Array): boolean {
+  if (versionOf(bytes) !== 2) return true
+  const type = bytes[3]!
+  return type >= UpgradeMessage.PRESENT || type === GroupMessage.STATUS || type === ViewMessage.HELLO
+}
+
+/** True if the sender of this message has a log, or has seen one start. */
 export function showsLog(bytes: Uint8Array): boolean {
   if (bytes[3] === UpgradeMessage.PRESENT) return bytes[8] === 1
   const message = decodeGroupMessage(bytes)

@@ -1,23 +1,23 @@
-// A replica with a majority as quorum, in a group that may have replicas of an older version. Those answer when a
-// command is applied (replica-core.ts), and know neither logs nor terms. In and out: what any core of a replica has.
+// Starts a majority replica in a group that may contain replicas of an older release. Those run the optimistic
+// algorithm even with a majority as quorum, and have neither logs nor terms.
 //
-//   While an older replica is there, all do as it does.
-//   When all have been replaced, on all configured nodes, the lowest replica says so in the order (HAND_OVER). At that
-//   place they have the same state, and each takes it over as the beginning of a log (committed-core.ts).
-//   Nobody goes back. An older replica that comes later gets no answer, so it waits and begins nothing.
+//   While an older replica is present, all replicas run the optimistic algorithm.
+//   When all configured nodes are upgraded, the lowest replica sends HAND_OVER. At that position in the order all have
+//   the same state, and each makes it the start of a log.
+//   There is no way back. An older replica that joins later gets no reply, so it waits and starts no state.
 //
-// If the ring breaks at that place, some have changed and others have not. Those that have not follow when they hear of
-// a log. The best log is that of the last ring in which a majority held the state, whichever way they had it: the older
-// way counts as a term of that ring, too. A replica without a state joins neither side before it knows that the other
-// one cannot be a majority (replica-versions.ts).
+// Once this replica has a log, the majority replica is its `successor` and takes commands and their messages directly.
+// This class then only watches the membership for older replicas.
+//
+// If the ring breaks during HAND_OVER, only some replicas have switched. The others follow when they learn of a log.
+// The best log is that of the last ring in which a majority held the state; the optimistic phase counts as a term of
+// that ring. A replica without a state joins a side only when the other cannot be a majority (versions.ts).
 
 import { CsError } from '../../../base/cs-errors.js'
 import { callError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember } from '../../core/members.js'
 import { VIEWS_PER_RING } from '../consensus/confirmed/delivery.js'
-import { ViewMessage } from '../consensus/confirmed/messages.js'
-import { GroupMessage } from '../consensus/messages.js'
 import { addToFingerprint, type Fingerprint } from '../consensus/term.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
@@ -26,6 +26,7 @@ import { type InheritedState, MajorityReplica, type MajorityReplicaOptions } fro
 import { encodeOptimisticMessage, OptimisticMessage } from '../optimistic/messages.js'
 import { OptimisticReplica } from '../optimistic/replica.js'
 import {
+  concernsUpgrade,
   decodeHandOver,
   encodeUpgradeMessage,
   type HandOverMessage,
@@ -36,19 +37,19 @@ import {
 import { ReplicaVersions } from './versions.js'
 
 /**
- * A member that is not in the group of replicas is asked this often, once a second, whether it is an older one. That
- * may be busy, and have the only copy of the state.
+ * A member that is not in the group of replicas is asked this often, once a second, whether it is an older replica. It
+ * may be busy, and hold the only copy of the state.
  */
 const QUESTIONS_MAX = 20
 /** Questions have numbers that those of `OptimisticReplica` do not reach. */
 const FIRST_QUESTION = 0x8000_0000
-/** Some configured nodes may never have a replica. After so many seconds without one, the others change. */
-const PATIENCE = 60
-/** Tells states that older replicas began from all others. */
+/** Some configured nodes may never run a replica. The others switch after waiting this long for them. */
+const MISSING_NODES_SECONDS = 60
+/** The id of every state that older replicas started. */
 const OLD_STATE: Fingerprint = [1, 1]
 
 export interface UpgradingReplicaOptions<Result> extends MajorityReplicaOptions<Result> {
-  /** Nodes that must hold the state for commands to be applied as older replicas do. */
+  /** The quorum of the optimistic phase. */
   readonly oldQuorum: number
 }
 
@@ -58,51 +59,52 @@ interface RingId {
 }
 
 export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
+  successor: MajorityReplica<Result> | undefined
   readonly #options: UpgradingReplicaOptions<Result>
   #core: MajorityReplica<Result> | OptimisticReplica<Result>
   readonly #versions = new ReplicaVersions()
   /** The group has agreed delivery only. */
   #confirmsByMessage = false
-  /** It has no state, and either way is open. */
+  /** This replica has no state, and may still join either algorithm. */
   #isUndecided = true
-  /** What the program wants meanwhile. Undefined: it is told at once that there is no quorum. */
+  /** Calls that wait for that decision. Undefined after the quorum timeout, when calls fail at once. */
   #early: (() => void)[] | undefined = []
 
   #everyone: readonly Member[] = []
   #ring: RingId | undefined
   #nodes: readonly number[] = []
-  /** The ring has ended. */
+  /** Set from the end of a ring until the next one. */
   #uncertain: { readonly nodes: readonly number[]; readonly isTorn: boolean } | undefined
-  /** As long as this replica does as older ones do: the ring as far as its machine has got. */
+  /** In the optimistic phase: the ring at the position that the state machine has reached. */
   #placeRing: RingId | undefined
-  /** The last ring in which it was active that way. */
+  /** The last ring in which the optimistic replica was active. */
   #activeIn: RingId = { nodeId: 0, seq: 0 }
 
-  /** What comes while the machine still works on what was before a change of the core. */
+  /** Events that wait while the state machine finishes the commands before a switch. */
   #later: (() => void)[] | undefined
   #laterBytes = 0
   readonly #control: Uint8Array[] = []
   #questions = 0
-  /** There is such a member. */
+  /** A member has not replied to the question yet. */
   #isAsking = false
   #seconds = 0
   #hasProposed = false
-  /** An administrator wants to continue with what is there, as soon as that is known. */
+  /** A forced recovery is pending until the replicas have reported their logs. */
   #isOrdered = false
   readonly #reported = new Set<string>()
 
   constructor(options: UpgradingReplicaOptions<Result>) {
     this.#options = options
-    const core = this.#createCommitted()
+    const core = this.#createMajority()
     this.#core = core
-    // From its directory.
-    if (!core.isBlank) this.#isUndecided = false
+    // The directory had a log.
+    if (!core.isBlank) this.#stepAside(core)
   }
 
-  #createCommitted(inherited?: InheritedState): MajorityReplica<Result> {
+  #createMajority(inherited?: InheritedState): MajorityReplica<Result> {
     const output = {
       ...this.#options.output,
-      // Which members are replicas is found out here.
+      // This class reports such members itself.
       ignored: () => {},
       changed: () => {
         if (!this.#core.awaitsReplies) this.#isOrdered = false
@@ -114,13 +116,13 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return core
   }
 
-  /** Before anything else: the group has agreed delivery only. */
+  /** Called before the first event if the group has agreed delivery only. */
   confirmByMessage(): void {
     this.#confirmsByMessage = true
     if (this.#core instanceof MajorityReplica) this.#core.confirmByMessage()
   }
 
-  /** Undefined when commands are committed. */
+  /** Undefined outside the optimistic phase. */
   get #old(): OptimisticReplica<Result> | undefined {
     return this.#core instanceof OptimisticReplica ? this.#core : undefined
   }
@@ -159,7 +161,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#core.state !== 'closed' && this.#questions <= QUESTIONS_MAX && this.#silent.length > 0
   }
 
-  // What the program wants.
+  // Calls of the application.
 
   submit(
     data: Uint8Array,
@@ -186,7 +188,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     else reject(callError(CsError.TRY_AGAIN, 'a change of the voters', 'older replicas have none'))
   }
 
-  /** Until it is known which core has to do it. */
+  /** Defined until the algorithm is decided. */
   get #waiting(): (() => void)[] | undefined {
     return this.#isUndecided ? this.#early : undefined
   }
@@ -213,7 +215,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#core instanceof MajorityReplica) this.#core.confirmationsTimedOut()
   }
 
-  /** When all replicas can change, it means that they do not wait for missing nodes any longer. */
+  /** In the optimistic phase, a forced recovery switches without waiting for missing nodes. */
   begin(): boolean {
     const core = this.#core
     if (core instanceof MajorityReplica) return core.begin()
@@ -238,7 +240,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#callEarly()
   }
 
-  // What the group tells.
+  // Events of the group.
 
   membershipChanged(everyone: readonly Member[], left: readonly MemberChange[], joined: readonly MemberChange[]): void {
     if (this.#later !== undefined) {
@@ -251,9 +253,9 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#questions = 0
     this.#seconds = 0
     this.#hasProposed = false
-    // Before the answers of older kind: those that come have to know who can change.
+    // Before the replies of version 1, so that new members know which replicas can switch.
     if (this.#old !== undefined && joined.length > 0) this.#introduce()
-    if (this.#core instanceof MajorityReplica) this.#tellMembers(this.#core, left, joined)
+    if (this.#core instanceof MajorityReplica) this.#reportMembers(this.#core, left, joined)
     else this.#core.membershipChanged(everyone, left, joined)
     this.#review()
   }
@@ -312,7 +314,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     const isNews = this.#versions.hearOld(from, bytes)
     if (this.#isUndecided) this.#decide()
     else if (isNews && this.#core instanceof MajorityReplica) {
-      this.#tellMembers(this.#core)
+      this.#reportMembers(this.#core)
       this.#reportOnce(from, 'outdated', true)
     }
   }
@@ -320,8 +322,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   #hearNew(from: Member, bytes: Uint8Array): void {
     const type = bytes[3]!
     const isOfUpgrade = type >= UpgradeMessage.PRESENT
-    const isGreeting = isOfUpgrade || type === GroupMessage.STATUS || type === ViewMessage.HELLO
-    if (this.#isUndecided || this.#old !== undefined || isGreeting) {
+    if (this.#isUndecided || this.#old !== undefined || concernsUpgrade(bytes)) {
       this.#versions.hearNew(from, showsLog(bytes))
     }
     const core = this.#core
@@ -329,7 +330,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       if (!isOfUpgrade) {
         core.messageDelivered(from, bytes)
         if (this.#isUndecided) this.#settle(core)
-        // One that has missed the end of the older way.
+        // The sender has missed the end of the optimistic phase.
       } else if (!this.#isUndecided && type === UpgradeMessage.PRESENT && !showsLog(bytes)) this.#introduce()
     } else if (this.#versions.someHaveLog) {
       this.#inOrder(core, () => {
@@ -353,18 +354,18 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     if (this.#isOrdered && core.begin()) this.#isOrdered = false
     const silent = this.#silent.filter(member => !includesMember(replicas, member))
-    const mayWait = this.#questions++ < QUESTIONS_MAX
-    this.#isAsking = mayWait && silent.length > 0
+    const mayAsk = this.#questions++ < QUESTIONS_MAX
+    this.#isAsking = mayAsk && silent.length > 0
     if (this.#isAsking) this.#ask()
     else for (const member of silent) if (!this.#versions.isOld(member)) this.#reportOnce(member, 'ignored')
     // No state begins before it is known what they are.
-    const mayHaveState = silent.filter(member => this.#isUndecided && (mayWait || this.#versions.isOld(member)))
+    const mayHaveState = silent.filter(member => this.#isUndecided && (mayAsk || this.#versions.isOld(member)))
     return core.repliesTimedOut([...replicas, ...mayHaveState])
   }
 
-  // Who speaks which version.
+  // The versions of the members.
 
-  /** Members that have not shown what they are. */
+  /** Members whose version is unknown. */
   get #silent(): readonly Member[] {
     const { members } = this.#core
     const isKnown = (member: Member) =>
@@ -372,7 +373,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return this.#everyone.filter(member => !isKnown(member) && (this.#isUndecided || !this.#versions.isOld(member)))
   }
 
-  /** Older replicas answer this question in any case. */
+  /** Older replicas always reply to COLLECT. */
   #ask(): void {
     const { incarnation } = this.#options
     const counter = FIRST_QUESTION + this.#questions
@@ -387,8 +388,8 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     this.#send(encodeUpgradeMessage({ type: UpgradeMessage.PRESENT, incarnation, hasLog }))
   }
 
-  /** Once there is a log, older replicas are none. */
-  #tellMembers(
+  /** Once there is a log, older replicas do not count as members. */
+  #reportMembers(
     core: MajorityReplica<Result>,
     left: readonly MemberChange[] = [],
     joined: readonly MemberChange[] = [],
@@ -406,9 +407,9 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     else output.outdated?.(member, isWaiting)
   }
 
-  // From one way to the other.
+  // Switching the algorithm.
 
-  /** Without a state, this replica does as the others do. */
+  /** A replica without a state joins the optimistic phase if the others are in it. */
   #decide(): void {
     const { configured, output } = this.#options
     if (!this.#isUndecided || !this.#versions.shouldJoinOld(configured, this.#nodes)) return
@@ -423,7 +424,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
         },
         discarded: lost => output.discarded(lost),
         failed: error => output.failed(error),
-        // One that can change may wait for a reason.
+        // A replica of version 2 may have a reason to stay silent.
         ignored: member => {
           if (!this.#versions.isNew(member)) output.ignored?.(member)
         },
@@ -441,8 +442,8 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   /** There is a log now, of this replica or of another one. */
   #settle(core: MajorityReplica<Result>): void {
     if (core.isBlank) return
-    this.#isUndecided = false
-    if (this.#everyone.some(member => this.#versions.isOld(member))) this.#tellMembers(core)
+    this.#stepAside(core)
+    if (this.#everyone.some(member => this.#versions.isOld(member))) this.#reportMembers(core)
     this.#callEarly()
   }
 
@@ -451,7 +452,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     if (this.#old?.state === 'active' && this.#placeRing !== undefined) this.#activeIn = this.#placeRing
   }
 
-  /** Nothing needs the older way any more, as far as the members are concerned. */
+  /** No member needs the optimistic algorithm any more. */
   get #canHandOver(): boolean {
     const old = this.#old
     if (old?.state !== 'active' || this.#uncertain !== undefined) return false
@@ -466,13 +467,13 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return members.length === this.#everyone.length && this.#options.configured.every(hasReplica)
   }
 
-  /** The lowest replica looks whether it is time. */
+  /** The lowest replica proposes the switch when it is due. */
   #review(): void {
     const old = this.#old
     if (old?.state !== 'active') return
     for (const member of old.members) if (!this.#versions.isNew(member)) this.#reportOnce(member, 'outdated')
     if (this.#hasProposed || !this.#canHandOver || !sameMember(old.members[0]!, this.#options.self)) return
-    if (this.#isEverywhere || this.#seconds > PATIENCE) this.#propose(false)
+    if (this.#isEverywhere || this.#seconds > MISSING_NODES_SECONDS) this.#propose(false)
   }
 
   #propose(isOrdered: boolean): void {
@@ -493,7 +494,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
   }
 
-  /** All replicas come to the same answer, for it follows from the order. */
+  /** The result follows from the total order, so it is the same on all replicas. */
   #isDue(old: OptimisticReplica<Result>, { members, isOrdered }: HandOverMessage): boolean {
     if (this.#uncertain?.isTorn) return false
     if (members.length !== old.members.length || !members.every(member => includesMember(old.members, member)))
@@ -501,7 +502,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     return isOrdered || (old.state === 'active' && old.established.length === members.length)
   }
 
-  /** Takes the state over as the beginning of a log. */
+  /** Makes the current state the start of a log. */
   #change(old: OptimisticReplica<Result>): void {
     const waiting = old.retire()
     const { count, hash } = old.point
@@ -515,11 +516,12 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
       index: count,
       members: old.members,
     }
-    const core = this.#createCommitted(old.holdsState ? inherited : undefined)
+    const core = this.#createMajority(old.holdsState ? inherited : undefined)
     this.#core = core
-    this.#isUndecided = !old.holdsState
+    this.#isUndecided = true
+    if (old.holdsState) this.#stepAside(core)
     this.#early = []
-    this.#tellMembers(core)
+    this.#reportMembers(core)
     if (this.#ring !== undefined) core.ringChanged(this.#ring, this.#nodes)
     if (this.#uncertain !== undefined) {
       core.uncertain(this.#uncertain.nodes, false)
@@ -531,12 +533,19 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
   }
 
+  #stepAside(core: MajorityReplica<Result>): void {
+    this.#isUndecided = false
+    this.successor = core
+    for (const message of this.#control.splice(0)) core.sendFirst(message)
+  }
+
   #send(message: Uint8Array): void {
-    this.#control.push(message)
+    if (this.successor === undefined) this.#control.push(message)
+    else this.successor.sendFirst(message)
     this.#options.output.wake()
   }
 
-  /** Acts when the machine has done everything that came before this place. */
+  /** Runs the action when the state machine has applied all earlier commands. */
   #inOrder(old: OptimisticReplica<Result>, action: () => void): void {
     const later: (() => void)[] = []
     this.#later = later

@@ -2,8 +2,9 @@
 // node measures when sections and checkpoints expire. If others took the program for gone, for example because its node
 // was cut off, it says again what it has open. Must not know: handles and error codes, except that of a missing quorum.
 
+import { clock } from '../../coordination/backend/clock.js'
 import { ExpiryWatch } from '../../coordination/backend/expiry.js'
-import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
@@ -48,7 +49,7 @@ export class CheckpointState {
         this.#turn(isActive ? 'active' : 'interrupted')
         if (isActive) this.#keep()
       },
-      ended: () => {
+      closed: () => {
         this.#overdue.clear()
         this.#turn('idle')
       },

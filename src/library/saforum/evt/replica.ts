@@ -3,8 +3,9 @@
 // the node has been cut off, the others have closed its channels, and they are opened again. Must not know: handles.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { clock } from '../../coordination/backend/clock.js'
 import { ExpiryWatch } from '../../coordination/backend/expiry.js'
-import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
@@ -69,7 +70,7 @@ export class EvtState {
     this.replica = new ServiceReplica(cluster, 'sa events', create, {
       replaced: () => this.#doubt(this.#users.values()),
       activeChanged: isActive => (isActive ? this.#resume() : this.#interrupt()),
-      ended: () => this.#ended(),
+      closed: () => this.#ended(),
     })
   }
 

@@ -2,7 +2,7 @@
 // yet (spec: ais 5.2, 5.3, 5.6). In: calls whose arguments are checked, events in their order. Out: callbacks, each
 // event once per open channel. Must not know: how nodes agree.
 
-import { clock } from '../../coordination/backend/service-replica.js'
+import { clock } from '../../coordination/backend/clock.js'
 import {
   SA_AIS_ERR_ACCESS,
   SA_AIS_ERR_BAD_HANDLE,

@@ -1,8 +1,9 @@
-// What the programs of a node have of the lock service of the SA Forum, one per cluster: opened resources, locks that
-// are held or waited for. In: calls of ./lck.ts. Out: results, or an SaError; word of those that wait for a lock. The
-// shared state decides (../../apps/lck.ts), not the messages: after each interruption, everything is looked up in it.
+// The client side of the SA Forum lock service, one per cluster handle: open resources, and locks that are held or
+// requested. In: calls of api.ts. Out: results or an SaError, and lock waiter callbacks. The replicated state
+// (state.ts) is the authority: after every interruption, everything is looked up in it again.
 
-import { type Claim, type ClaimRequest, Claims } from '../../coordination/backend/claims.js'
+import type { Claim, ClaimRequest } from '../../coordination/backend/claim.js'
+import { Claims } from '../../coordination/backend/claims.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
@@ -27,46 +28,46 @@ import type { LckLock } from './locks.js'
 import { type LckAnswer, LckTable } from './state.js'
 
 const SERVICE = 'sa locks'
-/** How long a lock is waited for on a node that is cut off. Commands wait as long (see `quorumTimeoutMs`). */
-const CUT_OFF_MS = 10_000
-/** After the commands that tidy up have failed. */
-const TIDY_AGAIN_MS = 100
+/** How long a partitioned node waits for a lock. Commands wait as long (see `quorumTimeoutMs`). */
+const PARTITIONED_MS = 10_000
+/** After the cleanup commands have failed. */
+const RETRY_MS = 100
 
 /** One initialization of the service. */
 export interface LckUser {
   readonly connection: number
   readonly opened: Set<OpenedLck>
-  /** Another lock waits for one that it holds. Undefined: it does not want to know. */
+  /** Called when a request waits for a lock that this client holds. Undefined without a callback. */
   readonly blocked: ((held: WantedLck, waiter: LckLock) => void) | undefined
 }
 
-/** A resource that a program has opened. */
+/** A resource that a client has opened. */
 export interface OpenedLck {
   readonly number: number
   readonly name: string
   readonly user: LckUser
   readonly locks: Set<WantedLck>
-  /** The shared state has had it. */
+  /** The open command was committed. */
   isOpen: boolean
 }
 
 export type LckWish = Pick<LckLockRequest, 'isExclusive' | 'isOrphanable' | 'isQueued' | 'signal'>
 
-/** A lock that a program holds or waits for. */
+/** A lock that a client holds or waits for. */
 export interface WantedLck extends ClaimRequest {
   readonly id: bigint
   readonly opened: OpenedLck
   readonly wish: LckWish
   readonly state: LckState
-  /** Ends the waiting. */
+  /** Cancels the request. */
   readonly control: AbortController
-  /** In the shared state, once it was asked for. */
+  /** Its number in the replicated state, once it was requested. */
   number: number
   refusal: LckAnswer | undefined
   claim: Claim<WantedLck, LckLock> | undefined
 }
 
-/** All of this process, whatever its clusters: the calls of C name nothing else. */
+/** The locks of all cluster handles in this process, because the C API identifies a lock by its id alone. */
 const wanted = new Map<bigint, WantedLck>()
 let lastId = 0
 
@@ -77,7 +78,7 @@ export function wantedLck(id: bigint): WantedLck {
   return lock
 }
 
-/** The node, then a number of 32 bits that begins again after the last one. */
+/** The node, then a number of 32 bits that wraps around. */
 function nextId(nodeId: number): bigint {
   for (;;) {
     lastId = (lastId + 1) >>> 0
@@ -90,40 +91,21 @@ export function lckStateOf(cluster: ClusterHandle): LckState {
   return cluster.context.feature(SERVICE, () => new LckState(cluster))
 }
 
-export class LckState {
+export class LckState extends Claims<WantedLck, LckLock> {
   readonly replica: ServiceReplica<LckTable, LckAnswer>
-  readonly #claims: Claims<WantedLck, LckLock>
   readonly #opened = new Map<number, OpenedLck>()
-  /** By the number in the shared state. */
+  /** By their numbers in the replicated state. */
   readonly #locks = new Map<number, WantedLck>()
   #lastOpened = 0
   #lastConnection = firstNumberOf(process.pid)
-  /** The last request, in the order of the shared state, of which holders were told. */
-  #toldOf = 0
-  #isActive = false
-  #isTidying = false
-  #cutOff: NodeJS.Timeout | undefined
+  /** The position of the last request of which holders were notified. */
+  #notifiedUpTo = 0
+  #isReconciling = false
+  #partitionTimer: NodeJS.Timeout | undefined
 
   constructor(cluster: ClusterHandle) {
-    this.replica = new ServiceReplica(cluster, SERVICE, () => this.#createTable(), {
-      replaced: () => this.#replaced(),
-      activeChanged: (isActive, reason) => this.#setActive(isActive, reason),
-      ended: error => {
-        this.#toldOf = 0
-        this.#claims.close(error)
-      },
-    })
-    this.#claims = new Claims({
-      ask: (number, lock, mayWait) => this.#ask(number, lock, mayWait),
-      find: number => {
-        const lock = this.replica.machine.find(this.replica.self, number)
-        return lock?.isGranted === false ? 'waiting' : lock
-      },
-      sync: () => this.replica.sync(),
-      free: numbers => this.replica.submitIfOpen(unlockLckCommand(numbers)),
-      nameOf: ({ opened }) => `the lock of '${opened.name}'`,
-      missing: ({ opened }) => [`the lock of '${opened.name}' was not granted`],
-    })
+    super()
+    this.replica = new ServiceReplica(cluster, SERVICE, () => this.#createTable(), this)
   }
 
   connect(blocked: LckUser['blocked']): LckUser {
@@ -142,27 +124,27 @@ export class LckState {
       opened.isOpen = true
       return opened
     } catch (error) {
-      // If the shared state gets it later, it is closed again: see `openChanged`.
+      // If the command is committed later, it is closed again: see `openChanged`.
       this.#forgetOpened(opened)
       throw error
     }
   }
 
-  /** With all locks. Resolves when others can have them; on a node that is cut off, they can without being told. */
+  /** Also releases their locks. Resolves when other clients can acquire them, or at once on a partitioned node. */
   async close(closed: readonly OpenedLck[]): Promise<void> {
     if (closed.length === 0) return
     for (const opened of closed) this.#forgetOpened(opened)
     const command = closeLckCommand(closed.map(({ number }) => number))
-    const closing = this.#isActive ? this.#submit(command) : Promise.reject(new SaError(SA_AIS_ERR_TRY_AGAIN))
+    const closing = this.isActive ? this.#submit(command) : Promise.reject(new SaError(SA_AIS_ERR_TRY_AGAIN))
     const locks = closed.flatMap(opened => [...opened.locks])
     const ended = locks.map(lock => {
       this.#forget(lock)
-      if (lock.claim?.state === 'held') return this.#claims.finish(lock.claim, () => closing)
+      if (lock.claim?.state === 'held') return this.finish(lock.claim, () => closing)
       return lock.control.abort(new SaError(SA_AIS_ERR_INTERRUPT))
     })
-    // What fails now is done when the node is back.
+    // A failed command is repeated when the node rejoins.
     const results = await Promise.allSettled([closing, ...ended])
-    if (results[0]!.status === 'rejected') this.#tidy()
+    if (results[0]!.status === 'rejected') this.#reconcile()
   }
 
   /** To be waited for with `granted`. */
@@ -183,11 +165,11 @@ export class LckState {
     return lock
   }
 
-  /** Resolves to 'granted', or to what it was refused by. */
+  /** Resolves to 'granted', or to the reason of the refusal. */
   async granted(lock: WantedLck, waitMs: number | undefined): Promise<LckAnswer> {
     try {
       const { signal } = lock.control
-      const claim = await this.#claims.claim(lock, waitMs === undefined ? { signal } : { signal, waitMs })
+      const claim = await this.claim(lock, waitMs === undefined ? { signal } : { signal, waitMs })
       lock.claim = claim
       if (claim.signal.aborted) this.#forget(lock)
       else claim.signal.addEventListener('abort', () => this.#forget(lock))
@@ -199,7 +181,7 @@ export class LckState {
     }
   }
 
-  /** One that waits is given up. Resolves when others can have it. `waitMs`: undefined for ever. */
+  /** Also cancels a waiting request. Resolves when other clients can acquire it. `waitMs`: undefined for ever. */
   unlock(lock: WantedLck, waitMs?: number): Promise<void> {
     return within(waitMs, this.#unlock(lock))
   }
@@ -208,16 +190,16 @@ export class LckState {
     this.#forget(lock)
     if (lock.claim === undefined) {
       lock.control.abort(new SaError(SA_AIS_ERR_INTERRUPT))
-      // A node that is cut off gives it up when it is back.
-      if (this.#isActive) await this.#submit(unlockLckCommand([lock.number]))
+      // A partitioned node cancels it when it rejoins.
+      if (this.isActive) await this.#submit(unlockLckCommand([lock.number]))
     } else if (lock.claim.state === 'held') {
-      const answer = await this.#claims.finish(lock.claim, () => this.#free(lock.number))
+      const answer = await this.finish(lock.claim, () => this.#release(lock.number))
       if (answer === 'absent') throw new SaError(SA_AIS_ERR_NOT_EXIST)
     } else throw new SaError(SA_AIS_ERR_NOT_EXIST)
   }
 
   /** 'absent': the other nodes have freed it before. */
-  async #free(number: number): Promise<LckAnswer> {
+  async #release(number: number): Promise<LckAnswer> {
     const command = unlockLckCommand([number])
     try {
       return await this.replica.submit(command)
@@ -231,13 +213,29 @@ export class LckState {
     await this.#submitOpened(opened, () => this.#submit(purgeLckCommand(opened.number)))
   }
 
-  async #ask(number: number, lock: WantedLck, mayWait: boolean): Promise<boolean> {
+  protected free(numbers: readonly number[]): Promise<void> {
+    return this.replica.submitIfOpen(unlockLckCommand(numbers))
+  }
+
+  protected isGranted(lock: LckLock): boolean {
+    return lock.isGranted
+  }
+
+  protected nameOf({ opened }: WantedLck): string {
+    return `the lock of '${opened.name}'`
+  }
+
+  protected unavailable(lock: WantedLck): readonly [string] {
+    return [`${this.nameOf(lock)} was not granted`]
+  }
+
+  protected async ask({ number, request: lock, mayWait }: Claim<WantedLck, LckLock>): Promise<boolean> {
     const { opened, wish } = lock
     lock.number = number
     this.#locks.set(number, lock)
     const command = lockLckCommand({ ...wish, number, open: opened.number, mayWait })
     const answer = await this.#submitOpened(opened, () => {
-      // While the resource was opened again, the program may have given up. Nobody would end a request that waits.
+      // The caller may have cancelled while the resource was reopened. Nothing would remove the queued request.
       if (this.#locks.get(number) !== lock) throw new SaError(SA_AIS_ERR_INTERRUPT)
       return this.replica.submit(command)
     })
@@ -247,7 +245,7 @@ export class LckState {
     return false
   }
 
-  /** Opens the resource again if the other nodes have closed it while this one was cut off. */
+  /** Opens the resource again if the other nodes have closed it while this one was partitioned. */
   async #submitOpened(opened: OpenedLck, submit: () => Promise<LckAnswer>): Promise<LckAnswer> {
     for (;;) {
       const answer = await submit()
@@ -257,7 +255,7 @@ export class LckState {
     }
   }
 
-  /** For commands that do the same when they are applied twice. */
+  /** For idempotent commands. */
   async #submit(command: Uint8Array): Promise<LckAnswer> {
     for (;;) {
       try {
@@ -272,55 +270,55 @@ export class LckState {
   #createTable(): LckTable {
     return new LckTable({
       changed: lock => {
-        if (this.replica.isOwn(lock)) this.#claims.changed(lock.number)
+        if (this.replica.isOwn(lock)) this.lookUp(lock.number)
       },
       openChanged: (open, isOpen) => {
-        if (this.replica.isOwn(open) && this.#opened.has(open.number) !== isOpen) this.#tidy()
+        if (this.replica.isOwn(open) && this.#opened.has(open.number) !== isOpen) this.#reconcile()
       },
       blocked: (holder, waiter) => {
-        if (this.replica.isOwn(holder)) this.#tell(holder, waiter)
+        if (this.replica.isOwn(holder)) this.#notify(holder, waiter)
       },
     })
   }
 
-  #tell(holder: LckLock, waiter: LckLock): void {
-    this.#toldOf = Math.max(this.#toldOf, waiter.order)
+  #notify(holder: LckLock, waiter: LckLock): void {
+    this.#notifiedUpTo = Math.max(this.#notifiedUpTo, waiter.order)
     const held = this.#locks.get(holder.number)
     held?.opened.user.blocked?.(held, waiter)
   }
 
-  #replaced(): void {
-    this.#claims.replaced()
-    const missed = [...this.replica.machine.blockedBy(this.replica.self, this.#toldOf)]
-    for (const [holder, waiter] of missed) this.#tell(holder, waiter)
-    this.#tidy()
+  override replaced(): void {
+    super.replaced()
+    const missed = [...this.replica.machine.blockedBy(this.replica.self, this.#notifiedUpTo)]
+    for (const [holder, waiter] of missed) this.#notify(holder, waiter)
+    this.#reconcile()
   }
 
-  #setActive(isActive: boolean, reason: string): void {
-    this.#isActive = isActive
-    clearTimeout(this.#cutOff)
-    if (isActive) {
-      this.#claims.resume()
-      this.#tidy()
-    } else {
-      this.#claims.interrupt(reason)
-      this.#cutOff = setTimeout(() => this.#giveUpWaiting(), CUT_OFF_MS).unref()
-    }
+  override activeChanged(isActive: boolean, reason: string): void {
+    clearTimeout(this.#partitionTimer)
+    super.activeChanged(isActive, reason)
+    if (isActive) this.#reconcile()
+    else this.#partitionTimer = setTimeout(() => this.#cancelWaiting(), PARTITIONED_MS).unref()
   }
 
-  #giveUpWaiting(): void {
+  override closed(error: Error): void {
+    this.#notifiedUpTo = 0
+    super.closed(error)
+  }
+
+  #cancelWaiting(): void {
     for (const { claim, control } of this.#locks.values()) {
       if (claim === undefined) control.abort(new SaError(SA_AIS_ERR_TRY_AGAIN))
     }
   }
 
-  /** Makes the shared state have what programs have opened, and nothing else. */
-  async #tidy(): Promise<void> {
-    if (this.#isTidying || !this.#isActive) return
-    this.#isTidying = true
-    // What changes in the same moment goes together.
+  /** Reconciles the replicated state with the resources that are open in this process. */
+  async #reconcile(): Promise<void> {
+    if (this.#isReconciling || !this.isActive) return
+    this.#isReconciling = true
+    // Changes of the same tick share one pass.
     await Promise.resolve()
-    this.#isTidying = false
+    this.#isReconciling = false
     const there = new Set(this.replica.machine.opensOf(this.replica.self).map(({ number }) => number))
     const unwanted = [...there].filter(number => !this.#opened.has(number))
     const missing = [...this.#opened.values()].filter(({ isOpen, number }) => isOpen && !there.has(number))
@@ -329,7 +327,7 @@ export class LckState {
     try {
       await Promise.all(commands.map(command => this.replica.submitIfOpen(command)))
     } catch {
-      setTimeout(() => this.#tidy(), TIDY_AGAIN_MS).unref()
+      setTimeout(() => this.#reconcile(), RETRY_MS).unref()
     }
   }
 
@@ -350,7 +348,7 @@ function openCommand({ number, name, user }: OpenedLck, isCreating: boolean): Ui
   return openLckCommand({ number, name, connection, isCreating, hasCallback: blocked !== undefined })
 }
 
-/** What the program can try again: the library undoes what may have been done. */
+/** The caller may retry, because the library undoes a command whose result is unknown. */
 function errorOf(error: unknown): unknown {
   return error instanceof ResultUnknownError ? new SaError(SA_AIS_ERR_TRY_AGAIN) : error
 }

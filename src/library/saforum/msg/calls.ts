@@ -2,7 +2,7 @@
 // changed, or that others may decide without this node. Out: one answer each. The state decides, not the messages: it
 // keeps each answer until this process has it, and after each interruption requests are looked up in it again.
 
-import { clock } from '../../coordination/backend/service-replica.js'
+import { clock } from '../../coordination/backend/clock.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import { startTimer } from '../../core/wait-options.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'

@@ -2,8 +2,9 @@
 // closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch. Time is that of
 // each node's own clock, from when it has heard of the beginning: a little longer, and never shorter.
 
+import { clock } from '../../coordination/backend/clock.js'
 import { ExpiryWatch } from '../../coordination/backend/expiry.js'
-import { clock, ServiceReplica } from '../../coordination/backend/service-replica.js'
+import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { MsgCalls } from './calls.js'
@@ -42,7 +43,7 @@ export class MsgState {
     this.replica = new ServiceReplica(cluster, 'sa messages', () => this.#createTable(), {
       replaced: () => this.#replaced(),
       activeChanged: isActive => this.#calls.activeChanged(isActive),
-      ended: error => {
+      closed: error => {
         this.#retained.clear()
         this.#calls.ended(error)
       },

@@ -353,7 +353,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     }
     // Without a nodelist, services cannot begin.
     const { cluster } = fakeCluster(new FakeCpg(), 1, { configured: [] })
-    const listener = { replaced: () => {}, activeChanged: () => {}, ended: () => {} }
+    const listener = { replaced: () => {}, activeChanged: () => {}, closed: () => {} }
     const replica = new ServiceReplica(cluster, 'maps', create, listener)
     const pass = async () => {
       t.mock.timers.tick(100)

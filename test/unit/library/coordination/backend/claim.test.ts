@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { Claim } from '../../../../../src/library/coordination/backend/claims.js'
+import { Claim } from '../../../../../src/library/coordination/backend/claim.js'
 
 it('a claim that was lost says so, whenever its signal is first asked for', async () => {
   const reason = new Error('gone')

@@ -1,0 +1,65 @@
+// One request of this process for a lock, a leadership or a job, from the call until it is released or lost. It owns
+// the promise that the caller awaits, and the signal that reports a loss. claims.ts changes its state.
+
+export interface ClaimRequest {
+  /** How long the claim may be held; 0 for no limit. */
+  readonly ttlMs: number
+}
+
+export class Claim<Request extends ClaimRequest, Held> {
+  readonly number: number
+  readonly request: Request
+  /** False if the request fails at once when nothing is available. */
+  readonly mayWait: boolean
+  /** `asking`: the replicated state does not have the request yet. */
+  state: 'asking' | 'waiting' | 'held' | 'over' = 'asking'
+  /** Its record in the replicated state, once it is granted. */
+  ticket: Held | undefined
+  /** Runs out at the end of the time to live. */
+  timer: NodeJS.Timeout | undefined
+  /** Resolves when the claim is granted. */
+  readonly held: Promise<void>
+  /** Created on demand, because it costs more than the rest of a claim. */
+  #loss: AbortController | undefined
+  #lostBy: Error | undefined
+  readonly #settle: { readonly resolve: () => void; readonly reject: (error: unknown) => void }
+
+  constructor(number: number, request: Request, mayWait: boolean) {
+    this.number = number
+    this.request = request
+    this.mayWait = mayWait
+    let settle: { resolve: () => void; reject: (error: unknown) => void } | undefined
+    this.held = new Promise<void>((resolve, reject) => {
+      settle = { resolve, reject }
+    })
+    this.#settle = settle!
+  }
+
+  /** Aborts with an OwnershipLostError when the claim is lost, but not when it is released. */
+  get signal(): AbortSignal {
+    if (this.#loss === undefined) {
+      this.#loss = new AbortController()
+      if (this.#lostBy !== undefined) this.#loss.abort(this.#lostBy)
+    }
+    return this.#loss.signal
+  }
+
+  hold(ticket: Held): void {
+    this.state = 'held'
+    this.ticket = ticket
+    this.#settle.resolve()
+  }
+
+  /** The process no longer holds or wants the claim. If it is still waiting, `held` rejects with the error. */
+  close(error?: unknown): void {
+    this.state = 'over'
+    clearTimeout(this.timer)
+    this.#settle.reject(error)
+  }
+
+  lose(error: Error): void {
+    this.close()
+    this.#lostBy = error
+    this.#loss?.abort(error)
+  }
+}

@@ -1,0 +1,67 @@
+// Claims with a time to live: locks, leaderships and jobs. The holder renews or releases its claim. If it hangs, any
+// other client expires the claim. In: grants and removals of the state machine. Out: commands to renew and to expire.
+
+import { OwnershipLostError } from '../../core/errors.js'
+import { unlessAborted } from '../../core/wait-options.js'
+import type { TimedTicket } from '../state/tickets.js'
+import type { Claim, ClaimRequest } from './claim.js'
+import { Claims, type ClaimTable } from './claims.js'
+import { ExpiryWatch } from './expiry.js'
+import type { ServiceReplica } from './service-replica.js'
+
+/** A holder releases an expired claim itself. Other clients wait this much longer, and then assume that it hangs. */
+const HOLDER_FIRST_MS = 1000
+
+export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends TimedTicket> extends Claims<
+  Request,
+  Held
+> {
+  /** This object is its listener, and the output of its state machine. */
+  abstract override readonly replica: ServiceReplica<ClaimTable<Held> & { held(): Iterable<Held> }, unknown>
+  readonly #expiry = new ExpiryWatch<Held>(tickets => {
+    this.replica.submitIfOpen(this.expireCommand(tickets)).catch(() => {})
+  })
+
+  protected abstract renewCommand(number: number): Uint8Array
+  protected abstract expireCommand(tickets: readonly Held[]): Uint8Array
+  /** A ticket of any client was granted or removed. Undefined if the whole state was replaced. */
+  protected changed(_ticket: Held | undefined): void {}
+
+  /** Restarts the time to live. Rejects as soon as the claim is lost. */
+  async renew(claim: Claim<Request, Held>): Promise<void> {
+    this.checkHeld(claim)
+    await unlessAborted(claim.signal, this.replica.submit(this.renewCommand(claim.number)))
+    this.checkHeld(claim)
+    this.startTtl(claim)
+  }
+
+  protected checkHeld({ state, signal, request }: Claim<Request, Held>): void {
+    if (state !== 'held') throw signal.reason ?? new OwnershipLostError(`${this.nameOf(request)} was given back`)
+  }
+
+  given(ticket: Held): void {
+    if (this.replica.isOwn(ticket)) this.lookUp(ticket.number)
+    else this.#expiry.add(ticket, HOLDER_FIRST_MS)
+    this.changed(ticket)
+  }
+
+  ended(ticket: Held): void {
+    if (this.replica.isOwn(ticket)) this.lookUp(ticket.number)
+    else this.#expiry.delete(ticket)
+    this.changed(ticket)
+  }
+
+  override replaced(): void {
+    super.replaced()
+    this.#expiry.clear()
+    for (const ticket of this.replica.machine.held()) {
+      if (!this.replica.isOwn(ticket)) this.#expiry.add(ticket, HOLDER_FIRST_MS)
+    }
+    this.changed(undefined)
+  }
+
+  override closed(error: Error): void {
+    this.#expiry.clear()
+    super.closed(error)
+  }
+}

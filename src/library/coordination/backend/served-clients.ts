@@ -1,0 +1,85 @@
+// The clients that the coordination server serves from one replica. Each client applies the same commands to its own
+// copy of the state. In: applied commands, the replica's status, commands of clients. Out: notifications of clients,
+// and a command for each client that disconnects, which releases what it held.
+
+import { ClosedError } from '../../core/errors.js'
+import { relayCommand } from '../../replication/commands.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import { connectionCommand, connectionEndCommand, type MachineFollower } from '../state/connections.js'
+import type { Owner } from '../state/tickets.js'
+
+const RETRY_MS = 1000
+
+export interface StateFollower extends MachineFollower {
+  /** A later state has replaced the current one. */
+  replaced(snapshot: Uint8Array): void
+  activeChanged(isActive: boolean): void
+  ended(): void
+}
+
+export class ServedClients implements MachineFollower {
+  /** Undefined while this process has no replica of the service. */
+  driver: ReplicaDriver<unknown> | undefined
+  readonly #service: string
+  readonly #followers = new Set<StateFollower>()
+  /** Closed connections that the other replicas do not know about yet. */
+  readonly #disconnected = new Set<number>()
+  #isActive = false
+
+  constructor(service: string) {
+    this.#service = service
+  }
+
+  add(follower: StateFollower): void {
+    this.#followers.add(follower)
+    follower.activeChanged(this.#isActive)
+  }
+
+  /** Releases everything that the client held. */
+  remove(follower: StateFollower, connection: number): void {
+    this.#followers.delete(follower)
+    this.#disconnected.add(connection)
+    this.#reportDisconnected()
+  }
+
+  async submit(connection: number, number: number, command: Uint8Array): Promise<void> {
+    if (this.driver === undefined) throw new ClosedError(`the service of ${this.#service}`)
+    await relayCommand(this.driver, connectionCommand(connection, number, command))
+  }
+
+  applied(owner: Owner, number: number, command: Uint8Array): void {
+    for (const follower of this.#followers) follower.applied(owner, number, command)
+  }
+
+  left(owners: readonly Owner[]): void {
+    for (const follower of this.#followers) follower.left(owners)
+  }
+
+  replaced(machine: { snapshot(): Uint8Array }): void {
+    for (const follower of this.#followers) follower.replaced(machine.snapshot())
+  }
+
+  activeChanged(isActive: boolean): void {
+    this.#isActive = isActive
+    for (const follower of this.#followers) follower.activeChanged(isActive)
+    this.#reportDisconnected()
+  }
+
+  /** The replica has closed. */
+  close(): void {
+    for (const follower of this.#followers) follower.ended()
+    this.#followers.clear()
+  }
+
+  #reportDisconnected(): void {
+    const { driver } = this
+    if (!this.#isActive || driver === undefined) return
+    for (const connection of this.#disconnected) {
+      this.#disconnected.delete(connection)
+      relayCommand(driver, connectionEndCommand(connection)).catch(() => {
+        this.#disconnected.add(connection)
+        setTimeout(() => this.#reportDisconnected(), RETRY_MS).unref()
+      })
+    }
+  }
+}

@@ -1,0 +1,45 @@
+// Chooses the replication algorithm. With a majority as quorum, a command is acknowledged when it is committed
+// (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
+
+import { randomInt } from 'node:crypto'
+import type { ConfiguredNodes } from '../core/configured-nodes.js'
+import type { ClusterHandle } from '../core/handle.js'
+import { isMajority, quorumOf } from './arguments.js'
+import { FIRST_WITNESS } from './consensus/replica-id.js'
+import type { GivenSnapshot, ReplicaOutput, ReplicationAlgorithm, StateMachine } from './machine/types.js'
+import { OptimisticReplica } from './optimistic/replica.js'
+import type { ReplicaDirectory } from './storage/directory.js'
+import { UpgradingReplica } from './upgrade/replica.js'
+
+export interface AlgorithmOptions<Result> {
+  readonly machine: StateMachine<Result, GivenSnapshot>
+  readonly quorum: number | 'majority' | undefined
+  /** Set if the voters follow the configuration. */
+  readonly configured: ConfiguredNodes | undefined
+  readonly directory?: ReplicaDirectory | undefined
+  /** How an administrator forces a recovery, for error messages. The default names `begin()`. */
+  readonly recoveryHint?: string
+}
+
+export function createAlgorithm<Result>(
+  cluster: ClusterHandle,
+  options: AlgorithmOptions<Result>,
+  output: ReplicaOutput,
+): ReplicationAlgorithm<Result> {
+  const { machine, configured, directory, recoveryHint } = options
+  const quorum = quorumOf(cluster, options.quorum)
+  const self = { nodeId: cluster.nodeId, pid: process.pid }
+  const common = { self, incarnation: randomInt(FIRST_WITNESS), machine, quorum, output }
+  if (!isMajority(cluster, quorum)) return new OptimisticReplica(common)
+  // This becomes a MajorityReplica as soon as the group is known to need no older replica.
+  return new UpgradingReplica({
+    ...common,
+    configured: cluster.nodes,
+    order: recoveryHint,
+    configuration: () => configured?.lists,
+    // 'majority' counts the voters, whose number can shrink.
+    quorum: options.quorum === 'majority' ? 0 : quorum,
+    oldQuorum: quorum,
+    directory,
+  })
+}

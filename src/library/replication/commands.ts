@@ -1,0 +1,62 @@
+// Commands and reads as promises. These functions check the limits, and pass the request to the driver's algorithm.
+
+import { CsError } from '../../base/cs-errors.js'
+import { MAX_GROUP_MESSAGE_BYTES } from '../core/assembly.js'
+import { callError, NoQuorumError, QueueFullError } from '../core/errors.js'
+import type { ReplicaDriver } from './driver.js'
+
+/** Pending commands of one process in one replica. A caller that awaits each command never reaches it. */
+export const WAITING_COMMANDS_MAX = 16_384
+/** Leaves room for the headers of a command. */
+const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
+
+/** See `submit` of `Replica`. */
+export function submitCommand<Result>(
+  driver: ReplicaDriver<Result>,
+  command: Uint8Array,
+  placed?: () => void,
+): Promise<Result> {
+  return new Promise((resolve, reject) => {
+    const { algorithm } = driver
+    if (algorithm.pending - driver.relayedCommands >= WAITING_COMMANDS_MAX && algorithm.state !== 'closed') {
+      throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
+    }
+    checkCommand(driver, command)
+    algorithm.submit(command, resolve, error => rejectWith(reject, error), placed)
+  })
+}
+
+/** Submits a command for a client of the coordination server, which limits each client by itself. */
+export async function relayCommand<Result>(driver: ReplicaDriver<Result>, command: Uint8Array): Promise<Result> {
+  driver.relayedCommands++
+  try {
+    return await new Promise((resolve, reject) => {
+      checkCommand(driver, command)
+      driver.algorithm.submit(command, resolve, error => rejectWith(reject, error))
+    })
+  } finally {
+    driver.relayedCommands--
+  }
+}
+
+/** Resolves when the replica has applied every command that was acknowledged on any node before the call. */
+export async function syncReplica<Result>(driver: ReplicaDriver<Result>): Promise<void> {
+  if (driver.algorithm.state === 'closed') throw driver.closeError()
+  return new Promise((resolve, reject) => driver.algorithm.sync(resolve, error => rejectWith(reject, error)))
+}
+
+function checkCommand<Result>(driver: ReplicaDriver<Result>, { length }: Uint8Array): void {
+  if (driver.algorithm.state === 'closed') throw driver.closeError('no')
+  if (length <= COMMAND_BYTES_MAX) return
+  const limit = `commands have at most ${COMMAND_BYTES_MAX} bytes, not ${length}`
+  throw callError(CsError.TOO_BIG, `submitting to '${driver.name}'`, limit)
+}
+
+/**
+ * Without a quorum, calls fail at once. A caller that retries in a loop must not starve the event loop, or the replica
+ * would never learn that the quorum is back.
+ */
+function rejectWith(reject: (error: unknown) => void, error: unknown): void {
+  if (error instanceof NoQuorumError) setImmediate(reject, error)
+  else reject(error)
+}
