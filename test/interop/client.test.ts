@@ -16,6 +16,7 @@ import {
   Testbed,
   until,
 } from '../support/testbed/testbed.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = new URL('../../../', import.meta.url)
 const EXAMPLE = fileURLToPath(new URL('dist/examples/watch.js', ROOT))
@@ -51,12 +52,8 @@ function says(program: HostProcess, line: string): Promise<true> {
 
 /** What `docs/library.md` shows of a client, as one program. */
 function documented(): string {
-  const text = readFileSync(new URL('docs/library.md', ROOT), 'utf8')
-  const from = text.indexOf('## A client of a daemon')
-  const blocks = [...text.slice(from, text.indexOf('## A group')).matchAll(/```ts\n(.*?)```/gs)].map(match => match[1]!)
-  assert.equal(blocks.length, 5)
   const library = new URL('dist/src/index.js', ROOT)
-  return `import { connect } from '${library}'\n${blocks.join('\n')}\nawait cluster.close()\n`
+  return `import { connect } from '${library}'\n${exampleOf('docs/library.md', 'client')}\nawait cluster.close()\n`
 }
 
 /** What that program prints, among other things. */

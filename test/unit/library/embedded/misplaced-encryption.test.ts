@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -9,6 +9,7 @@ import { configurationText } from '../../../../src/library/embedded/node-descrip
 import { ConfigurationError, startNode } from '../../../../src/library/start.js'
 import { Child } from '../../../support/processes/child.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { exampleOf } from '../../../support/tools/page-examples.js'
 
 const ROOT = new URL('../../../../../', import.meta.url)
 const skip = isSupportedPlatform() ? false : 'needs the binding'
@@ -192,8 +193,7 @@ describe('fields that have nothing to do with the encryption of the ring', () =>
 
 describe('the example of encryption in docs/library.md', { skip }, () => {
   it('starts a node that encrypts', async () => {
-    const page = readFileSync(new URL('docs/library.md', ROOT), 'utf8')
-    const example = /### Encryption\n.*?```ts\n(.*?)```/s.exec(page)?.[1] ?? ''
+    const example = exampleOf('docs/library.md', 'encryption')
     writeFileSync(join(folder, 'authkey'), randomBytes(256), { mode: 0o600 })
     const program = `import { startNode } from '${new URL('dist/src/index.js', ROOT)}'
       ${example.replace('5405', String(await freeUdpPort()))}

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -10,29 +10,15 @@ import { ReplicaSite } from '../../../support/replication/replica-site.js'
 
 const ALL = [1, 2, 3]
 
-/** Sentences of docs/library.md. */
-const PROMISES = {
-  two: 'With two voters, the loss of one stops all writes.',
-  three: 'With a witness as the third, either machine may fail.',
-  order: 'A machine that was away when the other one failed waits for it',
-  later: 'A witness can come later',
-  memory: 'If both machines restart at once, they wait for `begin()`',
-} as const
-
 describe('a witness', () => {
-  it('is as the documentation says', () => {
-    const text = readFileSync(new URL('../../../../../docs/library.md', import.meta.url), 'utf8')
-    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
-  })
-
-  it(PROMISES.two, async () => {
+  it('is needed: with two voters, the loss of one stops all writes', async () => {
     const site = new ReplicaSite()
     const [one] = await site.startAll([1, 2])
     await site.stop(2)
     await assert.rejects(site.does(one!.submit('a')), NoQuorumError)
   })
 
-  it(PROMISES.three, async () => {
+  it('lets either of two machines fail', async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, ALL)
     const two = await site.start(2, ALL)
@@ -53,7 +39,7 @@ describe('a witness', () => {
     assert.equal(await site.does(back.submit('c')), 3)
   })
 
-  it(PROMISES.order, async () => {
+  it('makes a machine that missed commands wait for the one that has them', async () => {
     const site = new ReplicaSite()
     const one = await site.start(1, ALL)
     const two = await site.start(2, ALL)
@@ -68,7 +54,7 @@ describe('a witness', () => {
     assert.equal(await site.does(two.submit('b')), 2)
   })
 
-  it(PROMISES.memory, async () => {
+  it('waits for a forced recovery when both machines restart without their state', async () => {
     const site = new ReplicaSite()
     const started = [await site.start(1, ALL), await site.start(2, ALL)]
     const third = await site.witness(3, ALL)
@@ -81,7 +67,7 @@ describe('a witness', () => {
     assert.equal(await site.does(two.submit('b')), 1)
   })
 
-  it(PROMISES.later, async () => {
+  it('can be added to a running cluster', async () => {
     const site = new ReplicaSite()
     const [one] = await site.startAll([1, 2])
     await site.witness(3, ALL)

@@ -1,27 +1,21 @@
 // The two examples of docs/availability.md: they are right, and mean the same.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { checkAmfModel } from '../../../../../src/engine/config/amf/check-model.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { describeModel, type ModelDescription } from '../../../../../src/library/availability/manager/describe-model.js'
+import { exampleOf } from '../../../../support/tools/page-examples.js'
 
-const PAGE = readFileSync(new URL('../../../../../../docs/availability.md', import.meta.url), 'utf8')
-
-function block(kind: string): string {
-  const text = PAGE.split(`\`\`\`${kind}\n`)[1]?.split('\n```')[0]
-  assert.ok(text)
-  return text
-}
+const PAGE = 'docs/availability.md'
 
 describe('the application in the manual', () => {
   it('is the same as a file and as an object', async () => {
-    const file = readAmfModel(block('amf.conf'))
+    const file = readAmfModel(exampleOf(PAGE, 'model-file'))
     assert.ok('model' in file, 'problems' in file ? file.problems[0]?.message : '')
     assert.deepEqual(file.warnings, [])
     assert.deepEqual(checkAmfModel(file.model), [])
-    const program = block('ts').replace(' as const', '')
+    const program = exampleOf(PAGE, 'model-object').replace(' as const', '')
     const given: ModelDescription[] = []
     const cluster = { availability: ({ model }: { model: ModelDescription }) => given.push(model) }
     await new Function('cluster', `return (async () => {${program}\n})()`)(cluster)

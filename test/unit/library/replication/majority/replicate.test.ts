@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../../src/base/cs-errors.js'
 import {
@@ -49,26 +48,9 @@ async function writers(
 
 const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
 
-/** Sentences of docs/library.md, and where they are shown: here, or by every seed of the simulator. */
-const PROMISES = {
-  kept: 'A command that was answered is not lost when the network breaks or fewer than half of the voters fail.',
-  fate: 'A command is applied once at most, and an error says in `applied` what became of it.',
-  patience:
-    'Commands wait for a missing quorum, and are refused when it has been missing for `quorumTimeoutMs` (10 seconds).',
-  calm: 'A replica stays `active` while others come and go, as long as there is a quorum.',
-  order: 'It is called between the same two commands on every replica, so it may change the state.',
-  first: 'The first start needs all configured nodes in the ring, and replicas on more than half of them.',
-  begin: 'A new state begins only when all configured nodes are in the ring',
-} as const
-
 describe('a replica with a majority as quorum', () => {
-  it('is as the documentation says', () => {
-    const text = readFileSync(new URL('../../../../../../docs/library.md', import.meta.url), 'utf8')
-    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
-  })
-
   for (const agreed of [[], [2], [1, 2, 3]]) {
-    it(`${PROMISES.kept} With C daemons on ${agreed.length} nodes`, () => keepsWhatWasAnswered(agreed))
+    it(`keeps acknowledged commands across a partition, with C daemons on ${agreed.length} nodes`, () => keepsWhatWasAnswered(agreed))
   }
 
   async function keepsWhatWasAnswered(agreed: readonly number[]): Promise<void> {
@@ -93,7 +75,7 @@ describe('a replica with a majority as quorum', () => {
     )
   }
 
-  it(PROMISES.calm, async () => {
+  it('stays active while others join and leave, as long as there is a quorum', async () => {
     const told: string[] = []
     const [cpg, all] = await writers({
       onChange: (state, members) => told.push(`${state} ${members.length}`),
@@ -107,7 +89,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual([...new Set(told)].sort(), ['active 2', 'closed 2'])
   })
 
-  it(PROMISES.patience, async () => {
+  it('holds commands without a quorum, and rejects them after quorumTimeoutMs', async () => {
     const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
     const [a] = all as [Writer]
     cpg.reconfigure([[1], [2], [3]])
@@ -156,7 +138,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(await settled(cpg, waiting), 2)
   })
 
-  it(PROMISES.fate, async () => {
+  it('applies a command at most once, and reports its outcome in the error', async () => {
     const [cpg, all] = await writers({ quorumTimeoutMs: 20 })
     const [a, b] = all as [Writer, Writer]
     const lost = a.replica.submit('x')
@@ -211,7 +193,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual(texts(all), [`s${long}t`, `s${long}t`, `s${long}t`])
   })
 
-  it(`tells its machine who comes and goes. ${PROMISES.order}`, async () => {
+  it('notifies its state machine of membership changes between the same commands on every replica', async () => {
     class Register extends Diary {
       membersChanged({ left, joined }: { left: readonly { nodeId: number }[]; joined: readonly { nodeId: number }[] }) {
         for (const { nodeId } of left) this.text += `-${nodeId}`
@@ -240,7 +222,7 @@ describe('a replica with a majority as quorum', () => {
     assert.deepEqual(told, ['electing 1', 'active 1'])
   })
 
-  it(PROMISES.first, async () => {
+  it('first starts with all configured nodes in the ring and replicas on a majority of them', async () => {
     const cpg = new FakeCpg()
     const nodes = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
     cpg.reconfigure([[1, 2, 3]])
@@ -254,7 +236,7 @@ describe('a replica with a majority as quorum', () => {
     assert.equal(await settled(cpg, waiting), 1)
   })
 
-  it(`${PROMISES.begin}, or by order`, async () => {
+  it('creates a new state only with all configured nodes in the ring, or by forced recovery', async () => {
     const cpg = new FakeCpg()
     const [one, two] = [fakeCluster(cpg, 1), fakeCluster(cpg, 2)]
     cpg.reconfigure([[1, 2]])

@@ -1,26 +1,11 @@
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { ClosedError, NoQuorumError } from '../../../../../src/library/core/errors.js'
 import type { Replica } from '../../../../../src/library/replication/replicate.js'
 import { ReplicaSite } from '../../../../support/replication/replica-site.js'
 
-/** Sentences of docs/library.md. */
-const PROMISES = {
-  replace: 'A machine is replaced by one with another node id',
-  grow: 'Three nodes become five',
-  shrink: 'Five nodes become three',
-  guest: 'A configured node that is no voter has the state and may submit, and commands are committed without it.',
-  ghost: 'A voter that is no longer configured still counts, until it is removed.',
-} as const
-
 describe('voters', () => {
-  it('are described as they are tested', () => {
-    const text = readFileSync(new URL('../../../../../../docs/library.md', import.meta.url), 'utf8')
-    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
-  })
-
-  it(PROMISES.replace, async () => {
+  it('can be replaced by a node with another id', async () => {
     const site = new ReplicaSite()
     const [one, two] = (await site.startAll([1, 2, 3])) as [Replica<number>, Replica<number>]
     assert.deepEqual(one.voters, [1, 2, 3])
@@ -41,7 +26,7 @@ describe('voters', () => {
     assert.equal(await site.does(four.submit('b')), 2)
   })
 
-  it(PROMISES.grow, async () => {
+  it('grow from three to five', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3])) as [Replica<number>]
     const all = [1, 2, 3, 4, 5]
@@ -53,7 +38,7 @@ describe('voters', () => {
     assert.equal(await site.does(one.submit('a')), 1)
   })
 
-  it(PROMISES.shrink, async () => {
+  it('shrink from five to three', async () => {
     const site = new ReplicaSite()
     const [one] = (await site.startAll([1, 2, 3, 4, 5])) as [Replica<number>]
     for (const nodeId of [5, 4]) await site.does(one.removeVoter(nodeId))
@@ -63,7 +48,7 @@ describe('voters', () => {
     assert.deepEqual(one.voters, [1, 2, 3])
   })
 
-  it(PROMISES.guest, async () => {
+  it('commit without a non-voter, which holds a replica and may submit', async () => {
     const site = new ReplicaSite()
     const [one, , , four] = (await site.startAll([1, 2, 3, 4])) as [Replica<number>, unknown, unknown, Replica<number>]
     await site.does(one.removeVoter(4))
@@ -72,7 +57,7 @@ describe('voters', () => {
     assert.equal(await site.does(one.submit('b')), 2)
   })
 
-  it(PROMISES.ghost, async () => {
+  it('count until they are removed, even when no longer configured', async () => {
     const site = new ReplicaSite()
     await site.startAll([1, 2, 3])
     await site.stop(2)

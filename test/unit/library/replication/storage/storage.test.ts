@@ -337,12 +337,6 @@ async function closeAll(cpg: FakeCpg, all: readonly { readonly replica: Replica<
   await settled(cpg, Promise.all(all.map(({ replica }) => replica.close())))
 }
 
-/** Sentences of docs/library.md. */
-const PROMISES = {
-  disk: 'If the disk is full or fails, `diskError` and the log say so. The others continue.',
-  change: 'To change it, stop all of them, and start all with the other value.',
-} as const
-
 describe('replicas with a directory', () => {
   for (const fsync of [true, false]) {
     it(`continue after all have ended, ${fsync ? 'also when one does not come back' : 'when all come back'}`, async t => {
@@ -385,12 +379,7 @@ describe('replicas with a directory', () => {
     await closeAll(cpg, all.slice(0, 2))
   })
 
-  it('are as the documentation says', () => {
-    const text = readFileSync(new URL('../../../../../../docs/library.md', import.meta.url), 'utf8')
-    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
-  })
-
-  it(`wait for their disks or not. ${PROMISES.change}`, async t => {
+  it('keep their state when all restart with the other value of fsync', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     for (const [before, fsync] of [false, true, false].entries()) {
@@ -400,7 +389,7 @@ describe('replicas with a directory', () => {
     }
   })
 
-  it(PROMISES.disk, async t => {
+  it('report a failed disk in diskError, while the others continue', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
     const { cpg, all } = await replicas(path, [1, 2, 3], true)

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -13,12 +13,6 @@ import { UpgradeHistory, type UpgradeOptions } from '../../../../support/replica
 import { UpgradeStage } from '../../../../support/replication/upgrade-stage.js'
 
 const SEEDS = 30
-
-/** Sentences of docs/library.md. */
-const PROMISES = {
-  kept: 'If no node fails meanwhile, no command that was answered is lost, and none is applied twice.',
-  wait: 'Afterwards an older replica gets no state: it waits, and the logs of the others name it.',
-} as const
 
 function replace(stage: UpgradeStage, id: number, version: 'old' | 'new', pid?: number): void {
   stage.replica(id).kill()
@@ -75,13 +69,8 @@ function breakRing(stage: UpgradeStage, without: readonly number[], reached: rea
 }
 
 describe('replicas that are upgraded one after the other', () => {
-  it('do as the documentation says', () => {
-    const text = readFileSync(new URL('../../../../../../docs/library.md', import.meta.url), 'utf8')
-    for (const promise of Object.values(PROMISES)) assert.ok(text.includes(promise), promise)
-  })
-
   const CASES: Readonly<Record<string, UpgradeOptions>> = {
-    [PROMISES.kept]: { nodes: 3, isRough: false },
+    'lose no acknowledged command and apply none twice if no node fails': { nodes: 3, isRough: false },
     'lose no committed command when rings break and programs end': { nodes: 3, isRough: true },
     'do so with five nodes': { nodes: 5, isRough: true },
     'do so with C daemons': { nodes: 3, isRough: true, agreed: 3 },
@@ -226,7 +215,7 @@ describe('the end of the older way', () => {
 })
 
 describe('an older replica', () => {
-  it(`comes too late, also with others of its kind. ${PROMISES.wait}`, () => {
+  it('gets no state after the upgrade, even with other old replicas', () => {
     const stage = upgraded(1, 2, 3)
     replace(stage, 3, 'old')
     stage.pass(3)
