@@ -1,13 +1,13 @@
 // False alarms of the failure detector in a day of virtual time, on a bad network with overloaded hosts. No node dies,
 // so every verdict is false. Anyone can run it. --write records the table in docs/failure-detection.md.
 
-import { parseArgs } from 'node:util'
 import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'
 import { Prng } from '../src/sim/prng.js'
 import { defaultTimers } from '../src/sim/scenario.js'
 import { formatFailure } from '../src/sim/trace.js'
 import { eventsOf, type Setting, watchCluster } from '../test/support/sim/watched-cluster.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { record } from './record.js'
 
@@ -18,9 +18,7 @@ const RUN_MS = 20 * 60_000
 const FAULT_EVERY_MS = 30_000
 const { tokenTimeoutMs } = defaultTimers(NODES)
 
-const { values: options } = parseArgs({
-  options: { hours: { type: 'string', default: '24' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ hours: { type: 'string', default: '24' }, write: { type: 'boolean', default: false } })
 const runs = Math.ceil((Number(options.hours) * 3_600_000) / RUN_MS)
 if (!(runs > 0)) throw new RangeError(`--hours ${options.hours}: a number above 0 is needed`)
 
@@ -81,7 +79,7 @@ const rows = CASES.map(([ring, setting, faults, troubles]) => {
 })
 
 const how =
-  `\`npm run bench:alarms\`: ${NODES} simulated nodes, default timers, ${LOSS * 100} % loss, ${options.hours} h for each row. ` +
+  `\`npm run bench alarms\`: ${NODES} simulated nodes, default timers, ${LOSS * 100} % loss, ${options.hours} h for each row. ` +
   `A fault every ${FAULT_EVERY_MS / 1000} s, which lasts for up to a token timeout.`
 const table = markdownTable(['ring', 'faults', 'false alarms', 'membership changes'], rows)
 console.log(`${how}\n\n${table}`)

@@ -3,17 +3,15 @@
 // --write records the table in docs/performance.md.
 
 import { spawnSync } from 'node:child_process'
-import { parseArgs } from 'node:util'
 import { IpcClient } from '../src/runtime/ipc/client.js'
 import { Child } from '../test/support/processes/child.js'
 import { compileClient } from '../test/support/testbed/clients.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
 
-const { values: options } = parseArgs({
-  options: { rounds: { type: 'string', default: '7' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ rounds: { type: 'string', default: '7' }, write: { type: 'boolean', default: false } })
 const rounds = Number(options.rounds)
 
 /** What the server does with a request, by its number. */

@@ -2,6 +2,7 @@
 // repeats it. A wrong option ends the program with status 2, before any daemon is started.
 
 import { spawnSync } from 'node:child_process'
+import { benchCommand } from './options.js'
 import { machine } from './record.js'
 
 export function refuse(reason: string): never {
@@ -42,9 +43,7 @@ export function firstLine(error: unknown): string {
 }
 
 /** The command, `how` the figures came about, the version of C corosync, and the machine. */
-export function methodLine(script: string, how: string): string {
-  const options = process.argv.slice(2).filter(argument => argument !== '--write')
-  const command = ['npm run', script, ...(options.length > 0 ? ['--', ...options] : [])].join(' ')
+export function methodLine(how: string): string {
   const [, version] = /version '(.*)'/.exec(spawnSync('corosync', ['-v'], { encoding: 'utf8' }).stdout) ?? []
-  return `\`${command}\`: ${how}; C is corosync ${version}; ${machine()}.`
+  return `\`${benchCommand()}\`: ${how}; C is corosync ${version}; ${machine()}.`
 }

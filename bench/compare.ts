@@ -14,7 +14,7 @@ import { MARGINS } from './comparison/verdict.js'
 import { expectQuiet } from './quiet.js'
 import { record } from './record.js'
 
-const USAGE = `Usage: npm run bench:compare -- [options]
+const USAGE = `Usage: npm run bench compare -- [options]
 
 Runs everyday disturbances on a ring of C daemons, a ring of this program and two mixed rings. Needs root.
 
@@ -101,7 +101,7 @@ const summary =
     ? `No ring is worse than the C ring in any of the ${rows.length} disturbances.`
     : `**Worse than the C ring, or not measured, in ${names.length} of ${rows.length} disturbances:** ${names.join(', ')}.`
 const legend = `Each cell has the rings ${RING_KINDS.map(({ name }) => name).join(' / ')}, or one figure if all are equal.`
-const text = [methodLine('bench:compare', how), summary, `${legend} ${MARGINS}`, comparisonTable(rows)].join('\n\n')
+const text = [methodLine(how), summary, `${legend} ${MARGINS}`, comparisonTable(rows)].join('\n\n')
 console.log(text)
 if (options.write) record('comparison.md', 'compare', text)
 if (names.length > 0) process.exitCode = 1

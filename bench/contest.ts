@@ -7,9 +7,9 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { missingServer, type Servers, startEtcd, startNats, startZookeeper } from './commit-servers.js'
 import type { StoreLoad, StoreOptions, StoreReading, StoreRequest, StoreSystem } from './commit-store.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
 import { median } from './readings.js'
@@ -179,15 +179,13 @@ export async function contest(
   loads: readonly ContestLoad[],
   mark: string,
 ): Promise<void> {
-  const { values: options } = parseArgs({
-    options: {
-      rounds: { type: 'string', default: '3' },
-      seconds: { type: 'string', default: '1' },
-      /** Seconds of each load before it counts. */
-      warmup: { type: 'string', default: '1' },
-      only: { type: 'string', default: '' },
-      write: { type: 'boolean', default: false },
-    },
+  const options = readOptions({
+    rounds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '1' },
+    /** Seconds of each load before it counts. */
+    warmup: { type: 'string', default: '1' },
+    only: { type: 'string', default: '' },
+    write: { type: 'boolean', default: false },
   })
   const rounds = Number(options.rounds)
   const obstacles = new Map(contestants.map(contestant => [contestant, obstacleOf(contestant)]))

@@ -3,23 +3,21 @@
 // and the daemon must let go of descriptors, files and memory. Prints what it holds after each round, and its memory
 // during it. Root, since it makes hosts of namespaces.
 
-import { parseArgs } from 'node:util'
 import { atRest, holdings, letGo, runCrowd } from '../test/support/testbed/crowd.js'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { readOptions } from './options.js'
 
 const SAMPLE_MS = 20_000
 /** What one round may leave more than the first, of megabytes: V8's reserve, and no growth from round to round. */
 const RESERVE_MB = 64
 
-const { values: options } = parseArgs({
-  options: {
-    seconds: { type: 'string', default: '120' },
-    kills: { type: 'string', default: '500' },
-    rounds: { type: 'string', default: '10' },
-    /** Messages a second of each program. */
-    rate: { type: 'string', default: '5' },
-  },
+const options = readOptions({
+  seconds: { type: 'string', default: '120' },
+  kills: { type: 'string', default: '500' },
+  rounds: { type: 'string', default: '10' },
+  /** Messages a second of each program. */
+  rate: { type: 'string', default: '5' },
 })
 const seconds = Number(options.seconds)
 const kills = Number(options.kills)

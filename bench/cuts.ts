@@ -6,7 +6,6 @@
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'
-import { parseArgs } from 'node:util'
 import { SHORT_TIMERS } from '../test/support/testbed/combination.js'
 import {
   type Change,
@@ -20,6 +19,7 @@ import {
 } from '../test/support/testbed/cuts.js'
 import type { PeerKind } from '../test/support/testbed/peers.js'
 import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { readOptions } from './options.js'
 import { machine, record } from './record.js'
 
 /**
@@ -29,17 +29,15 @@ import { machine, record } from './record.js'
 const QUIET_MS = 10_000
 const SERVED_SHARE_MIN = 0.9
 
-const { values: options } = parseArgs({
-  options: {
-    seconds: { type: 'string', default: '30' },
-    heal: { type: 'string', default: '15' },
-    rings: { type: 'string', default: 'c,ours,ours@A,c@A,ours@B,c@B' },
-    transport: { type: 'string', default: 'udpu,udp' },
-    /** Only patterns whose name has this in it. */
-    only: { type: 'string', default: '' },
-    parallel: { type: 'string', default: '4' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  seconds: { type: 'string', default: '30' },
+  heal: { type: 'string', default: '15' },
+  rings: { type: 'string', default: 'c,ours,ours@A,c@A,ours@B,c@B' },
+  transport: { type: 'string', default: 'udpu,udp' },
+  /** Only patterns whose name has this in it. */
+  only: { type: 'string', default: '' },
+  parallel: { type: 'string', default: '4' },
+  write: { type: 'boolean', default: false },
 })
 const cutMs = Number(options.seconds) * 1000
 const healMs = Number(options.heal) * 1000

@@ -1,13 +1,14 @@
 // Forged packets by the million, on two nodes of knet that seal theirs: what is in test/support/engine/knet-forger.ts,
 // for as long as one likes. Fails at the first one that has an effect, with the seed that shows it again.
 
-import { parseArgs } from 'node:util'
 import { attackKnet, FORGERIES } from '../test/support/engine/knet-forger.js'
+import { readOptions } from './options.js'
 
 const PROGRESS_INTERVAL_MS = 10_000
 
-const { values: options } = parseArgs({
-  options: { packets: { type: 'string', default: '10000000' }, seed: { type: 'string', default: '1' } },
+const options = readOptions({
+  packets: { type: 'string', default: '10000000' },
+  seed: { type: 'string', default: '1' },
 })
 const began = performance.now()
 let told = began

@@ -4,10 +4,10 @@
 // left out. --write records the table in docs/performance.md.
 
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { installCpgload } from '../test/support/testbed/peers.js'
 import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
 import { besideGoal, MEMORY_GOAL } from './goals.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { processorSeconds, residentMegabytes } from './readings.js'
 import { recordTable } from './record.js'
@@ -18,9 +18,7 @@ const SETTLING_MS = 20_000
 /** As fast as accepted, from one program on one node. */
 const LOAD = ['flood', '-s', '1024', '-t', '5']
 
-const { values: options } = parseArgs({
-  options: { seconds: { type: 'string', default: '40' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ seconds: { type: 'string', default: '40' }, write: { type: 'boolean', default: false } })
 const seconds = Number(options.seconds)
 const obstacle = interopObstacle()
 if (obstacle) {

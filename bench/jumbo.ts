@@ -2,8 +2,8 @@
 // 8982` on a network that takes packets of 9000 bytes. Three nodes over udpu, our daemon and the C daemon, both loaded
 // by `cpgload`, in turns. Root, since it makes hosts of namespaces. --write records the table in docs/performance.md.
 
-import { parseArgs } from 'node:util'
 import { measureLoad } from './load-table.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
 import { recordTable } from './record.js'
@@ -18,12 +18,10 @@ const RING: Omit<BenchRing, 'offload'> = {
   totem: '  netmtu: 8982\n',
 }
 
-const { values: options } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '1' },
+  write: { type: 'boolean', default: false },
 })
 if (loopbackReason) throw new Error(loopbackReason)
 await expectQuiet(options.write)

@@ -2,7 +2,6 @@
 // in the clear and secured. No package has these daemons: COROSYNC_LEGACY_14 and COROSYNC_LEGACY_24 name the folders in
 // which they are installed. --write records the tables in docs/performance.md.
 
-import { parseArgs } from 'node:util'
 import {
   createLegacyRing,
   type LegacyRing,
@@ -11,6 +10,7 @@ import {
 } from '../test/support/testbed/legacy-peers.js'
 import { converged } from '../test/support/testbed/peers.js'
 import { bytesTitle, type LoadedRing, type LoadRow, measureLoad, type PathRow, pathTable } from './load-table.js'
+import { readOptions } from './options.js'
 import { expectQuiet } from './quiet.js'
 import { recordTable } from './record.js'
 
@@ -33,17 +33,15 @@ const SECURITIES: Readonly<Record<LegacyVersion, Readonly<Record<string, string>
 
 type Engine = 'ours' | 'legacy'
 
-const { values: options } = parseArgs({
-  options: {
-    versions: { type: 'string', default: '1.4,2.4' },
-    /** A part of its name; all by default. */
-    security: { type: 'string', default: '' },
-    transport: { type: 'string', default: 'udpu' },
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1' },
-    sizes: { type: 'string', default: '1024,65536' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  versions: { type: 'string', default: '1.4,2.4' },
+  /** A part of its name; all by default. */
+  security: { type: 'string', default: '' },
+  transport: { type: 'string', default: 'udpu' },
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '1' },
+  sizes: { type: 'string', default: '1024,65536' },
+  write: { type: 'boolean', default: false },
 })
 const plan = {
   sizes: options.sizes.split(',').map(Number),

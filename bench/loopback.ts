@@ -1,5 +1,5 @@
 // What one datagram of 1400 bytes costs, sent and received by the drivers on the loopback interface of one thread: the
-// real loop with segmentation offload on and off, and node:dgram. `node dist/bench/loopback.js [DATAGRAMS]`
+// real loop with segmentation offload on and off, and node:dgram. `npm run bench loopback -- [DATAGRAMS]`
 //
 // The figures are for comparing drivers and changes to them; between hosts the network costs more than any of this.
 

@@ -27,7 +27,7 @@ import {
 /** A rolling restart begins no further node after this time. */
 const ROLLING_LIMIT_MS = 600_000
 
-const USAGE = `Usage: npm run bench:nodes -- [options]
+const USAGE = `Usage: npm run bench nodes -- [options]
 
 Measures formation, idle cost, the loss of a daemon and a rolling restart, by the number of nodes. Needs root.
 
@@ -233,7 +233,7 @@ const how =
   `one run, default timers over ${transports.join(' and ')}, all daemons of a ring on one machine; ` +
   `idle figures are means per node over ${idleSeconds} s`
 const table = markdownTable(['ring', ...COLUMNS, 'other nodes lost, failed steps'], runs.map(rowOf))
-const text = `${methodLine('bench:nodes', how)}\n\n${table}`
+const text = `${methodLine(how)}\n\n${table}`
 console.log(text)
 if (options.write) record('large-clusters.md', 'nodes', text)
 if (runs.some(run => run.failure !== undefined || run.losses.length > 0)) process.exitCode = 1

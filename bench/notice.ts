@@ -22,7 +22,7 @@ import {
   WatchedRing,
 } from './watched-ring.js'
 
-const USAGE = `Usage: npm run bench:notice -- [options]
+const USAGE = `Usage: npm run bench notice -- [options]
 
 Measures the time from a fault on one node until all survivors have a ring without it. Needs root.
 
@@ -201,7 +201,7 @@ const how =
   `from the fault on node ${VICTIM} until the last survivor has the new ring, ` +
   `${rounds === 1 ? 'one round' : `medians of ${rounds} rounds`}, default timers over ${transports.join(' and ')}, ` +
   `up to ${jobs} rings or ${DAEMONS_MAX} daemons at a time`
-const text = `${methodLine('bench:notice', how)}\n\n${table}`
+const text = `${methodLine(how)}\n\n${table}`
 console.log(text)
 if (options.write) record('failure-detection.md', 'notice', text)
 if (trials.some(trial => trial.failure !== undefined)) process.exitCode = 1

@@ -3,23 +3,21 @@
 // every answer is judged. Needs root. Not one answered command may be lost, and no read may go back.
 
 import { mkdirSync } from 'node:fs'
-import { parseArgs } from 'node:util'
 import { ReplicaCluster, type ReplicaHostKind } from '../test/support/replication/replica-process-cluster.js'
 import { raiseStorm } from '../test/support/replication/replica-process-faults.js'
 import { SHORT_TIMERS } from '../test/support/testbed/combination.js'
 import { interopObstacle } from '../test/support/testbed/testbed.js'
+import { readOptions } from './options.js'
 
-const { values: options } = parseArgs({
-  options: {
-    faults: { type: 'string', default: '200' },
-    seed: { type: 'string', default: String(Date.now() % 1_000_000) },
-    hosts: { type: 'string', default: 'inside,inside,client,c client,c client' },
-    transport: { type: 'string', default: 'udpu' },
-    /** The state is on disk, and any number of programs may be killed at a time. */
-    fsync: { type: 'boolean', default: false },
-    /** A directory for what the programs write down; it stays. */
-    records: { type: 'string' },
-  },
+const options = readOptions({
+  faults: { type: 'string', default: '200' },
+  seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+  hosts: { type: 'string', default: 'inside,inside,client,c client,c client' },
+  transport: { type: 'string', default: 'udpu' },
+  /** The state is on disk, and any number of programs may be killed at a time. */
+  fsync: { type: 'boolean', default: false },
+  /** A directory for what the programs write down; it stays. */
+  records: { type: 'string' },
 })
 
 const obstacle = interopObstacle()

@@ -2,10 +2,11 @@
 
 import { readFileSync } from 'node:fs'
 import { cpus, release } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { replaceFile } from '../src/cli/replace-file.js'
 import { answersTable } from './answers.js'
+import { benchCommand } from './options.js'
 import { ANSWERS_PLACE, withMeasured } from './page.js'
 
 /** Names a folder with copies of README.md and docs/performance.md, into which a trial writes. */
@@ -26,20 +27,13 @@ export function record(page: string, name: string, text: string): void {
   replaceFile(path, withMeasured(readFileSync(path, 'utf8'), name, text))
 }
 
-/** The command that this program was started with, less `--write`. */
-function command(): string {
-  const options = process.argv.slice(2).filter(argument => argument !== '--write')
-  const name = basename(process.argv[1] ?? '', '.js')
-  return ['npm run', `bench:${name}`, ...(options.length > 0 ? ['--', ...options] : [])].join(' ')
-}
-
 /**
  * Puts a table into docs/performance.md, below the command, the machine, and `how` its figures came about, such as
  * `medians of 7 rounds in turns`. The short answers there and in README.md follow it.
  */
 export function recordTable(name: string, how: string, table: string): void {
   const [path, readme] = [join(PAGES, 'docs/performance.md'), join(PAGES, 'README.md')]
-  const text = [`\`${command()}\`: ${how}; ${machine()}.`, '', table].join('\n')
+  const text = [`\`${benchCommand()}\`: ${how}; ${machine()}.`, '', table].join('\n')
   const page = withMeasured(readFileSync(path, 'utf8'), name, text)
   const headlines = answersTable(page, 'docs/performance.md', 'headlines')
   const welcome = withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, headlines)

@@ -4,29 +4,27 @@
 // udpu or over knet with and without encryption; where that cannot be, the embedded engine alone on loopback
 // addresses. --write records the tables in docs/performance.md.
 
-import { parseArgs } from 'node:util'
 import type { Crypto } from '../test/support/testbed/knet-ring.js'
 import { goalsOf, type MeasuredPath } from './goals.js'
 import { bytesTitle, measureLoad, type PathRow, pathTable } from './load-table.js'
+import { readOptions } from './options.js'
 import { expectQuiet } from './quiet.js'
 import { machine, recordTable } from './record.js'
 import { type BenchEngine, type BenchRing, loopbackReason, withRings } from './rings.js'
 
-const { values: options } = parseArgs({
-  options: {
-    /** 3,1 over udpu and 3 over knet when left out. */
-    nodes: { type: 'string' },
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1' },
-    offload: { type: 'string', default: 'off,on' },
-    transport: { type: 'string', default: 'udpu' },
-    /** Of knet. */
-    crypto: { type: 'string', default: 'none,aes256/sha256' },
-    sizes: { type: 'string', default: '64,1024,8192,65536' },
-    /** c,daemon,ours over udpu and c,daemon over knet when left out. */
-    only: { type: 'string' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  /** 3,1 over udpu and 3 over knet when left out. */
+  nodes: { type: 'string' },
+  rounds: { type: 'string', default: '3' },
+  seconds: { type: 'string', default: '1' },
+  offload: { type: 'string', default: 'off,on' },
+  transport: { type: 'string', default: 'udpu' },
+  /** Of knet. */
+  crypto: { type: 'string', default: 'none,aes256/sha256' },
+  sizes: { type: 'string', default: '64,1024,8192,65536' },
+  /** c,daemon,ours over udpu and c,daemon over knet when left out. */
+  only: { type: 'string' },
+  write: { type: 'boolean', default: false },
 })
 const rounds = Number(options.rounds)
 const seconds = Number(options.seconds)

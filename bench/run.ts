@@ -16,6 +16,10 @@ const TRIAL = join(ROOT, 'dist/bench-trial')
 const LIMIT_MS = 15 * 60_000
 const MINUTE_MS = 60_000
 
+function tableNames(isLong: boolean): string {
+  return TABLES.flatMap(table => ((table.isLong ?? false) === isLong ? [table.name] : [])).join(', ')
+}
+
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
 Measures the tables of docs/performance.md and writes them there: about 20 minutes.
@@ -24,7 +28,8 @@ Measures the tables of docs/performance.md and writes them there: about 20 minut
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
   --quick           a trial of a few minutes: tiny rounds, on any machine, into copies of the pages in dist/bench-trial
 
-${TABLES.map(({ name, what, isLong }) => `  ${name.padEnd(12)}${what}${isLong ? ' (only when named)' : ''}`).join('\n')}
+Tables: ${tableNames(false)}
+Only when named: ${tableNames(true)}
 
 Root on Debian with corosync (scripts/install-interop.sh) can measure most of them. docs/performance.md says what the
 others need.`

@@ -2,10 +2,10 @@
 // program, on a ring of one node, with 64 operations in flight. Out: processor time of one with few, many, and few
 // others again. Anyone can run it. --write records the table in docs/performance.md.
 
-import { parseArgs } from 'node:util'
 import { Fifo } from '../src/base/fifo.js'
 import type { Lock } from '../src/library/coordination/locks/api.js'
 import { startNode } from '../src/library/start.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { recordTable } from './record.js'
 
@@ -15,9 +15,7 @@ const OPERATIONS = 8000
 /** Parts of a measurement; the cheapest one counts, since others use the machine, too. */
 const PARTS = 8
 
-const { values: options } = parseArgs({
-  options: { many: { type: 'string', default: '100000' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ many: { type: 'string', default: '100000' }, write: { type: 'boolean', default: false } })
 const many = Number(options.many)
 
 const cluster = await startNode({ config: { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] } })

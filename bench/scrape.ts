@@ -3,19 +3,17 @@
 // a share of two cores. In turns within the same run, as root, in namespaces of its own. --write records the table in
 // docs/performance.md.
 
-import { parseArgs } from 'node:util'
 import { converged, createCluster } from '../test/support/testbed/peers.js'
 import { interopObstacle, until } from '../test/support/testbed/testbed.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
 
-const { values: options } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '9' },
-    pings: { type: 'string', default: '10000' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  rounds: { type: 'string', default: '9' },
+  pings: { type: 'string', default: '10000' },
+  write: { type: 'boolean', default: false },
 })
 const PORT = 9644
 const INTERVAL_MS = 100

@@ -1,7 +1,6 @@
 // Large clusters in the simulator, where every node has a processor of its own: formation, idle traffic, a node lost,
 // a rolling restart. Anyone can run it. --write records the table in docs/large-clusters.md.
 
-import { parseArgs } from 'node:util'
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
 import { defaultTimers, generateScenario, LARGEST_CLUSTER, type Scenario } from '../src/sim/scenario.js'
@@ -9,6 +8,7 @@ import { Simulation } from '../src/sim/simulation.js'
 import { formatFailure } from '../src/sim/trace.js'
 import { wireOfHost } from '../src/sim/wire.js'
 import { IDLE } from '../test/support/sim/watched-cluster.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { record } from './record.js'
 
@@ -18,8 +18,9 @@ const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 
 /** Of a rolling restart: from one node to the next, and how long each is away. */
 const [ROLL_MS, AWAY_MS] = [10_000, 2000]
 
-const { values: options } = parseArgs({
-  options: { nodes: { type: 'string', default: '3,16,32,64,128' }, write: { type: 'boolean', default: false } },
+const options = readOptions({
+  nodes: { type: 'string', default: '3,16,32,64,128' },
+  write: { type: 'boolean', default: false },
 })
 const sizes = options.nodes.split(',').map(Number)
 if (!sizes.every(nodes => Number.isInteger(nodes) && nodes >= 2 && nodes <= LARGEST_CLUSTER)) {
@@ -101,6 +102,6 @@ const table = markdownTable(
   ],
   sizes.map(measure),
 )
-const how = `\`npm run bench:simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
+const how = `\`npm run bench simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
 console.log(`${how}\n\n${table}`)
 if (options.write) record('large-clusters.md', 'simulated-nodes', `${how}\n\n${table}`)

@@ -3,18 +3,16 @@
 // --write records the table in docs/performance.md.
 
 import { performance } from 'node:perf_hooks'
-import { parseArgs } from 'node:util'
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { runScenario } from '../src/sim/run.js'
 import { generateScenario, type Scenario, SHORT_TIMERS } from '../src/sim/scenario.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { recordTable } from './record.js'
 
 const NODES = 5
 
-const { values: options } = parseArgs({
-  options: { seeds: { type: 'string', default: '100' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ seeds: { type: 'string', default: '100' }, write: { type: 'boolean', default: false } })
 const seeds = Number(options.seeds)
 
 function scenario(virtualMs: number, gapMs: number): Scenario {

@@ -4,9 +4,9 @@
 // the table in docs/performance.md, unless it fails.
 
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { OurPeer } from '../test/support/testbed/peers.js'
 import { interopObstacle, pause, Testbed, until } from '../test/support/testbed/testbed.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median, residentMegabytes } from './readings.js'
 import { recordTable } from './record.js'
@@ -18,9 +18,7 @@ const MESSAGE_BYTES = 4096
 /** A steady load that leaves the machine room for others: 12 MB a second. */
 const PER_SECOND = 3000
 
-const { values: options } = parseArgs({
-  options: { minutes: { type: 'string', default: '10' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ minutes: { type: 'string', default: '10' }, write: { type: 'boolean', default: false } })
 const minutes = Number(options.minutes)
 const obstacle = interopObstacle()
 if (obstacle) {

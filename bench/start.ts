@@ -6,12 +6,12 @@
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { startNode } from '../src/index.js'
 import { compileClient } from '../test/support/testbed/clients.js'
 import { SERVICE_TIMERS } from '../test/support/testbed/service-cluster.js'
 import { type Host, type HostProcess, interopObstacle, Testbed, until } from '../test/support/testbed/testbed.js'
 import { besideGoal } from './goals.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
@@ -86,12 +86,10 @@ function bareStartMs(): number {
   return monotonicMs() - began
 }
 
-const { values: options } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '11' },
-    node: { type: 'string' },
-    write: { type: 'boolean', default: false },
-  },
+const options = readOptions({
+  rounds: { type: 'string', default: '11' },
+  node: { type: 'string' },
+  write: { type: 'boolean', default: false },
 })
 if (options.node !== undefined) {
   await embedded(options.node)

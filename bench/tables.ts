@@ -1,7 +1,7 @@
 // The tables of docs/performance.md: which program measures each, and how it runs in a trial.
 
 export interface BenchTable {
-  /** For `--only`; `npm run bench:NAME` measures it alone. */
+  /** For `--only`; `npm run bench NAME` measures it alone. */
   readonly name: string
   readonly what: string
   /** A file of this folder, and its options. */

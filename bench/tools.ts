@@ -3,17 +3,15 @@
 // docs/performance.md.
 
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
 import { interopObstacle } from '../test/support/testbed/testbed.js'
 import { besideGoal, TOOL_GOAL } from './goals.js'
+import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { median } from './readings.js'
 import { recordTable } from './record.js'
 
-const { values: options } = parseArgs({
-  options: { rounds: { type: 'string', default: '31' }, write: { type: 'boolean', default: false } },
-})
+const options = readOptions({ rounds: { type: 'string', default: '31' }, write: { type: 'boolean', default: false } })
 
 const tool = (name: string) => fileURLToPath(new URL(`../../bin/${name}`, import.meta.url))
 const COMMANDS: readonly (readonly [title: string, args: readonly string[]])[] = [

@@ -2,6 +2,7 @@
 // test/unit/engine/totem/absent.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
+import { similarNames } from './similar-names.mjs'
 
 /** Names of all tests that are compiled. */
 function allTests(root) {
@@ -41,7 +42,7 @@ function testsOfSource(root, source, tests) {
 
 /**
  * The tests that `name` means, by their names: a file or folder below test/ or of src/, else whole words of a path
- * (totem, unit/totem/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
+ * (totem, engine/totem/absent), else any part of it. Interoperation tests need root and minutes, so they are found only
  * by a name that no other test has.
  */
 export function findTests(root, name) {
@@ -64,20 +65,7 @@ export function findTests(root, name) {
   return []
 }
 
-function pairs(text) {
-  return new Set(Array.from({ length: text.length - 1 }, (_, i) => text.slice(i, i + 2)))
-}
-
-/** The five names that have most pairs of letters in common with `name`. */
+/** The five tests whose names are most similar to `name`. */
 export function namesLike(root, name) {
-  const wanted = pairs(withoutEnds(root, name))
-  const likeness = test => {
-    const own = pairs(test)
-    return [...wanted].filter(pair => own.has(pair)).length / (wanted.size + own.size)
-  }
-  return allTests(root)
-    .map(test => [likeness(test), test])
-    .sort(([a], [b]) => b - a)
-    .slice(0, 5)
-    .map(([, test]) => test)
+  return similarNames(withoutEnds(root, name), allTests(root), 5)
 }

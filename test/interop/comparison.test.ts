@@ -1,4 +1,4 @@
-// The disturbances of `npm run bench:compare` whose outcome does not depend on a race, on a C ring, ours and two mixed
+// The disturbances of `npm run bench compare` whose outcome does not depend on a race, on a C ring, ours and two mixed
 // rings. The C ring shows that the expected outcome is that of the C daemon. No assertion limits how long a step takes.
 
 import assert from 'node:assert/strict'

@@ -1,6 +1,6 @@
 // A ring of ours under cuts that last: what one node sends does not reach another, or two of three do not hear each
 // other. The ring settles within a stated number of configuration changes, then nothing changes any more, and healing
-// makes it whole. `npm run bench:cuts` measures the same beside the C engine.
+// makes it whole. `npm run bench cuts` measures the same beside the C engine.
 import assert from 'node:assert/strict'
 import { before, describe, it } from 'node:test'
 import {

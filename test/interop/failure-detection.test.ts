@@ -1,5 +1,5 @@
 // Evidence instead of timeouts on real hosts, with C daemons in the ring. The token timeout is longer than any wait of
-// these tests, so a ring without the lost node shows that evidence has decided. `npm run bench:notice` has the times.
+// these tests, so a ring without the lost node shows that evidence has decided. `npm run bench notice` has the times.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // The opt-in detectors, by refusals and by silence, with the default timers: how soon a failed node is gone, and what
-// does not count as evidence. `npm run bench:alarms` runs false evidence for a whole day.
+// does not count as evidence. `npm run bench alarms` runs false evidence for a whole day.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-// The short answers above the tables of docs/performance.md, and in README.md, say what the tables say.
+// The generated summaries in docs/performance.md and README.md are current with the measured tables.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -10,7 +10,6 @@ import { TABLES } from '../../../bench/tables.js'
 
 const text = (path: string) => readFileSync(fileURLToPath(new URL(`../../../../${path}`, import.meta.url)), 'utf8')
 const page = text('docs/performance.md')
-const { scripts } = JSON.parse(text('package.json')) as { scripts: Record<string, string> }
 
 function pageWith(name: string, columns: readonly string[], ...rows: readonly (readonly string[])[]): string {
   return withMeasured(`<!-- bench:${name} -->\n<!-- /bench:${name} -->\n`, name, markdownTable(columns, rows))
@@ -48,8 +47,7 @@ describe('the short answers', () => {
 
 describe('each table', () => {
   for (const { name, places } of TABLES)
-    it(`${name} has its place in docs/performance.md, and a command`, () => {
+    it(`${name} has its place in docs/performance.md`, () => {
       for (const place of places) assert.notEqual(measuredText(page, place), undefined, place)
-      assert.ok(scripts[`bench:${name}`])
     })
 })

@@ -1,4 +1,4 @@
-// `npm run fuzz:knet` sends more of them.
+// `npm run campaign fuzz-knet` sends more of them.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { attackKnet, FORGERIES } from '../../../support/engine/knet-forger.js'

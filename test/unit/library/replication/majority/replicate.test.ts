@@ -50,7 +50,8 @@ const texts = (all: readonly Writer[]) => all.map(({ diary }) => diary.text)
 
 describe('a replica with a majority as quorum', () => {
   for (const agreed of [[], [2], [1, 2, 3]]) {
-    it(`keeps acknowledged commands across a partition, with C daemons on ${agreed.length} nodes`, () => keepsWhatWasAnswered(agreed))
+    it(`keeps acknowledged commands across a partition, with C daemons on ${agreed.length} nodes`, () =>
+      keepsWhatWasAnswered(agreed))
   }
 
   async function keepsWhatWasAnswered(agreed: readonly number[]): Promise<void> {

@@ -1,0 +1,45 @@
+// `npm run campaign NAME`: runs a long randomised search for violated properties. Without a name, it runs `ring`.
+import { runNamed } from './run-named.mjs'
+
+const SIMULATOR = 'bin/corosync-sim'
+const HISTORIES_USAGE = '[HISTORIES [FIRST_SEED]] | story SEED'
+
+const RING = {
+  name: 'ring',
+  what: 'simulated clusters of 3 to 9 nodes under all faults; resumable (the default)',
+  file: SIMULATOR,
+  args: ['run', '--seeds', '1..1000000', '--nodes', '3..9', '--resume'],
+}
+
+await runNamed(
+  'campaign',
+  [
+    RING,
+    {
+      name: 'votequorum',
+      what: 'votequorum against its reference model; resumable',
+      file: SIMULATOR,
+      args: ['votequorum', '--resume'],
+    },
+    {
+      name: 'replicas',
+      what: 'committed commands on an idealised ring; resumable',
+      file: SIMULATOR,
+      args: ['replicas', '--resume'],
+    },
+    {
+      name: 'services',
+      what: 'locks, maps and queues',
+      file: 'dist/test/support/coordination/sharing-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
+      name: 'amf',
+      what: 'applications under the availability manager',
+      file: 'dist/test/support/availability/amf-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
+  ],
+  RING,
+)

@@ -1,0 +1,55 @@
+// `npm run bench NAME` and `npm run campaign NAME`, and the older script names that are aliases of them.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { describe, it } from 'node:test'
+
+const ROOT = new URL('../../../../', import.meta.url)
+const { scripts } = JSON.parse(readFileSync(new URL('package.json', ROOT), 'utf8')) as {
+  scripts: Record<string, string>
+}
+
+function run(script: string, ...args: string[]) {
+  return spawnSync(process.execPath, [`scripts/${script}.mjs`, ...args], { cwd: ROOT, encoding: 'utf8' })
+}
+
+for (const [script, typo, meant, defaultOption] of [
+  ['bench', 'rnig-knet', 'knet', '--quick'],
+  ['campaign', 'replica', 'replicas', '--seeds'],
+] as const) {
+  describe(`npm run ${script}`, () => {
+    it('lists the name behind every alias, and the options of its default', () => {
+      const { status, stdout } = run(script, '--help')
+      assert.equal(status, 0)
+      const names = Object.values(scripts).flatMap(command => command.split(`scripts/${script}.mjs `).slice(1))
+      assert.ok(names.length > 0)
+      for (const name of names) assert.match(stdout, new RegExp(`^  ${name} `, 'm'))
+      assert.ok(stdout.includes(defaultOption))
+    })
+
+    it('suggests similar names for an unknown one', () => {
+      const { status, stderr } = run(script, typo)
+      assert.equal(status, 2)
+      assert.match(stderr, new RegExp(`unknown name '${typo}'; similar: ${meant}\\b`))
+    })
+  })
+}
+
+describe('a named program', () => {
+  it('gets the options', () => {
+    const { status, stdout } = run('campaign', 'fuzz-knet', '--packets', '10000')
+    assert.equal(status, 0)
+    assert.match(stdout, /^10000 packets/m)
+  })
+
+  it('sets the exit status', () => {
+    const { status, stderr } = run('bench', 'simulator', '--sedes', '1')
+    assert.equal(status, 1)
+    assert.match(stderr, /'--sedes'.*--seeds VALUE \(default: 100\)/s)
+  })
+
+  it('prints its usage instead of running if it has only positional arguments', () => {
+    assert.match(run('campaign', 'amf', '--help').stdout, /^usage: npm run campaign amf -- .*story SEED\n$/)
+  })
+})
