@@ -19,7 +19,7 @@ const options = readOptions({
   seconds: { type: 'string', default: '1' },
   offload: { type: 'string', default: 'off,on' },
   transport: { type: 'string', default: 'udpu' },
-  /** Of knet. */
+  /** Ciphers and hashes; knet only. */
   crypto: { type: 'string', default: 'none,aes256/sha256' },
   sizes: { type: 'string', default: '64,1024,8192,65536' },
   /** c,daemon,ours over udpu and c,daemon over knet when left out. */
