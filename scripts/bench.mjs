@@ -13,7 +13,7 @@ const OTHERS = [
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
   { name: 'failover', what: 'failover time of a service, beside Pacemaker', usage: '[ROUNDS]' },
-  { name: 'crypto', what: 'encryption and decryption of a packet' },
+  { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
   { name: 'loopback', what: 'the cost of one datagram, by driver', usage: '[DATAGRAMS]' },
 ]
 

@@ -1,5 +1,6 @@
 // Runs the program that `npm run SCRIPT NAME -- OPTIONS` selects. The program is loaded into this process, so it gets
 // signals and sets the exit status as if node had started it, and no extra process disturbs a measurement.
+import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { similarNames } from './similar-names.mjs'
 
@@ -12,7 +13,7 @@ const SUGGESTIONS = 3
  * @property {string} what One line for the list of names.
  * @property {string} file Relative to the root of the project.
  * @property {readonly string[]} [args] Passed before the arguments of the user.
- * @property {string} [usage] The arguments of a program that has no `--help` of its own.
+ * @property {string} [usage] The arguments of a program that has no `--help` of its own; empty if it takes none.
  */
 
 /**
@@ -25,12 +26,12 @@ export async function runNamed(script, programs, fallback) {
   const args = process.argv.slice(2)
   const [name, ...options] = args
   const wantsHelp = args.includes('--help') || args.includes('-h')
-  if (name === undefined || name.startsWith('-')) {
+  const program = programs.find(each => each.name === name)
+  if (name === undefined || (program === undefined && isArgument(name))) {
     if (wantsHelp) console.log(`${listOf(script, programs)}\n\nWithout a name:\n`)
     return load(fallback, args)
   }
   if (name === 'help') return console.log(listOf(script, programs))
-  const program = programs.find(each => each.name === name)
   if (program === undefined) {
     const names = programs.map(each => each.name)
     const similar = similarNames(name, names, SUGGESTIONS)
@@ -38,8 +39,13 @@ export async function runNamed(script, programs, fallback) {
     console.error(`'npm run ${script} help' lists all names`)
     process.exitCode = 2
   } else if (wantsHelp && program.usage !== undefined) {
-    console.log(`usage: npm run ${script} ${name} -- ${program.usage}`)
+    console.log(`usage: npm run ${script} ${name}${program.usage && ` -- ${program.usage}`}`)
   } else await load(program, options)
+}
+
+/** An option or a file, such as the state file in `npm run campaign -- other.json`. */
+function isArgument(word) {
+  return /^-|[./]/.test(word) || existsSync(word)
 }
 
 function listOf(script, programs) {

@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, it } from 'node:test'
 
 const ROOT = new URL('../../../../', import.meta.url)
@@ -15,7 +17,7 @@ function run(script: string, ...args: string[]) {
 }
 
 for (const [script, typo, meant, defaultOption] of [
-  ['bench', 'rnig-knet', 'knet', '--quick'],
+  ['bench', 'rign', 'ring', '--quick'],
   ['campaign', 'replica', 'replicas', '--seeds'],
 ] as const) {
   describe(`npm run ${script}`, () => {
@@ -35,6 +37,17 @@ for (const [script, typo, meant, defaultOption] of [
     })
   })
 }
+
+describe('npm run campaign without a name', () => {
+  it('takes a file as the state to resume', t => {
+    const folder = mkdtempSync(join(tmpdir(), 'corosync-campaign-'))
+    t.after(() => rmSync(folder, { recursive: true }))
+    const state = join(folder, 'state.json')
+    const { status, stderr } = run('campaign', state, '--seeds', '1..1', '--nodes', '3', '--jobs', '1')
+    assert.equal(status, 0, stderr)
+    assert.ok(existsSync(state))
+  })
+})
 
 describe('a named program', () => {
   it('gets the options', () => {
