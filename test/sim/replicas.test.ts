@@ -13,6 +13,8 @@ import { Simulation } from '../../src/sim/simulation.js'
 import { formatFailure } from '../../src/sim/trace.js'
 import { type Applied, AuditedMachine, KeyValueStore } from '../../src/sim/workload/machines.js'
 import { runMutant } from '../support/mutants/mutant.js'
+import { mutate } from '../support/mutants/mutate.js'
+import { RESET_ON_JOIN } from './replica-rules/optimistic-rules.js'
 
 const FIRST_SEED = 810_001
 /** Scenarios per kind; more in a campaign. */
@@ -179,11 +181,7 @@ describe('the laboratory notices replicas', () => {
   it('that answer from a stale copy (R3)', () => assert.equal(foundWithCopies(20), 'R3'))
 
   it('that begin again when one without a state joins (R3)', async () => {
-    const mutation = {
-      file: 'library/replication/optimistic/election',
-      original: 'return best?.status;',
-      replacement: 'return statuses.every(({ held }) => held) ? best?.status : undefined;',
-    }
+    const mutation = mutate(RESET_ON_JOIN)
     // Nodes do not part, so nothing that was answered may be lost.
     const scenarios = [1, 2, 3].map(seed => {
       const { workload } = scenarioOf(FIRST_SEED + seed, { majority: true, churn: 0.05 })

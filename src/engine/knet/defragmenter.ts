@@ -61,7 +61,7 @@ export class Defragmenter {
         this.#fix(assembly, len)
       }
       if (len !== assembly.size) return false
-      assembly.bytes.set(buf.subarray(off, off + len), (fragment - 1) * len)
+      assembly.bytes.set(buf.subarray(off, off + len), /* rule: fragment-offset */ (fragment - 1) * len)
     } else if (!this.#addLast(assembly, buf, off, len)) return false
     assembly.seen[fragment] = 1
     if (++assembly.received < fragments) return false

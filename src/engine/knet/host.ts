@@ -134,6 +134,7 @@ export class KnetHost {
 
   #forget(): void {
     this.readsZstd = false
+    // rule: clear-window-on-restart
     this.window.clear()
     this.defragmenter.clear()
     this.#marked = 0

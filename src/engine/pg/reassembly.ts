@@ -112,6 +112,7 @@ export class Reassembly {
   /** Forgets what nodes that have gone left half sent. */
   drop(nodes: readonly number[]): void {
     for (const node of nodes) {
+      // rule: drop-partial-messages
       this.#normal.delete(node)
       this.#transitional.delete(node)
     }
@@ -141,6 +142,7 @@ export class Reassembly {
     }
     const fragmented = packetFragmented(buf, off)
     const continuation = packetContinuation(buf, off)
+    // rule: assembly-per-origin
     let assembly = this.#current.get(origin)
     if (assembly === undefined) {
       // More origins than a ring can have members: somebody makes them up.
@@ -189,6 +191,7 @@ export class Reassembly {
         this.stats.receivedMessages++
         if (first) {
           const whole = assembly.length
+          // rule: reset-assembly
           assembly.length = 0
           this.#deliver(assembly.buf, 0, whole, origin, little)
         } else {

@@ -142,6 +142,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
 
   tokenReceived(): void {
     this.#options.tokenReceived?.()
+    // rule: flush-on-token
     this.packer.flush()
   }
 
@@ -182,6 +183,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
 
   configurationChanged(change: ConfigurationChange): void {
     this.reassembly.drop(change.left)
+    // rule: no-sends-during-sync
     this.#outbox.close()
     this.table.configurationChanged(change)
     if (change.kind === 'transitional') {

@@ -61,7 +61,7 @@ export class Absent {
     const why = this.#grounds.get(processor)
     if (why === undefined || why.kind === 'silent' || now >= this.#readmitAt) return true
     if (why.kind === 'yielded') return false
-    if (why.kind === 'told') return !members.includes(why.by)
+    if (why.kind === 'told') return /* rule: only-witness-readmits */ !members.includes(why.by)
     return !why.whom.some(other => members.includes(other))
   }
 

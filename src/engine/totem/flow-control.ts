@@ -69,6 +69,7 @@ export class FlowControl {
     this.#currentBacklog = backlog
     let allowed = this.#fairAllowance(token)
     const window = ((this.#agreedWindow || this.#windowSize) - token.fcc) >>> 0
+    // rule: window-limit
     if (allowed > window) allowed = window
     return allowed
   }

@@ -116,7 +116,7 @@ export class GatherSets {
   /** Every processor in proc minus failed has sent the same lists. */
   agreed(): boolean {
     for (const processor of this.proc) {
-      if (!this.failed.has(processor) && !this.#consensus.has(processor)) return false
+      if (/* rule: ignore-failed */ !this.failed.has(processor) && !this.#consensus.has(processor)) return false
     }
     return true
   }
@@ -300,6 +300,7 @@ export class GatherSets {
       return { kind: 'refuses', whom: refused }
     }
     const deaf = this.#unanswering.has(processor) && !this.#answering.has(processor)
+    // rule: detect-deaf-node
     return deaf ? { kind: 'refuses', whom: [this.#self] } : SILENT
   }
 

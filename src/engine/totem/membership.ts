@@ -195,6 +195,7 @@ export class Membership {
   /** `ringSequence`: as read from the ring-id file, 0 when there was none. */
   start(ringSequence: number): void {
     this.ring.rep = this.#environment.wire.repOf(this.#self)
+    // rule: resume-ring-sequence
     this.ring.seq = ringSequence + 1
     this.#ringSeq.adopted(this.ring.seq)
     this.restartPauses()
@@ -445,7 +446,7 @@ export class Membership {
   #proposeRing(): void {
     const { wire } = this.#environment
     const members = this.#sets.candidates().sort((a, b) => wire.compare(a, b))
-    proposeRing(this.#proposal, members, wire.repOf(this.#self), this.#ringSeq.next)
+    proposeRing(this.#proposal, members, wire.repOf(this.#self), /* rule: highest-ring-sequence */ this.#ringSeq.next)
     this.#enterCommit(this.#proposal)
   }
 
@@ -583,6 +584,7 @@ export class Membership {
   /** The part of a token visit that only RECOVERY has. Installs the ring when all members have all messages. */
   recover(token: OrfToken): void {
     token.tokenSeq = (token.tokenSeq + this.#lostRings) >>> 0
+    // rule: every-member-installs
     if (this.#recovery.visit(token, this.#ordering.outbox.waiting, this.#ordering.log.aru)) {
       this.#install()
     }
@@ -609,14 +611,17 @@ export class Membership {
     this.#snapshotTaken = false
 
     const oldHigh = log.unwrap(inner => isOriginOf(inner, this.#members, this.#memberIds))
+    // rule: deliver-old-ring-first
     log.deliverContiguous(oldHigh, previous)
 
     const { transitionalMembers, deliverMembers } = this.#recovery
     const left = this.#members.filter(member => !transitionalMembers.includes(member))
     const joined = this.#newMembers.filter(member => !transitionalMembers.includes(member))
     const leftIds = left.map(member => this.#memberIds[this.#members.indexOf(member)] as number)
+    // rule: install-all-members
     this.#members = [...this.#newMembers]
     this.#memberIds = this.#newMemberIds
+    // rule: transitional-configuration
     this.#configured({
       kind: 'transitional',
       members: this.nodeIds(transitionalMembers),
@@ -625,10 +630,13 @@ export class Membership {
       ring,
       previous,
     })
+    // rule: flush-before-transitional
     upper.flushPacking()
     outbox.isTransitional = true
+    // rule: deliver-in-transitional
     log.deliverSkippingGaps(oldHigh, deliverMembers, previous)
     upper.useTransitionalContexts()
+    // rule: regular-configuration
     this.#configured({
       kind: 'regular',
       members: this.nodeIds(this.#members),

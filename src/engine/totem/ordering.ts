@@ -65,6 +65,7 @@ export class Ordering {
     const position = this.safe.positionOf(this.log.highDelivered)
     this.log.install()
     this.#recoveryAttempts = 0
+    // rule: safe-line-per-ring
     this.safe.ringInstalled(this.log.highDelivered, position)
     this.history.ringInstalled(this.#environment.firstSeq)
   }
@@ -90,6 +91,7 @@ export class Ordering {
     const skipped = this.#served.countRequestedAgain(token)
     const retransmitted = serveRequests(token, ring, log.queue, allowed, this.#served, lower)
     stats.mcast_retx += retransmitted
+    // rule: count-retransmissions
     allowed -= retransmitted
     // The C engine would have spent its allowance on these. New messages in their place keep the token circling at full
     // speed, and a member behind an MTU black hole would reach fail_recv_const within seconds.
@@ -106,6 +108,7 @@ export class Ordering {
 
     this.#flow.account(token, retransmitted + sent)
     adaptive?.visitEnds(timers.now, token, hold.isHeld)
+    // rule: own-messages-advance-aru
     log.advanceAru()
     return retransmitted + sent
   }

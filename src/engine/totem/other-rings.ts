@@ -49,6 +49,7 @@ export class OtherRings {
     } else if (membership.state === 'operational') {
       const target = targetNodeId === 0 ? 0 : wire.processorOfNode(targetNodeId)
       if (!this.#outsiders.admitsMergeDetect(systemFrom, target, membership.members, timers.now)) return
+      // rule: merge-rings
       this.#admit(systemFrom, 'mergeInOperational')
     }
   }

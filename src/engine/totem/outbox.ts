@@ -94,6 +94,7 @@ export class Outbox {
     const source = isRecovering ? this.#retransQueue : this.#active()
     let sent = 0
     // A forged message can be stored under a number that the token has not reached. Such numbers are skipped.
+    // rule: number-from-token
     if (seqLess(token.seq, this.#log.aru)) token.seq = this.#log.aru
     while (sent < allowed) {
       let seq = seqNext(token.seq)
@@ -107,6 +108,7 @@ export class Outbox {
       sent++
     }
     // Only a forged message or token puts the highest message received above the token's number.
+    // rule: own-messages-raise-high
     if (sent > 0 && seqLess(this.#log.high, token.seq)) this.#log.high = token.seq
     return sent
   }
@@ -141,6 +143,7 @@ export class Outbox {
     const queue = this.#retransQueue
     for (let frame = queue.peek(); frame !== null && this.#log.isRecovered(frame); frame = queue.peek()) {
       queue.shift()
+      // rule: free-recovered-frame
       this.#pool.give(frame)
     }
   }

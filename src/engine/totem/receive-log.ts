@@ -114,6 +114,7 @@ export class ReceiveLog {
    */
   release(tokenAru: number, lastAru: number): boolean {
     let upTo = tokenAru
+    // rule: release-after-two-visits
     if (seqLess(lastAru, upTo)) upTo = lastAru
     if (seqLess(this.highDelivered, upTo)) upTo = this.highDelivered
     if (!seqLess(this.lastReleased, upTo)) return false
@@ -169,7 +170,8 @@ export class ReceiveLog {
       if (!this.#regular.inRange(seq) || this.#regular.has(seq) || !isOrigin(this.#inner)) continue
       const off = wrapper.off + this.#headerLength
       const len = wrapper.len - this.#headerLength
-      this.#store(this.#regular, this.#inner, this.#wire.header.foreign, wrapper.buf, off, len)
+      this.#store(this.#regular, /* rule: inner-origin */ this.#inner, this.#wire.header.foreign, wrapper.buf, off, len)
+      // rule: recovered-raise-high
       if (seqLess(oldHigh, seq)) oldHigh = seq
     }
     return oldHigh
@@ -198,6 +200,7 @@ export class ReceiveLog {
     while (seqLess(this.highDelivered, upTo)) {
       const seq = seqNext(this.highDelivered)
       const frame = this.#regular.get(seq)
+      // rule: stop-at-gap
       if (frame === null) return
       this.highDelivered = seq
       this.#deliver(seq, frame, previous)
@@ -206,19 +209,24 @@ export class ReceiveLog {
 
   /** Delivery in the transitional configuration: gaps are skipped, and so are messages of nodes not in `members`. */
   deliverSkippingGaps(upTo: number, members: readonly Processor[], previous: RingIdentity): void {
+    // rule: transitional-order
     while (seqLess(this.highDelivered, upTo)) {
       const seq = seqNext(this.highDelivered)
       const frame = this.#regular.get(seq)
       this.highDelivered = seq
-      if (frame !== null && members.includes(frame.origin)) this.#deliver(seq, frame, previous)
+      // rule: transitional-packet
+      if (frame !== null && /* rule: transitional-senders */ members.includes(frame.origin)) {
+        this.#deliver(seq, frame, previous)
+      }
     }
   }
 
   #store(queue: SortQueue, header: McastHeader, foreign: boolean, buf: Uint8Array, off: number, len: number): void {
     const frame = this.#pool.take(len)
-    frame.buf.set(buf.subarray(off, off + len), frame.off)
+    frame.buf.set(/* rule: store-whole-packet */ buf.subarray(off, off + len), frame.off)
     frame.len = len
     frame.origin = header.systemFrom
+    // rule: packet-origin
     frame.originNodeId = header.nodeId
     frame.foreign = foreign
     frame.wrapper = header.encapsulated === WRAPPER

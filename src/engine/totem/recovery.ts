@@ -19,6 +19,7 @@ import { SORT_QUEUE_SIZE, type SortQueue } from './sort-queue.js'
 export const RETRANS_QUEUE_SIZE = SORT_QUEUE_SIZE
 
 /** Visits in a row at which every member must have every message before a processor installs the ring. */
+// rule: rotations-to-install
 const ROTATIONS_TO_INSTALL = 2
 
 export class Recovery {
@@ -47,8 +48,10 @@ export class Recovery {
     let complete = true
     for (const member of oldMembers) {
       const entry = entryOf(token, member)
-      if (entry === null || !sameRingId(entry.ring, oldRing)) continue
+      if (entry === null || /* rule: same-old-ring */ !sameRingId(entry.ring, oldRing)) continue
+      // rule: transitional-member
       this.transitionalMembers.push(member)
+      // rule: member-lacks-messages
       if (entry.receivedFlag === 0) complete = false
     }
     this.deliverMembers = complete ? [] : [...this.transitionalMembers]
@@ -68,6 +71,7 @@ export class Recovery {
     pool: FramePool,
     headerLength: number,
   ): void {
+    // rule: recover-old-messages
     if (this.deliverMembers.length === 0) return
     let low = oldHigh
     for (const member of this.transitionalMembers) {

@@ -99,12 +99,13 @@ export function requestMissing(
 ): void {
   if (!seqLess(myAru, token.seq)) return
   const span = (token.seq - myAru) >>> 0
-  for (let i = 1; i <= span && token.retransmitCount < RETRANSMIT_ENTRIES_MAX; i++) {
+  for (let i = 1; i <= /* rule: request-up-to-seq */ span && token.retransmitCount < RETRANSMIT_ENTRIES_MAX; i++) {
     const seq = (myAru + i) >>> 0
     if (!queue.inRange(seq)) return
     if (queue.has(seq)) continue
-    if (queue.countMiss(seq) < missCountConst) continue
+    if (queue.countMiss(seq) < /* rule: miss-count */ missCountConst) continue
     if (isListed(token, ring, seq)) continue
+    // rule: request-names-ring
     copyRingId(ring, token.retransmitRings[token.retransmitCount] as RingId)
     token.retransmitSeqs[token.retransmitCount] = seq
     token.retransmitCount++

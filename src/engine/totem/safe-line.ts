@@ -25,6 +25,7 @@ export class SafeLine {
   tokenCame(aru: number): boolean {
     // Each aru is compared with the line: `seqLess` is not transitive among the far numbers of forged tokens.
     if (!seqLess(this.seq, aru) || !seqLess(this.seq, this.#sentAru)) return false
+    // rule: safe-after-two-visits
     const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru
     this.position = this.positionOf(safe)
     this.seq = safe

@@ -440,6 +440,7 @@ export class SingleRing {
     this.stats.orf_token_rx++
     if (!this.#isOfThisRing(token)) return
     this.#noteQuiet(token)
+    // rule: drop-old-token
     if (history.isOld(token)) return
     if (!history.isPlausible(token)) {
       this.#drop()
@@ -479,11 +480,13 @@ export class SingleRing {
     safe.tokenLeaves(token.aru)
     if (multicasts > 0 && multicasts <= EARLY_DELIVERIES_MAX) this.#deliverEarly()
     this.#passToken(token)
+    // rule: report-only-safe
     if (moreSafe) this.#tellSafe()
     // Delivery comes after the token has left, so that a slow program here does not slow down the ring.
     if (membership.state === 'operational') {
       log.deliverContiguous(log.high, null)
       this.#invariant(!seqLess(log.aru, log.highDelivered), 'nothing behind a gap is delivered')
+      // rule: no-hold-while-awaiting-safe
       this.#hastenSafe()
     }
     this.#upper.tokenSent()

@@ -78,6 +78,7 @@ export class SortQueue {
       if (frame) {
         this.#frames[at & MASK] = null
         this.#count--
+        // rule: free-released-frame
         this.#pool.give(frame)
       }
       this.#misses[at & MASK] = 0

@@ -30,6 +30,7 @@ export class TokenHold {
    */
   decide(isRepresentative: boolean, seqnoUnchangedConst: number): void {
     this.isHeld = isRepresentative ? this.#quietVisits > seqnoUnchangedConst : this.#quietVisits >= seqnoUnchangedConst
+    // rule: hold-idle-token
     this.forwards = !(isRepresentative && this.isHeld)
   }
 

@@ -1,9 +1,9 @@
 // One row of the table of mutations: a way to break the engine, and the property under which the laboratory catches it.
 
-import type { Replacement } from '../../support/mutants/mutant-hooks.js'
+import type { Change } from '../../support/mutants/edits.js'
 import type { SCENARIOS } from './scenarios.js'
 
-export interface Mutation extends Replacement {
+export interface Mutation {
   readonly property: string
   /** What the broken engine does, in words. */
   readonly words: string
@@ -11,4 +11,5 @@ export interface Mutation extends Replacement {
   readonly on: keyof typeof SCENARIOS
   /** Among so many seeds the property is violated in two at least, or in one where there is only one. */
   readonly within: number
+  readonly change: Change
 }

@@ -5,34 +5,19 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { set } from '../../support/mutants/edits.js'
 import { runMutant } from '../../support/mutants/mutant.js'
-import { mutate } from '../../support/mutants/mutant-hooks.js'
 import type { MutantFinding } from '../../support/mutants/mutant-worker.js'
-import { COMMITTED } from './committed.js'
-import { CONFIGURATIONS } from './configurations.js'
-import { GROUPS } from './groups.js'
-import { KNET } from './knet.js'
+import { mutate } from '../../support/mutants/mutate.js'
 import type { Mutation } from './mutation.js'
-import { PACKETS } from './packets.js'
-import { SAFE } from './safe.js'
 import { SCENARIOS } from './scenarios.js'
-import { TOKEN } from './token.js'
+import { TABLE } from './table.js'
 
 const DOCUMENT = fileURLToPath(new URL('../../../../docs/properties.md', import.meta.url))
 /** A mutant that runs for longer hangs. */
 const TIMEOUT_MS = 120_000
 /** A property is to be found violated in so many seeds, where `within` allows. */
 const SEEDS_CAUGHT = 2
-
-const TABLE: readonly Mutation[] = [
-  ...PACKETS,
-  ...SAFE,
-  ...CONFIGURATIONS,
-  ...GROUPS,
-  ...COMMITTED,
-  ...KNET,
-  ...TOKEN,
-].sort((a, b) => a.property.localeCompare(b.property, 'en', { numeric: true }))
 
 /** Those that the laboratory checks. */
 const PROPERTIES =
@@ -45,9 +30,7 @@ const SAME_ENGINE: Mutation = {
   words: 'nothing is changed but the words',
   on: 'torn',
   within: 10,
-  file: 'engine/totem/receive-log',
-  original: 'if (frame !== null && members.includes(frame.origin))',
-  replacement: 'if (members.includes(frame?.origin ?? 0) && frame)',
+  change: set('transitional-senders', '$0.indexOf($1) >= 0'),
 }
 
 function scenariosOf({ on, within }: Mutation) {
@@ -67,10 +50,11 @@ const used = new Map<Mutation['on'], number>()
 
 describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () => {
   for (const mutation of TABLE) {
-    const { property, words, on, within } = mutation
+    const { property, words, on, within, change } = mutation
     it(`${property}: ${words}`, async () => {
       const until = { property, seeds: Math.min(SEEDS_CAUGHT, within) }
-      const findings = await runMutant({ mutation, scenarios: scenariosOf(mutation), until }, TIMEOUT_MS)
+      const task = { mutation: mutate(change), scenarios: scenariosOf(mutation), until }
+      const findings = await runMutant(task, TIMEOUT_MS)
       used.set(on, Math.max(used.get(on) ?? 0, findings.length))
       const caught = findings.filter(({ violations }) => violations.some(violation => violation.property === property))
       assert.ok(caught.length >= until.seeds, `${property} in ${caught.length}:\n${describeFindings(findings)}`)
@@ -80,7 +64,8 @@ describe('a node that is broken on purpose is caught:', { concurrency: 2 }, () =
 
 describe('a node that is not broken is not caught', { concurrency: 2 }, () => {
   it('when its source is changed and does the same', async () => {
-    const findings = await runMutant({ mutation: SAME_ENGINE, scenarios: scenariosOf(SAME_ENGINE) }, TIMEOUT_MS)
+    const task = { mutation: mutate(SAME_ENGINE.change), scenarios: scenariosOf(SAME_ENGINE) }
+    const findings = await runMutant(task, TIMEOUT_MS)
     assert.ok(
       findings.every(({ violations }) => violations.length === 0),
       describeFindings(findings),
@@ -114,12 +99,5 @@ describe('the table of mutations', () => {
     const start = document.indexOf(head) + head.length
     assert.ok(start > head.length, 'the table is not there')
     assert.equal(document.slice(start, document.indexOf('\n\n', start)), rows.join('\n'))
-  })
-
-  it('cannot name text that is not there, or is there twice', () => {
-    const row = { file: 'totem/x', original: 'a = b', replacement: 'a = c' }
-    assert.equal(mutate('if (a\n  = b) { $& }', row), 'if (a = c) { $& }')
-    assert.throws(() => mutate('a = d', row), /totem\/x has this 0 times/)
-    assert.throws(() => mutate('a = b; a  = b', row), /totem\/x has this 2 times/)
   })
 })

@@ -1,27 +1,15 @@
 // Mutations that break what is promised of packets: B and D.
 
+import { type Change, force, moveAfter, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'
 
-const TRANSITIONAL_DELIVERY = `
-  while (seqLess(this.highDelivered, upTo)) {
-    const seq = seqNext(this.highDelivered);
-    const frame = this.#regular.get(seq);
-    this.highDelivered = seq;
-    if (frame !== null && members.includes(frame.origin)) this.#deliver(seq, frame, previous);
-  }`
-
-const TRANSITIONAL_THEN_REGULAR = [
-  'log.deliverSkippingGaps(oldHigh, deliverMembers, previous);',
-  `upper.useTransitionalContexts();
-   this.#configured({
-     kind: 'regular',
-     members: this.nodeIds(this.#members),
-     left: [],
-     joined: this.nodeIds(joined),
-     ring,
-     previous,
-   });`,
-]
+/** Collects the deliveries of the transitional configuration in `steps`, and runs them in the given order. */
+function reorderTransitional(order: string): Change {
+  return [
+    ...rewrite('transitional-packet', 'steps.push(() => { $it })'),
+    ...rewrite('transitional-order', `const steps = []; $it; for (const step of ${order}) step()`),
+  ]
+}
 
 export const PACKETS: readonly Mutation[] = [
   {
@@ -29,131 +17,90 @@ export const PACKETS: readonly Mutation[] = [
     words: 'a wrapped message is attributed to the node that wrapped it',
     on: 'torn',
     within: 4,
-    file: 'engine/totem/receive-log',
-    original: 'this.#store(this.#regular, this.#inner, this',
-    replacement: 'this.#store(this.#regular, { ...this.#inner, nodeId: wrapper.originNodeId }, this',
+    change: set('inner-origin', '{ ...$it, nodeId: wrapper.originNodeId }'),
   },
   {
     property: 'B2',
     words: 'the last packet of the regular phase is delivered again in the transitional phase',
     on: 'torn',
     within: 3,
-    file: 'engine/totem/receive-log',
-    original: 'deliverSkippingGaps(upTo, members, previous) {',
-    replacement: 'deliverSkippingGaps(upTo, members, previous) { this.highDelivered = (this.highDelivered - 1) >>> 0;',
+    change: rewrite('transitional-order', 'this.highDelivered = (this.highDelivered - 1) >>> 0; $it'),
   },
   {
     property: 'B3',
     words: 'the packets of the transitional configuration are delivered after the regular one',
     on: 'torn',
     within: 12,
-    file: 'engine/totem/membership',
-    original: TRANSITIONAL_THEN_REGULAR.join('\n'),
-    replacement: TRANSITIONAL_THEN_REGULAR.toReversed().join('\n'),
+    change: moveAfter('deliver-in-transitional', 'regular-configuration'),
   },
   {
     property: 'B4',
     words: 'a packet is attributed to the target node in its header',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/receive-log',
-    original: 'frame.originNodeId = header.nodeId;',
-    replacement: 'frame.originNodeId = header.targetNodeId;',
+    change: set('packet-origin', '$0.targetNodeId'),
   },
   {
     property: 'B5',
     words: 'the last byte of a received packet is dropped',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/receive-log',
-    original: 'buf.subarray(off, off + len)',
-    replacement: 'buf.subarray(off, off + len - 1)',
+    change: set('store-whole-packet', '$it.subarray(0, -1)'),
   },
   {
     property: 'B6',
     words: 'packets of the transitional configuration are delivered in reverse',
     on: 'torn',
     within: 12,
-    file: 'engine/totem/receive-log',
-    original: TRANSITIONAL_DELIVERY,
-    replacement: `
-      const before = this.highDelivered;
-      for (let seq = upTo; seqLess(before, seq); seq = (seq - 1) >>> 0) {
-        const frame = this.#regular.get(seq);
-        if (frame !== null && members.includes(frame.origin)) this.#deliver(seq, frame, previous);
-      }
-      this.highDelivered = upTo;`,
+    change: reorderTransitional('steps.reverse()'),
   },
   {
     property: 'D1',
     words: 'after a hole, packets of the first transitional member are not delivered',
     on: 'torn',
     within: 12,
-    file: 'engine/totem/receive-log',
-    original: 'frame !== null && members.includes(frame.origin)',
-    replacement: 'frame !== null && members.includes(frame.origin) && frame.origin !== members[0]',
+    change: set('transitional-senders', '$it && $1 !== $0[0]'),
   },
   {
     property: 'D2',
     words: 'recovered packets above the highest one seen before are not delivered',
     on: 'torn',
     within: 6,
-    file: 'engine/totem/receive-log',
-    original: 'if (seqLess(oldHigh, seq)) oldHigh = seq;',
-    replacement: '',
+    change: skip('recovered-raise-high'),
   },
   {
     property: 'D3',
     words: 'after a hole, packets of nodes outside the transitional configuration are delivered too',
     on: 'torn',
     within: 8,
-    file: 'engine/totem/receive-log',
-    original: 'frame !== null && members.includes(frame.origin)',
-    replacement: 'frame !== null',
+    change: force('transitional-senders', true),
   },
   {
     property: 'D4',
     words: 'the contiguous packets of the old ring are delivered in the transitional configuration, not before it',
     on: 'torn',
     within: 6,
-    file: 'engine/totem/membership',
-    original: 'log.deliverContiguous(oldHigh, previous);',
-    replacement: '',
+    change: skip('deliver-old-ring-first'),
   },
   {
     property: 'D5',
     words: 'a missing packet is skipped',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/receive-log',
-    original: 'if (frame === null) return;',
-    replacement: 'if (frame === null) { this.highDelivered = seq; continue; }',
+    change: rewrite('stop-at-gap', 'if ($1) { this.highDelivered = seq; continue }'),
   },
   {
     property: 'D6',
     words: 'old messages are not recovered',
     on: 'torn',
     within: 4,
-    file: 'engine/totem/recovery',
-    original: 'if (this.deliverMembers.length === 0) return;',
-    replacement: 'return;',
+    change: force('recover-old-messages', true),
   },
   {
     property: 'D7',
     words: 'the last packet of the transitional configuration is delivered first',
     on: 'torn',
     within: 12,
-    file: 'engine/totem/receive-log',
-    original: TRANSITIONAL_DELIVERY,
-    replacement: `
-      const last = this.#regular.get(upTo);
-      if (last !== null && seqLess(this.highDelivered, upTo) && members.includes(last.origin))
-        this.#deliver(upTo, last, previous);
-      while (seqLess(this.highDelivered, upTo)) {
-        const seq = seqNext(this.highDelivered);
-        const frame = this.#regular.get(seq);
-        this.highDelivered = seq;
-        if (seq !== upTo && frame !== null && members.includes(frame.origin)) this.#deliver(seq, frame, previous);
-      }`,
+    change: reorderTransitional('[...steps.splice(-1), ...steps]'),
   },
 ]

@@ -1,5 +1,6 @@
 // Mutations that break what is promised of safe messages: D8 to D10, and S7.
 
+import { force, rewrite, set, skip } from '../../support/mutants/edits.js'
 import type { Mutation } from './mutation.js'
 
 export const SAFE: readonly Mutation[] = [
@@ -8,56 +9,47 @@ export const SAFE: readonly Mutation[] = [
     words: 'a message is safe when the aru of the token covers it for the first time',
     on: 'torn',
     within: 4,
-    file: 'engine/totem/safe-line',
-    original: 'const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru;',
-    replacement: 'const safe = aru;',
+    change: force('safe-after-two-visits', true),
   },
   {
     property: 'D8',
     words: 'a copy of an old token counts as its return',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/single-ring',
-    original: 'if (history.isOld(token)) return;',
-    replacement: `if (history.isOld(token)) {
-      if (membership.state === 'operational' && safe.tokenCame(token.aru)) this.#tellSafe();
-      return;
-    }`,
+    change: rewrite(
+      'drop-old-token',
+      `if ($1) {
+        if (membership.state === 'operational' && safe.tokenCame(token.aru)) this.#tellSafe()
+        return
+      }`,
+    ),
   },
   {
     property: 'D8',
     words: 'the safe messages of one ring are taken for those of the next',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/ordering',
-    original: 'this.safe.ringInstalled(this.log.highDelivered, position);',
-    replacement: '',
+    change: skip('safe-line-per-ring'),
   },
   {
     property: 'D9',
     words: 'a message is safe when the token has left this node with an aru that covers it',
     on: 'torn',
     within: 2,
-    file: 'engine/totem/safe-line',
-    original: 'const safe = seqLess(aru, this.#sentAru) ? aru : this.#sentAru;',
-    replacement: 'const safe = this.#sentAru;',
+    change: force('safe-after-two-visits', false),
   },
   {
     property: 'D10',
     words: 'the messages of RECOVERY are safe as soon as this node installs the ring',
     on: 'idle',
     within: 2,
-    file: 'engine/totem/single-ring',
-    original: 'if (moreSafe) this.#tellSafe();',
-    replacement: 'if (moreSafe || state !== membership.state) this.#tellSafe();',
+    change: set('report-only-safe', '$it || state !== membership.state'),
   },
   {
     property: 'S7',
     words: 'an idle ring holds its token while somebody waits',
     on: 'waiting',
     within: 20,
-    file: 'engine/totem/single-ring',
-    original: 'this.#hastenSafe();',
-    replacement: '',
+    change: skip('no-hold-while-awaiting-safe'),
   },
 ]

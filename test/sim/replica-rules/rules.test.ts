@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { askMutant } from '../../support/mutants/mutant.js'
+import { mutate } from '../../support/mutants/mutate.js'
 import type { ReplicaMutantAnswer } from '../../support/replication/replica-mutant-worker.js'
 import { BROKEN_RULES } from './rules.js'
 import { BROKEN_VIEW_RULES } from './view-rules.js'
@@ -14,8 +15,9 @@ const WORKER = fileURLToPath(new URL('../../support/replication/replica-mutant-w
 const TIMEOUT_MS = 300_000
 
 describe('it shows when', { concurrency: 2 }, () => {
-  for (const { words, shown, deliveries, ...mutation } of [...BROKEN_RULES, ...BROKEN_VIEW_RULES]) {
+  for (const { words, shown, deliveries, change } of [...BROKEN_RULES, ...BROKEN_VIEW_RULES]) {
     it(words, async () => {
+      const mutation = mutate(change)
       const { fault } = await askMutant<ReplicaMutantAnswer>(WORKER, { mutation, shown, deliveries }, TIMEOUT_MS)
       assert.notEqual(fault, undefined, `nothing is wrong in: ${shown}`)
     })

@@ -3,7 +3,7 @@
 
 import { AssertionError } from 'node:assert/strict'
 import { register } from 'node:module'
-import type { Replacement } from './mutant-hooks.js'
+import type { MutatedModule } from './mutant-hooks.js'
 
 interface History {
   run(): Promise<void> | void
@@ -17,7 +17,7 @@ const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<new (seed: num
 
 export interface HistoryMutantTask {
   readonly histories: keyof typeof HISTORIES
-  readonly mutation: Replacement
+  readonly mutation: MutatedModule
   readonly seeds: number
 }
 
@@ -42,7 +42,6 @@ async function run({ histories, mutation, seeds }: HistoryMutantTask): Promise<H
 }
 
 process.once('message', async (task: HistoryMutantTask) => {
-  // A replacement that cannot be made shows when its module is loaded.
   const answer = await run(task).catch((error: unknown) => ({ error: String(error) }))
   process.send?.(answer, () => process.exit())
 })

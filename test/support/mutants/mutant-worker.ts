@@ -5,10 +5,10 @@
 import { register } from 'node:module'
 import type { Violation } from '../../../src/sim/checker/model.js'
 import type { Scenario } from '../../../src/sim/scenario.js'
-import type { Replacement } from './mutant-hooks.js'
+import type { MutatedModule } from './mutant-hooks.js'
 
 export interface MutantTask {
-  readonly mutation?: Replacement
+  readonly mutation?: MutatedModule
   readonly scenarios: readonly Scenario[]
   /** No further run once this property has been found violated in so many. */
   readonly until?: { readonly property: string; readonly seeds: number }

@@ -13,8 +13,8 @@ export async function runMutant(task: MutantTask, timeoutMs: number): Promise<Mu
 }
 
 /**
- * Gives the task to a worker, and takes its answer. Rejects when the mutation cannot be made, the worker ends without
- * an answer, or nothing comes in time.
+ * Gives the task to a worker, and takes its answer. Rejects when the worker throws, exits without an answer, or
+ * times out.
  */
 export function askMutant<Answer extends object>(worker: string, task: object, timeoutMs: number): Promise<Answer> {
   return new Promise((resolve, reject) => {

@@ -5,10 +5,10 @@
 import { AssertionError } from 'node:assert/strict'
 import { register } from 'node:module'
 import type { SimDelivery } from '../../../src/sim/replicas/replica.js'
-import type { Replacement } from '../mutants/mutant-hooks.js'
+import type { MutatedModule } from '../mutants/mutant-hooks.js'
 
 export interface ReplicaMutantTask {
-  readonly mutation: Replacement
+  readonly mutation: MutatedModule
   readonly shown: string | number
   /** Of the programs in the simulator's histories, and in those by hand; without them, what these choose. */
   readonly deliveries?: readonly SimDelivery[] | undefined
@@ -47,7 +47,6 @@ async function run({ mutation, shown, deliveries }: ReplicaMutantTask): Promise<
 }
 
 process.once('message', async (task: ReplicaMutantTask) => {
-  // A replacement that cannot be made shows when its module is loaded.
   const answer = await run(task).catch((error: unknown) => ({ error: String(error) }))
   process.send?.(answer)
   process.disconnect()

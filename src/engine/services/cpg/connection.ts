@@ -119,6 +119,7 @@ export class LocalConnection implements CpgConnection {
     const { nodeId, littleEndian } = this.#host.port
     writeCpgMcastHeader(group, pid, 0, nodeId, this.serial, this.#mcastHead, 0, littleEndian)
     this.wantsInitialConfiguration = (flags & CPG_DELIVER_INITIAL_TOTEM_CONF) !== 0
+    // rule: no-delivery-before-join
     this.state = 'joinStarted'
     return CsError.OK
   }
@@ -189,7 +190,7 @@ export class LocalConnection implements CpgConnection {
     const { group } = this
     if (group !== null) {
       if (this.#joined()) {
-        this.#writeLeave(group.name, this.pid, CpgReason.PROCDOWN)
+        this.#writeLeave(group.name, this.pid, /* rule: procdown-reason */ CpgReason.PROCDOWN)
         this.#host.port.sendSurely(this.#proc, 0, CPG_PROC_LENGTH)
       }
       this.#dropGroup(group)

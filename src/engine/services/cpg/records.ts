@@ -20,6 +20,7 @@ export class MemberRecords<Listener> {
   }
 
   of(group: KnownGroup<Listener>): MemberRecord<Listener>[] {
+    // rule: member-order
     return this.#list.filter(record => record.group === group)
   }
 

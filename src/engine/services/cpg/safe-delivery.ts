@@ -39,17 +39,21 @@ export class SafeDelivery implements CpgListener {
    * nodes are at the same place.
    */
   ringEnds(nodes: readonly number[]): void {
+    // rule: report-ring-end-first
     this.#listener.uncertain?.(nodes)
     if (!this.#isCertain) return
     this.#isCertain = false
     this.#isTorn = false
+    // rule: release-at-ring-end
     this.safeReached(Number.POSITIVE_INFINITY)
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    // rule: hold-until-safe
     if (this.#isCertain) this.#kept.message(this.#position(), nodeId, pid, buf, off, len)
     else {
       this.#tear()
+      // rule: deliver-after-ring-end
       this.#listener.deliver(nodeId, pid, buf, off, len)
     }
   }

@@ -523,6 +523,7 @@ export class CpgService implements Service, LocalConnectionHost {
     const members = this.membersOf(group)
     const gone = left[0]
     if (gone === undefined || left.length > 1) return members
+    // rule: exclude-leaving-member
     return members.filter(({ nodeId, pid }) => nodeId !== gone.nodeId || pid !== gone.pid)
   }
 

@@ -193,13 +193,17 @@ export class Handover {
         each =>
           each.role === 'active' && each.instance === configured.name && other.unit === `safSu=${each.unit},${groupDn}`,
       )
+    // rule: one-active-unit
     if (others.some(other => other.unit !== unit && other.mayBeActive && !isPlanned(other))) return false
     const needed = configured.parts.find(({ name }) => name === part)?.dependencies ?? []
     const isThere = (name: string) =>
       others.some(
         other => other.unit === unit && other.part === name && other.state === 'active' && other.order === undefined,
       )
-    return needed.every(isThere) && !this.#mustGiveUpOthers(component)
+    // rule: dependencies-first
+    if (!needed.every(isThere)) return false
+    // rule: release-other-work-first
+    return !this.#mustGiveUpOthers(component)
   }
 
   /** A component first stops other work that it loses. With one role at a time, it is not standby for it either. */
@@ -212,6 +216,7 @@ export class Handover {
   }
 
   #mayStandBy({ component }: PartState): boolean {
+    // rule: no-standby-while-active
     return this.#hasBothRoles(component) || !this.#scene.partsOf({ component }).some(part => part.mayBeActive)
   }
 

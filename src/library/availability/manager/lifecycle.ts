@@ -118,6 +118,7 @@ export class Lifecycle {
       // What it does may still be done, so nobody takes over.
       state.presence = 'termination_failed'
       this.#disable(unit, 'rebootsOnTerminationFailure')
+      // rule: no-takeover-after-failed-stop
       return
     }
     this.#scene.forget(component)

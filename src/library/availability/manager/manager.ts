@@ -143,6 +143,7 @@ export class AmfManager {
       if (!owners.some(owner => isSame(owner, node.owner))) continue
       node.owner = undefined
       // It may have begun with its last sign of life.
+      // rule: wait-for-lost-node
       scene!.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
     this.#decide()
@@ -241,7 +242,9 @@ export class AmfManager {
     const own = [...scene.state.nodes].filter(([, node]) => isSame(owner, node.owner))
     for (const [nodeDn, node] of own) {
       node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
+      // rule: heartbeat-stops-timer
       scene.stopTimer(lostTimer(nodeDn))
+      // rule: heartbeat-starts-timer
       scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
     return own.length > 0 ? DONE : refused('this program is the agent of no node')

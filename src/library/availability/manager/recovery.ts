@@ -77,6 +77,7 @@ export class ErrorHandling {
   #mayRestart(unit: CatalogUnit): boolean {
     const state = this.#scene.unit(unit)
     const { unitRestarts } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    // rule: count-unit-restarts
     state.unitRestarts++
     this.#scene.startTimer(`unit restarts ${unit.dn}`, unitRestarts.withinMs)
     return state.unitRestarts <= unitRestarts.max
@@ -117,7 +118,9 @@ export class ErrorHandling {
       // The others are asked to end.
       if (this.#runs(each) && (each === component || unit.unit.failsWhole)) this.#scene.stop(each, 'terminating')
     }
+    // rule: count-unit-failovers
     state.failovers++
+    // rule: count-node-failovers
     node.unitFailovers++
     this.#scene.startTimer(`unit failovers ${unit.nodeDn}`, unitFailovers.withinMs)
     if (node.unitFailovers <= unitFailovers.max) return

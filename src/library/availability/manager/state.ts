@@ -212,5 +212,6 @@ export function writeAmfState(state: AmfState): string {
 export function readAmfState(text: string): AmfState {
   const { version, ...state } = readPlainText(text) as AmfState & { readonly version: unknown }
   if (version !== VERSION) throw new RangeError(`the state is of version ${version}, not ${VERSION}`)
+  // rule: restore-whole-state
   return state
 }

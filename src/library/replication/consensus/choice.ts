@@ -65,11 +65,12 @@ export function chooseLog(input: ChoiceInput): Choice {
   const answers = [...statuses.values()].sort((a, b) => compareAddresses(a.replica, b.replica))
   const silent = members.filter(member => !statuses.has(addressKey(member))).map(({ nodeId }) => nodeId)
   const knowing = answers.filter(({ report }) => report.remembers)
+  // rule: ignore-void-terms
   const remembering = withoutVoidTerms(knowing)
   const latest = bestOf(remembering)
   // What was committed in a term is in every log of that term, so that of a witness may be longer.
   const isLatest = ({ report }: ReplicaStatus) =>
-    isOrdered || compareTerms(report.point.term, latest!.report.point.term) === 0
+    isOrdered || /* rule: log-of-latest-term */ compareTerms(report.point.term, latest!.report.point.term) === 0
   const best = bestOf(remembering.filter(status => keepsState(status.replica) && isLatest(status)))
   if (latest === undefined || (best === undefined && isOrdered)) return chooseWithoutMemory(input, answers, silent)
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
@@ -104,6 +105,7 @@ function chooseWithoutMemory(
   if (silent.length > 0) return none('answers', silent)
   // All of them, not only the first voters: the state may have moved to others since.
   const missing = configured.filter(node => !nodes.includes(node))
+  // rule: new-state-needs-all-nodes
   if (missing.length > 0 && !isOrdered) return none('nodes', missing)
   const full = answers.filter(({ replica }) => keepsState(replica))
   const left = full.filter(({ report }) => report.point.length > 0)
@@ -111,11 +113,13 @@ function chooseWithoutMemory(
   // Replicas that have not seen the beginning cannot tell later that they had nothing.
   const needed = longest?.report.voters ?? voters
   const absent = votersWithout(needed, answers)
+  // rule: new-state-needs-voters
   if (absent.length > 0 && !isOrdered) {
     if (!isOverdue) return none('answers', absent)
     if (needed.length - absent.length < majorityOf(needed)) return none('voters', absent)
   }
   if (longest !== undefined) return chosen(longest, left, true)
+  // rule: founder-holds-state
   const [founder] = full
   return founder === undefined ? none('voters', needed) : { kind: 'new', founder: founder.replica }
 }
@@ -134,10 +138,12 @@ function obstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obs
   const rivals = others.filter(({ report }) => report.point.term.era === point.term.era)
   if (rivals.length > 0) return { kind: 'states', nodes: nodesOf(rivals) }
 
+  // rule: majority-of-voters
   const majority = majorityOf(voters)
   const absent = votersWithout(voters, answers)
   if (voters.length - absent.length < majority) return { kind: 'voters', nodes: absent }
   // These can tell what their nodes had of the state, if only that it was nothing.
+  // rule: restarted-replicas-abstain
   const knowing = ofState.filter(({ report }) => report.remembers || report.sawBeginning)
   const forgetful = votersWithout(voters, knowing)
   const isSure = knowing.some(({ report }) => report.sure)
@@ -156,9 +162,11 @@ function durableObstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[
   const isMinority = (missing: readonly number[]) => voters.length - missing.length < majorityOf(voters)
   const absent = votersWithout(voters, answers)
   if (isMinority(absent)) return { kind: 'voters', nodes: absent }
+  // rule: vote-from-known-directory
   const counting = answers.filter(({ report }) => homes.some(home => sameReplica(home, report.home)))
   const lost = votersWithout(voters, counting)
   if (isMinority(lost)) return { kind: 'memory', nodes: lost }
+  // rule: promise-on-disk
   const promising = counting.filter(({ report }) => compareTerms(report.promised, term) >= 0)
   const late = votersWithout(voters, promising)
   return isMinority(late) ? { kind: 'disk', nodes: late } : undefined
@@ -181,7 +189,9 @@ function none(kind: Obstacle['kind'], nodes: readonly number[]): Choice {
 function bestOf(statuses: readonly ReplicaStatus[]): ReplicaStatus | undefined {
   let best = statuses[0]
   for (const status of statuses) {
-    if (best === undefined || compareLogs(status.report.point, best.report.point) > 0) best = status
+    if (best === undefined || /* rule: best-log-wins */ compareLogs(status.report.point, best.report.point) > 0) {
+      best = status
+    }
   }
   return best
 }
@@ -199,6 +209,7 @@ function votersWithout(voters: readonly number[], statuses: readonly ReplicaStat
 export function nextTerm(ring: Term, replicas: readonly Pick<StatusReport, 'seen'>[]): Term {
   let era = 0
   for (const { seen } of replicas) era = Math.max(era, seen.era)
+  // rule: new-era-when-rings-restart
   for (const { seen } of replicas) if (compareTerms({ ...ring, era }, seen) <= 0) return { ...ring, era: era + 1 }
   return { ...ring, era }
 }

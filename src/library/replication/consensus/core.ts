@@ -257,6 +257,7 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Messages may be missing from here on, up to the next ring. */
   torn(): void {
+    // rule: stop-log-at-gap
     this.#isTorn = true
   }
 
@@ -273,7 +274,7 @@ export class ConsensusCore implements ReplicaContext {
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
     else if (message.type === GroupMessage.MARKER) this.#marked(sender, message)
     else if (this.#term === undefined) return
-    else if (compareTerms(message.term, this.#term.id) !== 0) this.#hearOther(message.term)
+    else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
     else if (message.type === GroupMessage.CHUNK) this.#term.receive(message)
     else if (message.type === GroupMessage.STORED) this.#term.stored(sender, message)
@@ -344,7 +345,7 @@ export class ConsensusCore implements ReplicaContext {
     const known = this.#term
     // A replica that has come since OPEN learns of the term here. It may have heard another OPEN, which did not count.
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
-    const isFree = round > current || !(this.follows || this.isReceiving)
+    const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
     if (isOther && isFree) this.#enter(message.term).marked(sender, message)
     else if (!isOther) known.marked(sender, message)
   }

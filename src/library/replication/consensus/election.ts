@@ -116,6 +116,7 @@ export class Election {
       type: GroupMessage.OPEN,
       incarnation,
       // What is given up by order has to be of an earlier era wherever it comes back.
+      // rule: forced-recovery-starts-era
       term: isOrdered ? { ...term, era: term.era + 1 } : term,
       isNew,
       stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : memory.log.stateId,

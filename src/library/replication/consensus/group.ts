@@ -137,6 +137,7 @@ export class ReplicaGroup {
 
   /** The lowest holder that keeps the state speaks for all of them. */
   speaks(replica: ReplicaId): boolean {
+    // rule: donor-holds-state
     const lowest = this.#holders.find(keepsState)
     return lowest !== undefined && sameReplica(lowest, replica)
   }

@@ -92,6 +92,7 @@ export class Journal {
   /** Another log from here on. `state`: the program's after what is committed in it; undefined: as it is now. */
   replace(log: ReplicaLog, state?: Uint8Array): void {
     this.#log++
+    // rule: new-log-is-not-stored
     this.#storedLength = 0
     this.#save(log, state)
   }

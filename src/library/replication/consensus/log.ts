@@ -174,6 +174,7 @@ export class ReplicaLog {
 
   /** The last command of a submitter that counts; 0 when there is none. */
   lastNumber(submitter: ReplicaId): number {
+    // rule: deduplicate-commands
     return this.#sessions.get(replicaNumber(submitter)) ?? 0
   }
 
@@ -245,6 +246,7 @@ export class ReplicaLog {
       case EntryKind.ANNOUNCE:
         if (number !== this.#votersAt || this.#announced !== undefined) return false
         if (!isOneStep(this.#voters, voters)) return false
+        // rule: announce-voters-first
         this.#announced = voters
         this.#announcedAt = this.#point.length + 1
         return true
@@ -265,6 +267,7 @@ export class ReplicaLog {
   #moveTo(home: ReplicaId | undefined): boolean {
     if (home === undefined || this.#homes.some(other => sameReplica(other, home))) return false
     const others = this.#homes.filter(({ nodeId }) => nodeId !== home.nodeId)
+    // rule: move-directory-in-two-steps
     this.#homes = others.length < this.#homes.length ? others : [...others, home]
     return true
   }

@@ -37,7 +37,8 @@ export class ReplicaMemory {
    */
   get isSure(): boolean {
     if (!this.#remembers || this.log.votersMayChange) return false
-    return this.#isOnlyCopy || this.#companions.areSure(this.log.voters)
+    // rule: sure-replica
+    return /* rule: only-copy-is-sure */ this.#isOnlyCopy || this.#companions.areSure(this.log.voters)
   }
 
   /** It was there when the state began, and neither it nor its node has held that since. */
@@ -64,6 +65,7 @@ export class ReplicaMemory {
       log.append(stored.entry)
       committed = Math.max(committed, stored.committed)
     }
+    // rule: only-durable-files-count
     this.#remembers = isDurable && log.isDurable
     this.see(promised)
     this.see(log.point.term)
@@ -101,6 +103,7 @@ export class ReplicaMemory {
   seeBeginning(beginning: LogBeginning): void {
     this.log.begin(beginning)
     this.#remembers = false
+    // rule: saw-beginning-counts
     this.#sawBeginning = true
   }
 
@@ -133,6 +136,7 @@ export class ReplicaMemory {
   stayBehind(forNode: boolean): void {
     this.#companions.end()
     // The directory that counts for a node is in the log of a durable state.
+    // rule: stale-replica-abstains
     if (!forNode || this.log.isDurable) return
     this.#remembers = false
     this.#sawBeginning = false

@@ -76,7 +76,7 @@ export class OpenTerm {
   /** Nobody in the group has the state, and this replica cannot get on. */
   get isAbandoned(): boolean {
     const { group, isCertain, options } = this.#context
-    const isWaiting = !this.#follows || !keepsState(options.self)
+    const isWaiting = !this.#follows || /* rule: witness-leaves-abandoned-term */ !keepsState(options.self)
     return isCertain && isWaiting && !this.isReceiving && group.isWithoutState
   }
 
@@ -104,9 +104,10 @@ export class OpenTerm {
     const hasLog = isNew || ((memory.remembers || isBeginning) && sameLog(memory.log.point, message.point))
     if (isHolder && isBeginning && !this.#fits(homes.length > 0)) return
     // If nobody else knew of the beginning of a state, its only holder would stand in the way of the next one.
-    const isNamed = isHolder && hasLog && (isCertain || !isBeginning)
+    const isNamed = isHolder && hasLog && /* rule: new-state-must-be-known */ (isCertain || !isBeginning)
     // It has the log as well, and answered too late to be named. For one that has just come, this may not be the first
     // OPEN of the round.
+    // rule: late-follower-was-member
     const wasThere = message.members.some(member => sameReplica(member, self))
     const isLate = !isHolder && hasLog && isCertain && wasThere && this.#continued !== undefined
     if (isNamed || isLate) {
@@ -172,7 +173,12 @@ export class OpenTerm {
   #commit(): void {
     const { group, journal, memory, options, pending, isCertain } = this.#context
     const { log } = memory
-    if (!this.#follows || !isCertain || !group.isQuorate(log.voters)) return
+    if (!this.#follows) return
+    // rule: commit-only-safe
+    if (!isCertain) return
+    // rule: commit-needs-majority
+    if (!group.isQuorate(log.voters)) return
+    // rule: commit-waits-for-disks
     const length = log.isDurable ? group.storedLength(log.voters, log.homes) : log.point.length
     for (const committed of log.commit(length)) {
       const { kind, from, number } = committed.entry
@@ -232,7 +238,9 @@ export class OpenTerm {
   #moveHomes(): void {
     const { group, memory, options } = this.#context
     const { homes, homesAt, committed } = memory.log
-    if (!this.#follows || !group.speaks(options.self) || homesAt > committed || this.#rehomed === homesAt) return
+    if (!this.#follows || !group.speaks(options.self) || this.#rehomed === homesAt) return
+    // rule: one-directory-change-at-a-time
+    if (homesAt > committed) return
     const { stored } = group
     const homeOf = (nodeId: number) => homes.find(home => home.nodeId === nodeId)
     const isLost = (home: ReplicaId) => !stored.some(other => sameReplica(other.home, home))
@@ -276,6 +284,7 @@ export class OpenTerm {
     if (sameReplica(sender, options.self)) this.#give(counter, isForWitnesses)
     else if (!this.#follows && this.#incoming === undefined && keepsState(options.self) !== isForWitnesses) {
       this.#incoming = new IncomingState({ incarnation, counter }, options.backlogBytes)
+      // rule: keep-log-during-transfer
       this.#donor = sender
     }
   }
@@ -348,6 +357,7 @@ export class OpenTerm {
     memory.adopt(log)
     journal.replace(log, state)
     // What is committed is the same in all logs: the program's state never goes back.
+    // rule: state-never-goes-back
     const isAhead = own.committed > 0 && own.committed >= log.committed
     if (isAhead && sameFingerprint(own.stateId, log.stateId)) log.skipCommitted(own.committed)
     // The program may keep or change what it gets.

@@ -86,7 +86,9 @@ export class PendingCommands {
     const outdated: number[] = []
     for (const [number, command] of this.#commands) {
       if (number <= last && !tail.has(number)) lost.push(number)
-      else if (number > last && (command.departures ?? departures) !== departures) outdated.push(number)
+      else if (number > last && /* rule: void-after-departure */ (command.departures ?? departures) !== departures) {
+        outdated.push(number)
+      }
     }
     for (const number of lost) this.#commands.delete(number)
     this.#void = outdated

@@ -42,6 +42,7 @@ export function sameReplica(a: ReplicaId, b: ReplicaId): boolean {
 
 /** One number for each replica: its incarnation, and the low bits of its address. */
 export function replicaNumber({ incarnation, nodeId, pid }: ReplicaId): number {
+  // rule: incarnation-in-replica-number
   return incarnation * 0x200000 + ((nodeId ^ pid) & 0x1fffff)
 }
 

@@ -65,7 +65,7 @@ export interface LogPoint {
 
 /** Above 0 when `a` is the better log: that of the later term, then the longer one. Never that with more holders. */
 export function compareLogs(a: LogPoint, b: LogPoint): number {
-  return compareTerms(a.term, b.term) || a.length - b.length
+  return /* rule: later-term-wins */ compareTerms(a.term, b.term) || a.length - b.length
 }
 
 export function sameLog(a: LogPoint, b: LogPoint): boolean {

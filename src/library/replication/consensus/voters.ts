@@ -21,5 +21,6 @@ export function isOneStep(from: readonly number[], to: readonly number[]): boole
   if (to.length === 0 || new Set(to).size !== to.length) return false
   const added = to.filter(node => !from.includes(node)).length
   const removed = from.filter(node => !to.includes(node)).length
+  // rule: one-voter-at-a-time
   return added + removed === 1
 }

@@ -33,6 +33,7 @@ export function winningStatus(statuses: readonly StatusMessage[], quorum: number
   for (const candidate of candidates.slice(1)) {
     if (best === undefined || prevails(candidate, best, quorum)) best = candidate
   }
+  // rule: existing-state-wins
   return best?.status
 }
 

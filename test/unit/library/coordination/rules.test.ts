@@ -1,8 +1,8 @@
 // Each rule of what programs share is needed: without it, a history goes wrong.
 
-import { type BrokenRule, testBrokenRules } from '../../../support/mutants/broken-rules.js'
+import { type TextRule, testBrokenRules } from '../../../support/mutants/broken-rules.js'
 
-const BROKEN_RULES: readonly BrokenRule[] = [
+const BROKEN_RULES: readonly TextRule[] = [
   {
     words: 'a lock stays with a program that has gone',
     file: 'library/coordination/locks/state',

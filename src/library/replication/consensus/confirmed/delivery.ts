@@ -89,6 +89,7 @@ export class ConfirmedDelivery {
 
   /** All members of the group, after each change. `isOfRing`: nodes have gone or come with a change of the ring. */
   membershipChanged(members: readonly ReplicaAddress[], isOfRing = false): void {
+    // rule: node-loss-ends-ring
     if (isOfRing && !this.#isSafe) this.#endRing(nodesOf(members))
     const before = this.#roster.members.length
     const left = this.#roster.update(members)
@@ -189,7 +190,7 @@ export class ConfirmedDelivery {
   #keep(from: ReplicaAddress, bytes: Uint8Array): void {
     const view = this.#view
     if (!view?.isOwn) return
-    if (!view.hear(from) && !this.#isEnding && this.#isOfView(bytes)) {
+    if (!view.hear(from) && !this.#isEnding && /* rule: missed-view-steps-out */ this.#isOfView(bytes)) {
       this.#stepOut()
       return
     }
@@ -204,6 +205,7 @@ export class ConfirmedDelivery {
 
   /** All others have what came up to that place, or this replica will not find out any more. */
   #isReady(place: number): boolean {
+    // rule: wait-for-confirmations
     return this.#isSafe || this.#isEnding || (this.#view !== undefined && place <= this.#view.stable)
   }
 
@@ -222,6 +224,7 @@ export class ConfirmedDelivery {
     this.#isEnding = true
     this.#along = nodes
     this.#core.uncertain(nodes)
+    // rule: pass-on-at-ring-end
     this.#passOn()
   }
 
@@ -237,6 +240,7 @@ export class ConfirmedDelivery {
   }
 
   #isCurrent({ nodeId, seq }: RingId): boolean {
+    // rule: views-of-current-ring
     return this.#ring?.seq === seq && this.#ring.nodeId === nodeId
   }
 
@@ -266,7 +270,7 @@ export class ConfirmedDelivery {
 
   #confirm(sender: ReplicaId, { view, place }: Confirmation): void {
     if (sameReplica(sender, this.#self)) this.#isConfirming = false
-    if (this.#view === undefined || !sameView(this.#view.id, view)) return
+    if (this.#view === undefined || /* rule: confirmation-of-same-view */ !sameView(this.#view.id, view)) return
     this.#view.confirm(sender, place)
     this.#passOn()
   }
@@ -286,6 +290,7 @@ export class ConfirmedDelivery {
       else this.#extend(this.#view, id, participants)
       // Another replica of this node may commit there what this one does not hear of. This comes last: what has waited
       // may complete a state.
+      // rule: excluded-replica-abstains
       if (!view.isOwn && participants.some(({ nodeId }) => nodeId === this.#self.nodeId)) {
         this.#core.memory.stayBehind(true)
       }
@@ -295,7 +300,7 @@ export class ConfirmedDelivery {
 
   /** A replica that has come since the latest view opened knows it only from those that were to extend it. */
   #isLatest(extended: ViewId): boolean {
-    if (this.#view !== undefined) return sameView(this.#view.id, extended)
+    if (this.#view !== undefined) return /* rule: extend-latest-view */ sameView(this.#view.id, extended)
     if (this.#extended.some(id => sameView(id, extended))) return false
     this.#extended.push(extended)
     return true
@@ -310,8 +315,13 @@ export class ConfirmedDelivery {
     // Whoever is left out may remember what the others do not.
     const outside = nodesOf(this.#roster.candidates.filter(member => !isIn(member)))
     const core = this.#core
+    // rule: excluded-nodes-are-absent
     this.#viewNodes = this.#nodes.filter(node => !outside.includes(node))
-    core.uncertain(view.isOwn ? this.#viewNodes : [this.#self.nodeId])
+    // rule: companions-of-view
+    const companions = view.isOwn ? this.#viewNodes : [this.#self.nodeId]
+    // rule: view-end-is-uncertain
+    core.uncertain(companions)
+    // rule: flush-old-view
     if (this.#view?.isOwn) this.#flush()
     this.#view = view
     this.#first = first
@@ -323,6 +333,7 @@ export class ConfirmedDelivery {
     }
     core.membershipChanged(participants)
     core.ringChanged(this.#viewRing, this.#viewNodes)
+    // rule: view-at-ring-end-is-uncertain
     if (this.#isEnding) core.uncertain(this.#along)
   }
 
@@ -390,6 +401,7 @@ export class ConfirmedDelivery {
     if (this.#isOpening || this.#isEnding || this.#ring === undefined) return
     this.#isOpening = true
     // No two views of an opener have one number, also if the first message was late.
+    // rule: unique-view-number
     const number = ++this.#highest
     const views = isExtension
       ? { extended: this.#view!.id, first: this.#first }

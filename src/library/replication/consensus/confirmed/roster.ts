@@ -47,7 +47,9 @@ export class Roster {
    * it might never be in a view for as long as it needs to get a state.
    */
   leftOut(replica: ReplicaId): void {
-    this.#patience.set(addressKey(replica), Math.min(2 * this.timeoutsOf(replica), MAX_PATIENCE))
+    // rule: double-timeout
+    const timeouts = Math.min(2 * this.timeoutsOf(replica), MAX_PATIENCE)
+    this.#patience.set(addressKey(replica), timeouts)
   }
 
   /** How often time passes until it is left out. */
@@ -91,6 +93,7 @@ export class Roster {
     const present = replicas.filter(replica => {
       const key = addressKey(replica)
       if (!this.#members.some(member => compareAddresses(member, replica) === 0)) return false
+      // rule: same-incarnation
       return !this.#incarnations.has(key) || this.#incarnations.get(key) === replica.incarnation
     })
     for (const replica of present) this.#greeted.delete(addressKey(replica))

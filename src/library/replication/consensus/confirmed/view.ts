@@ -74,6 +74,7 @@ export class View {
   extend(id: ViewId, participants: readonly Participant[]): number {
     const shift = this.#length
     this.id = id
+    // rule: shift-confirmations
     for (const member of this.#members) member.confirmed -= shift
     this.#mark -= shift
     this.#length = 0
@@ -127,6 +128,7 @@ export class View {
    */
   takeLate(patience: (replica: ReplicaId) => number): readonly Participant[] {
     const late = this.#members.filter(member => {
+      // rule: exclude-silent-replicas
       const isSilent = !member.isHeard && member.confirmed < this.#mark && this.#isToConfirm(member)
       member.silent = isSilent ? member.silent + 1 : 0
       member.isHeard = false

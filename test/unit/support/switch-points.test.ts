@@ -1,0 +1,82 @@
+// The marker comments in src/ and the tables of mutations match, and each operation edits what it should.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { runInNewContext } from 'node:vm'
+import { TABLE } from '../../sim/mutations/table.js'
+import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
+import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
+import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
+import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
+import { applyChange, mutate } from '../../support/mutants/mutate.js'
+import { fileOfRule, findMarkers } from '../../support/mutants/switch-points.js'
+import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
+
+const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
+
+describe('the switch points in src/', () => {
+  const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, MANAGER_RULES]
+  const changes = [RESET_ON_JOIN, ...tables.flatMap(table => table.map(({ change }) => change))]
+
+  it('are those that the mutations use, once each', () => {
+    const used = changes
+      .flat()
+      .flatMap(({ rule, code }) => [rule, ...[...code.matchAll(/\$\(([\w-]+)\)/g)].map(match => match[1])])
+    const marked = findMarkers(SRC, '.ts').map(({ rule }) => rule)
+    assert.deepEqual(marked.sort(), [...new Set(used)].sort())
+  })
+
+  it('fit their mutations', () => {
+    for (const change of changes) assert.doesNotThrow(() => mutate(change), JSON.stringify(change))
+  })
+})
+
+describe('a mutation', () => {
+  const SOURCE = `
+    const out = [];
+    // rule: list
+    const list = [1, 2, 3].filter(n => n > 1);
+    // rule: first
+    out.push('first');
+    // rule: loop
+    for (const n of list) {
+      // rule: test
+      if (/* rule: low */ n < 3 && n > 0) out.push(2 * /* rule: factor */ n);
+    }
+    // rule: last
+    out.push({
+      // rule: choice
+      word: list.length > 0 ? 'some' : 'none',
+    }.word);
+    out.join(' ');`
+
+  const cases: readonly (readonly [string, Change, string])[] = [
+    ['without edits changes nothing', [], 'first 4 some'],
+    ['skips a statement', skip('first'), '4 some'],
+    ['moves a statement', moveAfter('first', 'last'), '4 some first'],
+    ['forces the condition of an if', force('test', false), 'first some'],
+    ['forces only the marked operand', force('low', true), 'first 4 6 some'],
+    ['forces the condition of a conditional expression', force('choice', false), 'first 4 none'],
+    ['replaces a value, whatever the precedence around it', set('factor', '$it + 1'), 'first 6 some'],
+    ['removes a filter', unfiltered('list'), 'first 2 4 some'],
+    ['reuses the parts of a statement', rewrite('test', 'if (!$1) $2'), 'first 6 some'],
+    ['nests its edits', [...set('factor', '5'), ...rewrite('loop', '$it $it')], 'first 10 10 some'],
+  ]
+  for (const [name, change, result] of cases) {
+    it(name, () => assert.equal(runInNewContext(applyChange(SOURCE, change)), result))
+  }
+
+  it('fails when its marker is missing or duplicated', () => {
+    const markers = ['a.js', 'b.js'].map(file => ({ rule: 'twice', file }))
+    assert.throws(() => fileOfRule(markers, 'other'), /'other' has 0 markers/)
+    assert.throws(() => fileOfRule(markers, 'twice'), /'twice' has 2 markers: a.js, b.js/)
+    assert.throws(() => applyChange(SOURCE, moveAfter('first', 'other')), /'other' has no marker/)
+  })
+
+  it('fails when it does not fit the marked code', () => {
+    assert.throws(() => applyChange(SOURCE, force('loop', true)), /without a value/)
+    assert.throws(() => applyChange(SOURCE, set('factor', '$2')), /has no \$2/)
+    assert.throws(() => applyChange(SOURCE, rewrite('first', 'this.#gone()')), SyntaxError)
+  })
+})
