@@ -1,14 +1,15 @@
-// Little-endian fields of the replicas' messages, one after the other. A reader that runs past the end, or finds a
-// number that cannot be, returns zeros from there on and says so in `isWhole`: decoders check once, at the end.
+// Sequential little-endian fields: the primitives below codecs.ts and the replication protocols. A reader that runs
+// past the end of its input, or finds an invalid number, returns zeros from then on and reports it through `isWhole`,
+// so a decoder needs only one check, after its last field.
 
 import { pooledBytes } from './pooled-bytes.js'
 
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
-/** One view for all: a view of each message would cost more than all its fields. */
+/** Shared scratch space: creating a DataView per message would cost more than encoding all its fields. */
 const DOUBLE = new Uint8Array(8)
 const DOUBLE_VIEW = new DataView(DOUBLE.buffer)
-/** A mark at the beginning is part of the text. */
+/** Preserves a leading byte order mark. */
 const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
 
 export class FieldWriter {
@@ -24,7 +25,7 @@ export class FieldWriter {
     this.#putU32(at, value)
   }
 
-  /** A whole number of up to 53 bits, as a double. */
+  /** An integer of up to 53 bits, as a double. */
   u53(value: number): void {
     const at = this.#grow(8)
     DOUBLE_VIEW.setFloat64(0, value, true)
@@ -42,7 +43,7 @@ export class FieldWriter {
     for (const item of items) write(item)
   }
 
-  /** The rest of a message. */
+  /** Bytes without a length prefix, for the end of a message. */
   raw(bytes: Uint8Array): void {
     const at = this.#grow(bytes.length)
     this.#bytes.set(bytes, at)
@@ -54,24 +55,31 @@ export class FieldWriter {
     this.raw(bytes)
   }
 
-  /** As UTF-8. */
+  /** The length of what `write` appends, then those bytes. */
+  sized(write: () => void): void {
+    const at = this.#grow(4)
+    write()
+    this.#putU32(at, this.#length - at - 4)
+  }
+
+  /** Length-prefixed UTF-8. */
   text(value: string): void {
     const { length } = value
     const at = this.#grow(4 + length)
     this.#putU32(at, length)
-    // Most names have only letters of one byte, and few.
+    // Fast path: most names are short and ASCII.
     for (let i = 0; i < length; i++) {
-      const letter = value.charCodeAt(i)
-      if (letter > 0x7f) {
+      const code = value.charCodeAt(i)
+      if (code > 0x7f) {
         this.#length = at
         this.bytes(ENCODER.encode(value))
         return
       }
-      this.#bytes[at + 4 + i] = letter
+      this.#bytes[at + 4 + i] = code
     }
   }
 
-  /** What was written; a view, to be copied by whoever keeps it for long. */
+  /** The encoded bytes. They may be a view of a pooled block: copy them to retain them. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }
@@ -99,15 +107,15 @@ export class FieldWriter {
 export class FieldReader {
   readonly #bytes: Uint8Array
   #at = 0
-  #isBroken = false
+  #isMalformed = false
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes
   }
 
-  /** Everything was there, and nothing is left. */
+  /** True if every field was valid and no bytes remain. */
   get isWhole(): boolean {
-    return !this.#isBroken && this.#at === this.#bytes.length
+    return !this.#isMalformed && this.#at === this.#bytes.length
   }
 
   u32(): number {
@@ -117,11 +125,11 @@ export class FieldReader {
     return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
   }
 
-  /** A count that may be larger than 32 bits. */
+  /** A non-negative safe integer. */
   u53(): number {
     const value = this.#has(8) ? this.#double(this.#at - 8) : 0
     if (Number.isSafeInteger(value) && value >= 0) return value
-    this.#isBroken = true
+    this.#isMalformed = true
     return 0
   }
 
@@ -129,21 +137,25 @@ export class FieldReader {
     return [this.u32(), this.u32()]
   }
 
-  /** `leastBytes`: of one element; bounds what a wrong count can make us allocate. */
-  list<T>(leastBytes: number, read: () => T): T[] {
+  /** `minBytes`, the smallest size of an element, limits the allocation that a corrupt count can cause. */
+  list<T>(minBytes: number, read: () => T): T[] {
     const count = this.u32()
-    if (count * leastBytes > this.#bytes.length - this.#at) this.#isBroken = true
-    return this.#isBroken ? [] : Array.from({ length: count }, read)
+    if (count * minBytes > this.#bytes.length - this.#at) this.#isMalformed = true
+    if (this.#isMalformed) return []
+    // A plain loop is several times faster than Array.from.
+    const items: T[] = []
+    for (let i = 0; i < count; i++) items.push(read())
+    return items
   }
 
-  /** All that is left; a view. */
+  /** A view of all remaining bytes. */
   rest(): Uint8Array {
     const rest = this.#bytes.subarray(this.#at)
     this.#at = this.#bytes.length
     return rest
   }
 
-  /** A view. */
+  /** A view of length-prefixed bytes. */
   bytes(): Uint8Array {
     const length = this.u32()
     return this.#has(length) ? this.#bytes.subarray(this.#at - length, this.#at) : new Uint8Array()
@@ -159,8 +171,8 @@ export class FieldReader {
   }
 
   #has(bytes: number): boolean {
-    if (this.#isBroken || this.#at + bytes > this.#bytes.length) {
-      this.#isBroken = true
+    if (this.#isMalformed || this.#at + bytes > this.#bytes.length) {
+      this.#isMalformed = true
       return false
     }
     this.#at += bytes
@@ -168,6 +180,7 @@ export class FieldReader {
   }
 }
 
+/** Throws a RangeError if the input was truncated, invalid or too long. */
 export function checkRead(fields: FieldReader): void {
   if (!fields.isWhole) throw new RangeError('the bytes contradict themselves')
 }

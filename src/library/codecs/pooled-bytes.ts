@@ -1,20 +1,20 @@
-// Room for bytes that are soon forgotten, such as a message on its way to the ring: pieces of larger blocks. An array
-// with memory of its own costs several times as much, and keeps the collector busy. Whoever keeps such bytes for long
-// copies them, or the whole block stays.
+// A pool for short-lived byte arrays, such as outgoing messages. Each array is a slice of a larger block, because a
+// separate ArrayBuffer costs several times as much to allocate and collect. A slice keeps its whole block alive, so
+// a caller that retains one must copy it.
 
 const BLOCK_BYTES = 64 * 1024
-/** Longer ones get memory of their own. */
+/** Larger arrays are allocated separately. */
 const PIECE_BYTES_MAX = 4 * 1024
 
 let block = new ArrayBuffer(BLOCK_BYTES)
 let used = 0
 
-/** What stays of a message: a copy, unless that would save little. */
+/** Prepares a view for retention: copies it unless it covers at least half of its buffer. */
 export function keptBytes(part: Uint8Array): Uint8Array {
   return 2 * part.length >= part.buffer.byteLength ? part : part.slice()
 }
 
-/** All zero. */
+/** A zero-filled array. */
 export function pooledBytes(length: number): Uint8Array {
   if (length > PIECE_BYTES_MAX) return new Uint8Array(length)
   if (used + length > BLOCK_BYTES) {

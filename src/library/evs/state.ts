@@ -1,15 +1,23 @@
-// Open groups (spec: ais 10): which messages are for whom, and the configurations between them. In: keys of groups,
-// messages as bytes, rings. Out: bytes, decisions, configurations. Must not know: how messages travel, who listens.
-//
-//   message: +0 'E' 'S' | +2 version u16 | +4 number of groups u32 | each: length u32, key | data
+// The pure part of the EVS service (spec: ais 10): the message format, the groups that a connection has joined, and the
+// transitional and regular configurations that follow from ring changes. It does not know the transport or listeners.
 
-import { FieldReader, FieldWriter } from '../codecs/fields.js'
+import {
+  encodeWith,
+  type FieldCodec,
+  listOf,
+  mapped,
+  prefixed,
+  REST,
+  recordOf,
+  tryDecodeWith,
+  VIEW,
+} from '../codecs/codecs.js'
 
 /** Keys are compared over this length, padded with zeros. */
 export const EVS_KEY_BYTES = 32
 
 export interface EvsMessage {
-  /** Keys of groups, as `groupKeyOf` makes them. */
+  /** Group keys, as returned by `groupKeyOf`. */
   readonly groups: readonly string[]
   readonly data: Uint8Array
 }
@@ -18,8 +26,8 @@ export interface EvsMessage {
 export interface EvsConfiguration {
   readonly type: 'configuration'
   /**
-   * True for the nodes that come along from the last configuration; `left` has those that do not. The next event is the
-   * new configuration; its `joined` has the nodes that are new.
+   * True for a transitional configuration: `members` are the nodes that remain from the previous configuration, and
+   * `left` are the others. The next event is the regular configuration, whose `joined` lists the new nodes.
    */
   readonly isTransitional: boolean
   readonly ring: { readonly nodeId: number; readonly seq: number }
@@ -28,36 +36,33 @@ export interface EvsConfiguration {
   readonly joined: readonly number[]
 }
 
-const PREFIX = 0x5345 | (1 << 16)
-const LENGTH_BYTES = 4
+/** 'E', 'S' and the version as u16. */
+const MAGIC = 0x5345 | (1 << 16)
+const GROUP_KEY = mapped(VIEW, {
+  encode: (key: string) => Uint8Array.from(key, character => character.charCodeAt(0)),
+  decode: bytes => groupKeyOf(bytes) ?? '',
+})
+const MESSAGE: FieldCodec<EvsMessage> = prefixed(MAGIC, recordOf({ groups: listOf(GROUP_KEY), data: REST }))
 
-/** The same for keys that differ in zeros at the end only. Undefined for one that is too long. */
+/** Trailing zeros are ignored. Returns undefined for a key that is too long. */
 export function groupKeyOf(bytes: Uint8Array): string | undefined {
   return bytes.length > EVS_KEY_BYTES ? undefined : String.fromCharCode(...bytes).replace(/\0+$/, '')
 }
 
-export function encodeEvsMessage({ groups, data }: EvsMessage): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(PREFIX)
-  fields.list(groups, key => fields.bytes(Uint8Array.from(key, character => character.charCodeAt(0))))
-  fields.raw(data)
-  return fields.finish()
+export function encodeEvsMessage(message: EvsMessage): Uint8Array {
+  return encodeWith(MESSAGE, message)
 }
 
-/** The data is a view. Undefined for anything else: any process may send to a group. */
+/** The data is a view of `bytes`. Returns undefined for any other message, since any process may send to a group. */
 export function decodeEvsMessage(bytes: Uint8Array): EvsMessage | undefined {
-  const fields = new FieldReader(bytes)
-  const isMessage = fields.u32() === PREFIX
-  const groups = fields.list(LENGTH_BYTES, () => groupKeyOf(fields.bytes()) ?? '')
-  const data = fields.rest()
-  return isMessage && fields.isWhole ? { groups, data } : undefined
+  return tryDecodeWith(MESSAGE, bytes)
 }
 
-/** The groups that a connection has joined. One that was joined twice has to be left twice. */
+/** The groups that a connection has joined. Joins are counted: a group that was joined twice must be left twice. */
 export class JoinedGroups {
   readonly #joins = new Map<string, number>()
 
-  /** Each once. */
+  /** Without duplicates. */
   get keys(): readonly string[] {
     return [...this.#joins.keys()]
   }
@@ -66,7 +71,7 @@ export class JoinedGroups {
     for (const key of keys) this.#joins.set(key, (this.#joins.get(key) ?? 0) + 1)
   }
 
-  /** Stops at the first one that is not joined, and returns it. */
+  /** Stops at the first key that is not joined, and returns it. */
   leave(keys: readonly string[]): string | undefined {
     for (const key of keys) {
       const joins = this.#joins.get(key)
@@ -87,17 +92,17 @@ export class Configurations {
   #last: EvsConfiguration | undefined
   readonly #lost = new Set<number>()
 
-  /** For those that begin to listen: the nodes as of now. Undefined before the first ring. */
+  /** The current configuration, for a new listener. Undefined before the first ring. */
   get current(): EvsConfiguration | undefined {
     return this.#last && { ...this.#last, joined: [] }
   }
 
-  /** Nodes that do not come along to the next ring, though they may be in it. */
+  /** Marks nodes as having left, even if they are members of the next ring. */
   lose(nodes: readonly number[]): void {
     for (const nodeId of nodes) this.#lost.add(nodeId)
   }
 
-  /** What it means for those that listen. */
+  /** Returns the configurations to deliver for a new ring. */
   change(ring: EvsConfiguration['ring'], members: readonly number[]): readonly EvsConfiguration[] {
     const last = this.#last
     if (last?.ring.seq === ring.seq && last.ring.nodeId === ring.nodeId) return []

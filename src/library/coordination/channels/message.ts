@@ -1,35 +1,29 @@
-// The message of an event on a channel. In: an event. Out: bytes, and back. Little-endian.
-//
-//   +0 'E' 'V' | +2 version u16 | +4 incarnation of the publisher u32 | +8 number f64 | +16 time of day f64 | +24 value
+// The wire format of an event that is published on a channel.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { encodeWith, type FieldCodec, prefixed, REST, recordOf, tryDecodeWith, U32, U53 } from '../../codecs/codecs.js'
 
 export interface PublishedEvent {
-  /** A random number of the publisher, which tells it from others that had its process id. */
+  /** A random number that distinguishes the publisher from earlier processes with the same id. */
   readonly incarnation: number
-  /** Rises with each event of the publisher. */
+  /** The publisher's sequence number. */
   readonly number: number
-  /** When it was published: the time of day in microseconds. */
+  /** Wall-clock time of publication in microseconds. */
   readonly time: number
   readonly value: Uint8Array
 }
 
-const PREFIX = 0x5645 | (1 << 16)
+/** 'E', 'V' and the version as u16. */
+const MAGIC = 0x5645 | (1 << 16)
+const MESSAGE: FieldCodec<PublishedEvent> = prefixed(
+  MAGIC,
+  recordOf({ incarnation: U32, number: U53, time: U53, value: REST }),
+)
 
-export function encodePublished({ incarnation, number, time, value }: PublishedEvent): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(PREFIX)
-  fields.u32(incarnation)
-  fields.u53(number)
-  fields.u53(time)
-  fields.raw(value)
-  return fields.finish()
+export function encodePublished(event: PublishedEvent): Uint8Array {
+  return encodeWith(MESSAGE, event)
 }
 
-/** The value is a view. Undefined for anything else: any process may send to a group. */
+/** The value is a view of `bytes`. Returns undefined for any other message, since any process may send to a group. */
 export function decodePublished(bytes: Uint8Array): PublishedEvent | undefined {
-  const fields = new FieldReader(bytes)
-  const isEvent = fields.u32() === PREFIX
-  const event = { incarnation: fields.u32(), number: fields.u53(), time: fields.u53(), value: fields.rest() }
-  return isEvent && fields.isWhole ? event : undefined
+  return tryDecodeWith(MESSAGE, bytes)
 }

@@ -1,21 +1,32 @@
-// Locks and elections as a state machine: who holds what, since when, and who waits. An election is a lock whose holder
-// leads. In: commands in their order, owners that have left. Out: answers; word of grants and of locks that were taken
-// away. Each grant has a higher number than all before it, the fence: a resource that refuses lower ones is never
-// changed by a former holder. Must not know: clocks of this host, how commands get here.
+// The replicated state machine of locks and elections: holders and waiters by name. An election is a lock whose holder
+// is the leader. Inputs are commands in log order and departed owners; outputs are results, grants and releases. Every
+// grant carries a fencing token (`fence`) above all earlier ones, so a resource that rejects lower tokens is safe from
+// former holders. The state machine reads no local clock and does not know how commands are replicated.
 
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import {
-  expireTicketsCommand,
+  type Decoded,
+  decodeWith,
+  encodeWith,
+  listOf,
+  mapped,
+  recordOf,
+  STRICT_FLAG,
+  TEXT,
+  U32,
+  U53,
+  unknownCommand,
+  variantOf,
+  versioned,
+} from '../../codecs/codecs.js'
+import {
+  EXPIRED_TICKETS,
+  findExpired,
+  ONE_TICKET,
   type Owner,
-  readExpired,
-  readReturned,
-  readTicket,
-  returnTicketsCommand,
-  TICKET_BYTES,
+  RELEASED_TICKETS,
+  TIMED_TICKET_FIELDS,
   TicketBook,
   type TimedTicket,
-  ticketCommand,
-  writeTicket,
 } from '../state/tickets.js'
 import { WaitQueue } from '../state/wait-queue.js'
 
@@ -26,15 +37,15 @@ export interface LockRequest {
   readonly number: number
   readonly kind: LockKindCode
   readonly name: string
-  /** Others may hold it with this one, if they say the same. */
+  /** True to request the lock in shared mode. */
   readonly isShared: boolean
-  /** It waits if the lock is not free. */
+  /** True to wait if the lock is unavailable. */
   readonly mayWait: boolean
-  /** The process that asks. */
+  /** The requesting process. */
   readonly pid: number
-  /** How long it may be held before it is taken away; 0 for ever. */
+  /** How long the lock may be held before it expires; 0 means no expiry. */
   readonly ttlMs: number
-  /** The time of day at the owner, in microseconds. */
+  /** The owner's wall-clock time in microseconds. */
   readonly clock: number
 }
 
@@ -42,18 +53,18 @@ export interface LockTicket extends TimedTicket {
   readonly kind: LockKindCode
   readonly name: string
   readonly isShared: boolean
-  /** 0 while it waits. */
+  /** The fencing token; 0 while waiting. */
   fence: number
 }
 
-/** `busy`: others hold it, and the request does not wait. */
+/** `busy`: the lock is unavailable and the request does not wait. */
 export type LockAnswer =
   | { readonly state: 'held'; readonly fence: number }
   | { readonly state: 'waiting' | 'busy' | 'freed' | 'gone' }
 
 export interface LockOutput {
   given(ticket: LockTicket): void
-  /** It was held or waited, and does no longer. */
+  /** The ticket was released, cancelled or has expired. */
   ended(ticket: LockTicket): void
 }
 
@@ -67,44 +78,50 @@ export interface LockState {
 interface Lock {
   readonly kind: LockKindCode
   readonly name: string
-  /** In the order of grants, and of requests. */
+  /** In grant order. */
   readonly holders: Set<LockTicket>
-  /** What its holders say: all the same, or there is only one. */
+  /** True if the lock is held in shared mode. */
   isShared: boolean
   readonly waiting: WaitQueue<LockTicket>
 }
 
-const Command = { ACQUIRE: 1, RELEASE: 2, RENEW: 3, EXPIRE: 4 } as const
-const VERSION = 1
-/** Of a ticket in a snapshot: kind, name, flag and fence beside what all have. */
-const TICKET_LEAST_BYTES = TICKET_BYTES + 4 + 4 + 4 + 8
+const Flag = { SHARED: 1, MAY_WAIT: 2 } as const
+const LOCK_KIND = mapped(U32, {
+  encode: (kind: LockKindCode) => kind,
+  decode: code => (code === LockKind.ELECTION ? LockKind.ELECTION : LockKind.LOCK),
+})
+const ACQUIRE = recordOf({ number: U53, lockKind: LOCK_KIND, name: TEXT, flags: U32, pid: U32, ttlMs: U53, clock: U53 })
+const COMMAND = variantOf(
+  {
+    acquire: [1, ACQUIRE],
+    release: [2, RELEASED_TICKETS],
+    renew: [3, ONE_TICKET],
+    expire: [4, EXPIRED_TICKETS],
+  },
+  unknownCommand,
+)
 
-export function acquireCommand(request: LockRequest): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.ACQUIRE)
-  fields.u53(request.number)
-  fields.u32(request.kind)
-  fields.text(request.name)
-  fields.u32((request.isShared ? 1 : 0) | (request.mayWait ? 2 : 0))
-  fields.u32(request.pid)
-  fields.u53(request.ttlMs)
-  fields.u53(request.clock)
-  return fields.finish()
+const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 })
+const SNAPSHOT = versioned(1, 'the locks', recordOf({ fence: U53, clock: U53, tickets: listOf(TICKET) }))
+
+export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
+  const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
+  return encodeWith(COMMAND, { kind: 'acquire', number, lockKind: kind, name, flags, pid, ttlMs, clock })
 }
 
-/** By the owner. One that waits is given up. */
+/** Sent by the owner. Releases held locks and cancels waiting requests. */
 export function releaseCommand(numbers: readonly number[], clock: number): Uint8Array {
-  return returnTicketsCommand(Command.RELEASE, numbers, clock)
+  return encodeWith(COMMAND, { kind: 'release', clock, numbers })
 }
 
-/** By the owner: the time to live begins again. */
+/** Sent by the owner. Restarts the TTL. */
 export function renewCommand(number: number): Uint8Array {
-  return ticketCommand(Command.RENEW, number)
+  return encodeWith(COMMAND, { kind: 'renew', number })
 }
 
-/** By anyone: their time to live has passed, if it has not begun again since. */
+/** Sent by any replica. Releases locks whose TTL has elapsed, unless they have been renewed since. */
 export function expireCommand(tickets: readonly LockTicket[], clock: number): Uint8Array {
-  return expireTicketsCommand(Command.EXPIRE, tickets, clock)
+  return encodeWith(COMMAND, { kind: 'expire', clock, tickets })
 }
 
 export class LockTable {
@@ -112,7 +129,7 @@ export class LockTable {
   readonly #locks = new Map<string, Lock>()
   readonly #tickets = new TicketBook<LockTicket>()
   #fence = 0
-  /** The time of day, as the last command that knew it has told. */
+  /** The wall-clock time of the last command that carried one. */
   #clock = 0
 
   constructor(output: LockOutput) {
@@ -129,7 +146,7 @@ export class LockTable {
     }
   }
 
-  /** How many hold all locks, or elections, together, and wait for them. */
+  /** The total number of holders and waiters of all locks, or of all elections. */
   count(wanted: LockKindCode): { readonly holders: number; readonly waiting: number } {
     const sum = { holders: 0, waiting: 0 }
     for (const { kind, holders, waiting } of this.#locks.values()) {
@@ -145,7 +162,7 @@ export class LockTable {
     return { kind, name, holders: [...(lock?.holders ?? [])], waiting: [...(lock?.waiting ?? [])] }
   }
 
-  /** The one that has had it for the longest time. */
+  /** The earliest of the current holders. */
   holder(kind: LockKindCode, name: string): LockTicket | undefined {
     const [first] = this.#locks.get(keyOf(kind, name))?.holders ?? []
     return first
@@ -159,50 +176,40 @@ export class LockTable {
     for (const { holders } of this.#locks.values()) yield* holders
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
-  apply(command: Uint8Array, owner: Owner): LockAnswer {
-    const fields = new FieldReader(command)
-    const kind = fields.u32()
-    switch (kind) {
-      case Command.ACQUIRE: {
-        const request = readRequest(fields)
-        checkRead(fields)
-        return this.#acquire(owner, request)
-      }
-      case Command.RELEASE:
-        return this.#return(readReturned(fields, this.#tickets, owner))
-      case Command.EXPIRE:
-        return this.#return(readExpired(fields, this.#tickets, ({ fence }) => fence > 0))
-      case Command.RENEW: {
-        const ticket = this.find(owner, fields.u53())
-        checkRead(fields)
-        if (ticket === undefined || ticket.fence === 0) return { state: 'gone' }
-        ticket.renewals++
-        return { state: 'held', fence: ticket.fence }
-      }
-      default:
-        throw new RangeError(`unknown command: ${kind}`)
+  /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
+  apply(bytes: Uint8Array, owner: Owner): LockAnswer {
+    const command = decodeWith(COMMAND, bytes)
+    switch (command.kind) {
+      case 'acquire':
+        return this.#acquire(command, owner)
+      case 'release':
+        this.#clock = command.clock
+        this.#free(this.#tickets.findAll(owner, command.numbers))
+        return { state: 'freed' }
+      case 'renew':
+        return renew(this.find(owner, command.number))
+      case 'expire':
+        this.#clock = command.clock
+        this.#free(findExpired(this.#tickets, command).filter(({ fence }) => fence > 0))
+        return { state: 'freed' }
     }
   }
 
-  #return({ clock, tickets }: { readonly clock: number; readonly tickets: readonly LockTicket[] }): LockAnswer {
-    this.#clock = clock
-    this.#free(tickets)
-    return { state: 'freed' }
-  }
-
-  /** These owners have gone, with all that they had. */
+  /** Releases all tickets of owners that have left. */
   left(owners: readonly Owner[]): void {
     this.#free(this.#tickets.of(owners))
   }
 
-  #acquire(owner: Owner, { number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): LockAnswer {
+  #acquire(request: Decoded<typeof ACQUIRE>, owner: Owner): LockAnswer {
+    const { number, lockKind: kind, name, flags, pid, ttlMs, clock } = request
+    const isShared = (flags & Flag.SHARED) !== 0
+    const mayWait = (flags & Flag.MAY_WAIT) !== 0
     this.#clock = clock
     const known = this.find(owner, number)
     if (known !== undefined) return answerOf(known)
     const key = keyOf(kind, name)
     const lock = this.#locks.get(key) ?? createLock(kind, name)
-    // No spread here: it would take a third of the time.
+    // No object spread: it would take a third of the time of this method.
     const ticket: LockTicket = { owner, number, pid, ttlMs, since: clock, renewals: 0, kind, name, isShared, fence: 0 }
     const isFree = lock.waiting.size === 0 && canHold(lock, ticket)
     if (!isFree && !mayWait) return { state: 'busy' }
@@ -214,7 +221,7 @@ export class LockTable {
   }
 
   #grant(lock: Lock, ticket: LockTicket): void {
-    // Fences follow the time of day, so that they rise even after all nodes have lost their memory.
+    // Tokens follow the wall clock, so they keep increasing even after all nodes have lost their state.
     this.#fence = Math.max(this.#fence + 1, this.#clock)
     ticket.fence = this.#fence
     ticket.since = this.#clock
@@ -223,7 +230,7 @@ export class LockTable {
     this.#output.given(ticket)
   }
 
-  /** All of them go before anything is granted: one that leaves gets nothing more. */
+  /** Removes all tickets before granting any lock, so that a departing owner receives no new grant. */
   #free(tickets: readonly LockTicket[]): void {
     const freed = new Set<Lock>()
     for (const ticket of tickets) {
@@ -245,24 +252,13 @@ export class LockTable {
   }
 
   snapshot(): Uint8Array {
-    const fields = new FieldWriter()
-    fields.u32(VERSION)
-    fields.u53(this.#fence)
-    fields.u53(this.#clock)
     const tickets = [...this.#locks.values()].flatMap(({ holders, waiting }) => [...holders, ...waiting])
-    fields.list(tickets, ticket => writeLockTicket(fields, ticket))
-    return fields.finish()
+    return encodeWith(SNAPSHOT, { fence: this.#fence, clock: this.#clock, tickets })
   }
 
-  /** Replaces everything. Nobody is told of grants: look for one's own tickets afterwards. */
+  /** Replaces the whole state without reporting grants: the caller must look up its own tickets afterwards. */
   restore(snapshot: Uint8Array): void {
-    const fields = new FieldReader(snapshot)
-    const version = fields.u32()
-    if (version !== VERSION) throw new RangeError(`the locks are of version ${version}, not ${VERSION}`)
-    const fence = fields.u53()
-    const clock = fields.u53()
-    const tickets = fields.list(TICKET_LEAST_BYTES, () => readLockTicket(fields))
-    checkRead(fields)
+    const { fence, clock, tickets } = decodeWith(SNAPSHOT, snapshot)
     this.#fence = fence
     this.#clock = clock
     this.#locks.clear()
@@ -290,7 +286,7 @@ function createLock(kind: LockKindCode, name: string): Lock {
   return { kind, name, holders: new Set(), isShared: false, waiting: new WaitQueue() }
 }
 
-/** Beside those that hold it. Does not look for one of them: a Set that many have left takes its time to find it. */
+/** True if compatible with the holders. Does not iterate them: that is slow in a Set with many deleted entries. */
 function canHold({ holders, isShared }: Lock, ticket: LockTicket): boolean {
   return holders.size === 0 || (isShared && ticket.isShared)
 }
@@ -299,36 +295,8 @@ function answerOf({ fence }: LockTicket): LockAnswer {
   return fence === 0 ? { state: 'waiting' } : { state: 'held', fence }
 }
 
-function readKind(fields: FieldReader): LockKindCode {
-  return fields.u32() === LockKind.ELECTION ? LockKind.ELECTION : LockKind.LOCK
-}
-
-function readRequest(fields: FieldReader): LockRequest {
-  const number = fields.u53()
-  const kind = readKind(fields)
-  const name = fields.text()
-  const flags = fields.u32()
-  return {
-    number,
-    kind,
-    name,
-    isShared: (flags & 1) !== 0,
-    mayWait: (flags & 2) !== 0,
-    pid: fields.u32(),
-    ttlMs: fields.u53(),
-    clock: fields.u53(),
-  }
-}
-
-function writeLockTicket(fields: FieldWriter, ticket: LockTicket): void {
-  writeTicket(fields, ticket)
-  fields.u32(ticket.kind)
-  fields.text(ticket.name)
-  fields.u32(ticket.isShared ? 1 : 0)
-  fields.u53(ticket.fence)
-}
-
-function readLockTicket(fields: FieldReader): LockTicket {
-  const ticket = readTicket(fields)
-  return { ...ticket, kind: readKind(fields), name: fields.text(), isShared: fields.u32() === 1, fence: fields.u53() }
+function renew(ticket: LockTicket | undefined): LockAnswer {
+  if (ticket === undefined || ticket.fence === 0) return { state: 'gone' }
+  ticket.renewals++
+  return { state: 'held', fence: ticket.fence }
 }

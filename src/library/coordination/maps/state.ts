@@ -1,93 +1,122 @@
-// Maps from names to bytes, as a state machine. In: commands in their order, owners that have left. Out: answers, and
-// each change of an entry. Each change gives the entry a higher version than all before it, so that a program can ask
-// for a change of what it has seen. Must not know: what the bytes mean, clocks of this host.
+// The replicated state machine of maps from string keys to opaque bytes. Inputs are commands in log order and departed
+// owners; outputs are results and every change of an entry. Each write gets a version above all earlier ones, which
+// clients use for compare-and-set. The state machine reads no local clock.
+//
+// To add an operation, add a row with an unused tag to COMMAND and a case to `MapTable.apply`. api.ts submits it as
+// `encodeMapCommand({ kind, ... })`. Replicas of older versions reject tags that they do not know.
 
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
+import {
+  BYTES,
+  type Decoded,
+  decodeWith,
+  encodeWith,
+  listOf,
+  REST,
+  recordOf,
+  STRICT_FLAG,
+  TEXT,
+  U32,
+  U53,
+  unknownCommand,
+  variantOf,
+  versioned,
+} from '../../codecs/codecs.js'
 import { keptBytes } from '../../codecs/pooled-bytes.js'
-import { type Owner, readOwner, type Ticket, TicketBook, writeOwner } from '../state/tickets.js'
+import { OWNER, type Owner, type Ticket, TicketBook } from '../state/tickets.js'
 
 export interface SharedEntry extends Ticket {
   readonly map: string
   readonly key: string
   readonly value: Uint8Array
-  /** Also its number: each is used once. */
+  /** Unique, and therefore also used as the ticket number. */
   readonly version: number
-  /** It ends with the program that has set it. */
+  /** True if the entry is deleted when its owner leaves. */
   readonly isEphemeral: boolean
-  /** How long it stays; 0 for ever. */
+  /** 0 means no expiry. */
   readonly ttlMs: number
   readonly renewals: 0
 }
 
-/** What must be there for a change: any entry, the one with that version, or none (0). */
+/** The precondition of a change: the entry's current version, 0 if it must be absent, or 'any' for none. */
 export type Expected = number | 'any'
 
 export interface MapChangeRequest {
   readonly map: string
   readonly key: string
-  /** Undefined: the entry is deleted. */
+  /** Undefined deletes the entry. */
   readonly value: Uint8Array | undefined
   readonly expected: Expected
   readonly isEphemeral: boolean
   readonly ttlMs: number
-  /** The time of day at the owner, in microseconds. */
+  /** The owner's wall-clock time in microseconds. */
   readonly clock: number
 }
 
-/** `version`: of the entry that is there now; 0 for none. */
+/** `version` is that of the entry after the command; 0 if it is absent. */
 export interface MapAnswer {
   readonly isDone: boolean
   readonly version: number
 }
 
-/** In order. `after` is undefined for an entry that has gone. */
+/** Called for each change, in order. `after` is undefined for a deleted entry. */
 export type MapOutput = (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
 
-const Command = { CHANGE: 1, CLEAR: 2, EXPIRE: 3 } as const
 const Flag = { DELETE: 1, EXPECTED: 2, EPHEMERAL: 4 } as const
-const VERSION = 1
-/** Of an entry in a snapshot: map, key, value, version, flag, time to live, owner. */
-const ENTRY_LEAST_BYTES = 4 + 4 + 4 + 8 + 4 + 8 + 8
+const CHANGE = recordOf({ flags: U32, map: TEXT, key: TEXT, expected: U53, ttlMs: U53, clock: U53, value: REST })
+const ENTRY_VERSION = recordOf({ map: TEXT, key: TEXT, version: U53 })
+const COMMAND = variantOf(
+  {
+    change: [1, CHANGE],
+    clear: [2, recordOf({ map: TEXT })],
+    expire: [3, recordOf({ entries: listOf(ENTRY_VERSION) })],
+  },
+  unknownCommand,
+)
 
-export function changeCommand(request: MapChangeRequest): Uint8Array {
-  const { value, expected, isEphemeral } = request
-  const fields = new FieldWriter()
+const ENTRY = recordOf({
+  map: TEXT,
+  key: TEXT,
+  value: BYTES,
+  version: U53,
+  isEphemeral: STRICT_FLAG,
+  ttlMs: U53,
+  owner: OWNER,
+})
+const SNAPSHOT = versioned(1, 'the maps', recordOf({ lastVersion: U53, entries: listOf(ENTRY) }))
+
+const NO_VALUE = new Uint8Array()
+
+export function encodeMapCommand(command: Decoded<typeof COMMAND>): Uint8Array {
+  return encodeWith(COMMAND, command)
+}
+
+export function changeCommand({ map, key, value, expected, isEphemeral, ttlMs, clock }: MapChangeRequest): Uint8Array {
   const isExpected = expected !== 'any'
-  const flags = (value === undefined ? Flag.DELETE : 0) | (isExpected ? Flag.EXPECTED : 0)
-  fields.u32(Command.CHANGE)
-  fields.u32(flags | (isEphemeral ? Flag.EPHEMERAL : 0))
-  fields.text(request.map)
-  fields.text(request.key)
-  fields.u53(isExpected ? expected : 0)
-  fields.u53(request.ttlMs)
-  fields.u53(request.clock)
-  fields.raw(value ?? new Uint8Array())
-  return fields.finish()
+  return encodeMapCommand({
+    kind: 'change',
+    flags:
+      (value === undefined ? Flag.DELETE : 0) | (isExpected ? Flag.EXPECTED : 0) | (isEphemeral ? Flag.EPHEMERAL : 0),
+    map,
+    key,
+    expected: isExpected ? expected : 0,
+    ttlMs,
+    clock,
+    value: value ?? NO_VALUE,
+  })
 }
 
 export function clearCommand(map: string): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.CLEAR)
-  fields.text(map)
-  return fields.finish()
+  return encodeMapCommand({ kind: 'clear', map })
 }
 
-/** By anyone: the time of these entries has passed, if they are still there. */
+/** Sent by any replica. Deletes entries whose TTL has elapsed, unless they have been replaced since. */
 export function expireEntriesCommand(entries: readonly SharedEntry[]): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.EXPIRE)
-  fields.list(entries, ({ map, key, version }) => {
-    fields.text(map)
-    fields.text(key)
-    fields.u53(version)
-  })
-  return fields.finish()
+  return encodeMapCommand({ kind: 'expire', entries })
 }
 
 export class MapTable {
   readonly #changed: MapOutput
   readonly #maps = new Map<string, Map<string, SharedEntry>>()
-  /** Entries that end with their owners. */
   readonly #ephemeral = new TicketBook<SharedEntry>()
   #version = 0
 
@@ -99,7 +128,7 @@ export class MapTable {
     return [...this.#maps.keys()]
   }
 
-  /** In the order in which the keys were first set. */
+  /** In insertion order. */
   entries(map: string): ReadonlyMap<string, SharedEntry> {
     return this.#maps.get(map) ?? new Map()
   }
@@ -108,36 +137,26 @@ export class MapTable {
     return this.#maps.get(map)?.get(key)
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
-  apply(command: Uint8Array, owner: Owner): MapAnswer {
-    const fields = new FieldReader(command)
-    const kind = fields.u32()
-    switch (kind) {
-      case Command.CHANGE:
-        return this.#change(fields, owner)
-      case Command.CLEAR:
-        return this.#delete([...this.entries(fields.text()).values()], fields)
-      case Command.EXPIRE:
-        return this.#delete(this.#readExpired(fields), fields)
-      default:
-        throw new RangeError(`unknown command: ${kind}`)
+  /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
+  apply(bytes: Uint8Array, owner: Owner): MapAnswer {
+    const command = decodeWith(COMMAND, bytes)
+    switch (command.kind) {
+      case 'change':
+        return this.#change(command, owner)
+      case 'clear':
+        return this.#delete([...this.entries(command.map).values()])
+      case 'expire':
+        return this.#delete(command.entries.flatMap(entry => this.#findVersion(entry) ?? []))
     }
   }
 
-  /** These owners have gone, with what was to end with them. */
+  /** Deletes the ephemeral entries of owners that have left. */
   left(owners: readonly Owner[]): void {
     for (const entry of this.#ephemeral.of(owners)) this.#replace(entry, undefined)
   }
 
-  #change(fields: FieldReader, owner: Owner): MapAnswer {
-    const flags = fields.u32()
-    const map = fields.text()
-    const key = fields.text()
-    const expected = fields.u53()
-    const ttlMs = fields.u53()
-    const clock = fields.u53()
-    const value = keptBytes(fields.rest())
-    checkRead(fields)
+  #change(request: Decoded<typeof CHANGE>, owner: Owner): MapAnswer {
+    const { flags, map, key, expected, ttlMs, clock } = request
     const before = this.find(map, key)
     const version = before?.version ?? 0
     if ((flags & Flag.EXPECTED) !== 0 && expected !== version) return { isDone: false, version }
@@ -145,27 +164,23 @@ export class MapTable {
       if (before !== undefined) this.#replace(before, undefined)
       return { isDone: before !== undefined, version: 0 }
     }
-    // Versions follow the time of day, so that they rise even after all nodes have lost their memory.
+    // Versions follow the wall clock, so they keep increasing even after all nodes have lost their state.
     const number = Math.max(this.#version + 1, clock)
     this.#version = number
+    const value = keptBytes(request.value)
     const isEphemeral = (flags & Flag.EPHEMERAL) !== 0
     this.#replace(before, { map, key, value, version: number, number, owner, isEphemeral, ttlMs, renewals: 0 })
     return { isDone: true, version: number }
   }
 
-  #delete(entries: readonly SharedEntry[], fields: FieldReader): MapAnswer {
-    checkRead(fields)
+  #delete(entries: readonly SharedEntry[]): MapAnswer {
     for (const entry of entries) this.#replace(entry, undefined)
     return { isDone: entries.length > 0, version: 0 }
   }
 
-  #readExpired(fields: FieldReader): readonly SharedEntry[] {
-    return fields
-      .list(4 + 4 + 8, () => {
-        const entry = this.find(fields.text(), fields.text())
-        return fields.u53() === entry?.version ? entry : undefined
-      })
-      .flatMap(entry => entry ?? [])
+  #findVersion({ map, key, version }: Decoded<typeof ENTRY_VERSION>): SharedEntry | undefined {
+    const entry = this.find(map, key)
+    return entry?.version === version ? entry : undefined
   }
 
   #replace(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
@@ -187,32 +202,16 @@ export class MapTable {
   }
 
   snapshot(): Uint8Array {
-    const fields = new FieldWriter()
-    fields.u32(VERSION)
-    fields.u53(this.#version)
     const entries = [...this.#maps.values()].flatMap(map => [...map.values()])
-    fields.list(entries, entry => {
-      fields.text(entry.map)
-      fields.text(entry.key)
-      fields.bytes(entry.value)
-      fields.u53(entry.version)
-      fields.u32(entry.isEphemeral ? 1 : 0)
-      fields.u53(entry.ttlMs)
-      writeOwner(fields, entry.owner)
-    })
-    return fields.finish()
+    return encodeWith(SNAPSHOT, { lastVersion: this.#version, entries })
   }
 
-  /** Replaces everything, and tells what is different. */
+  /** Replaces the whole state and reports every entry that differs. */
   restore(snapshot: Uint8Array): void {
-    const fields = new FieldReader(snapshot)
-    const formatVersion = fields.u32()
-    if (formatVersion !== VERSION) throw new RangeError(`the maps are of version ${formatVersion}, not ${VERSION}`)
-    const last = fields.u53()
-    const entries = fields.list(ENTRY_LEAST_BYTES, () => readEntry(fields))
-    checkRead(fields)
+    const saved = decodeWith(SNAPSHOT, snapshot)
+    const entries = saved.entries.map(restoredEntry)
     const before = new Map(this.#maps)
-    this.#version = last
+    this.#version = saved.lastVersion
     this.#maps.clear()
     this.#ephemeral.clear()
     for (const entry of entries) {
@@ -230,12 +229,6 @@ export class MapTable {
   }
 }
 
-function readEntry(fields: FieldReader): SharedEntry {
-  const map = fields.text()
-  const key = fields.text()
-  const value = fields.bytes().slice()
-  const version = fields.u53()
-  const isEphemeral = fields.u32() === 1
-  const ttlMs = fields.u53()
-  return { map, key, value, version, number: version, isEphemeral, ttlMs, owner: readOwner(fields), renewals: 0 }
+function restoredEntry({ map, key, value, version, owner, isEphemeral, ttlMs }: Decoded<typeof ENTRY>): SharedEntry {
+  return { map, key, value, version, number: version, owner, isEphemeral, ttlMs, renewals: 0 }
 }

@@ -1,47 +1,60 @@
-// Queues of jobs as a state machine: which jobs wait, and who works on which. In: commands in their order, owners that
-// have left. Out: answers, word of jobs that were given or taken back. A job stays until the program that has it says
-// that it is done; otherwise it comes back, before all that are younger. Must not know: what the jobs are, clocks of
-// this host.
+// The replicated state machine of job queues: pending jobs, waiting workers and jobs in progress. Inputs are commands
+// in log order and departed owners; outputs are results, deliveries and ended deliveries. Delivery is at-least-once: a
+// job stays until its worker acknowledges it, and is otherwise requeued ahead of all newer jobs. Jobs are opaque bytes,
+// and the state machine reads no local clock.
 
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import {
-  expireTicketsCommand,
+  BYTES,
+  type Decoded,
+  decodeWith,
+  encodeWith,
+  FLAG,
+  listOf,
+  optional,
+  REST,
+  recordOf,
+  TEXT,
+  U32,
+  U53,
+  unknownCommand,
+  variantOf,
+  versioned,
+} from '../../codecs/codecs.js'
+import {
+  EXPIRED_TICKETS,
+  findExpired,
+  ONE_TICKET,
   type Owner,
-  readExpired,
-  readReturned,
-  readTicket,
-  returnTicketsCommand,
-  TICKET_BYTES,
+  RELEASED_TICKETS,
+  TIMED_TICKET_FIELDS,
   TicketBook,
   type TimedTicket,
-  ticketCommand,
-  writeTicket,
 } from '../state/tickets.js'
 import { WaitQueue } from '../state/wait-queue.js'
 
 export interface QueuedJob {
-  /** Rises from job to job. */
+  /** Strictly increasing. */
   readonly id: number
   readonly queue: string
   readonly value: Uint8Array
-  /** How often it was given to a program. */
+  /** The number of deliveries so far. */
   attempts: number
 }
 
 export interface TakeRequest {
   readonly number: number
   readonly queue: string
-  /** It waits if there is no job. */
+  /** True to wait if the queue is empty. */
   readonly mayWait: boolean
-  /** The process that asks. */
+  /** The requesting process. */
   readonly pid: number
-  /** How long it may work on the job before that is given to another one; 0 for ever. */
+  /** How long the worker may hold the job before it is redelivered; 0 means no limit. */
   readonly ttlMs: number
-  /** The time of day at the owner, in microseconds. */
+  /** The owner's wall-clock time in microseconds. */
   readonly clock: number
 }
 
-/** Of a program that waits for a job, or works on one. */
+/** A worker's request for a job. `job` is undefined while it waits. */
 export interface JobTicket extends TimedTicket {
   readonly queue: string
   job: QueuedJob | undefined
@@ -53,80 +66,81 @@ export type QueueAnswer =
 
 export interface QueueOutput {
   given(ticket: JobTicket): void
-  /** Its job is done or waits again, or it no longer waits for one. */
+  /** The job was acknowledged or requeued, or the request was cancelled. */
   ended(ticket: JobTicket): void
 }
 
 export interface QueueState {
   readonly name: string
-  /** In their order. */
+  /** Pending jobs in delivery order. */
   readonly jobs: readonly QueuedJob[]
   readonly taken: readonly JobTicket[]
-  /** Programs without a job. */
+  /** Workers that wait for a job. */
   readonly waiting: readonly JobTicket[]
 }
 
 interface Queue {
   readonly name: string
-  /** Jobs that have come back, the oldest at the end. They are older than all that nobody has had. */
+  /** Requeued jobs, oldest last. All are older than the jobs in `fresh`, which have never been delivered. */
   readonly returned: QueuedJob[]
   fresh: WaitQueue<QueuedJob>
   readonly taken: Set<JobTicket>
   readonly waiting: WaitQueue<JobTicket>
 }
 
-const Command = { PUT: 1, TAKE: 2, DONE: 3, RETURN: 4, RENEW: 5, EXPIRE: 6, CLEAR: 7 } as const
-const VERSION = 1
-const JOB_LEAST_BYTES = 8 + 4 + 4 + 4
-const TICKET_LEAST_BYTES = TICKET_BYTES + 4 + 4
+const PUT = recordOf({ clock: U53, queue: TEXT, value: REST })
+const COMMAND = variantOf(
+  {
+    put: [1, PUT],
+    take: [2, recordOf({ number: U53, queue: TEXT, mayWait: FLAG, pid: U32, ttlMs: U53, clock: U53 })],
+    done: [3, ONE_TICKET],
+    return: [4, RELEASED_TICKETS],
+    renew: [5, ONE_TICKET],
+    expire: [6, EXPIRED_TICKETS],
+    clear: [7, recordOf({ queue: TEXT })],
+  },
+  unknownCommand,
+)
+
+const JOB = recordOf({ id: U53, queue: TEXT, value: BYTES, attempts: U32 })
+const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, queue: TEXT, job: optional(JOB) })
+const SNAPSHOT = versioned(
+  1,
+  'the queues',
+  recordOf({ lastId: U53, clock: U53, jobs: listOf(JOB), tickets: listOf(TICKET) }),
+)
 
 export function putCommand(queue: string, value: Uint8Array, clock: number): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.PUT)
-  fields.u53(clock)
-  fields.text(queue)
-  fields.raw(value)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'put', clock, queue, value })
 }
 
-export function takeCommand(request: TakeRequest): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.TAKE)
-  fields.u53(request.number)
-  fields.text(request.queue)
-  fields.u32(request.mayWait ? 1 : 0)
-  fields.u32(request.pid)
-  fields.u53(request.ttlMs)
-  fields.u53(request.clock)
-  return fields.finish()
+export function takeCommand({ number, queue, mayWait, pid, ttlMs, clock }: TakeRequest): Uint8Array {
+  return encodeWith(COMMAND, { kind: 'take', number, queue, mayWait, pid, ttlMs, clock })
 }
 
-/** By the owner: the job is done. */
+/** Sent by the owner. Acknowledges the job. */
 export function doneCommand(number: number): Uint8Array {
-  return ticketCommand(Command.DONE, number)
+  return encodeWith(COMMAND, { kind: 'done', number })
 }
 
-/** By the owner: the time to live begins again. */
+/** Sent by the owner. Restarts the TTL. */
 export function renewJobCommand(number: number): Uint8Array {
-  return ticketCommand(Command.RENEW, number)
+  return encodeWith(COMMAND, { kind: 'renew', number })
 }
 
-/** By the owner: jobs wait again, and requests are given up. */
+/** Sent by the owner. Requeues jobs and cancels waiting requests. */
 export function returnCommand(numbers: readonly number[], clock: number): Uint8Array {
-  return returnTicketsCommand(Command.RETURN, numbers, clock)
+  return encodeWith(COMMAND, { kind: 'return', clock, numbers })
 }
 
-/** By anyone: the time for these jobs has passed, if it has not begun again since. */
+/** Sent by any replica. Requeues jobs whose TTL has elapsed, unless they have been renewed since. */
 export function expireJobsCommand(tickets: readonly JobTicket[], clock: number): Uint8Array {
-  return expireTicketsCommand(Command.EXPIRE, tickets, clock)
+  return encodeWith(COMMAND, { kind: 'expire', clock, tickets })
 }
 
-/** Deletes the jobs that wait. */
+/** Deletes the pending jobs. Jobs in progress are not affected. */
 export function clearQueueCommand(queue: string): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(Command.CLEAR)
-  fields.text(queue)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'clear', queue })
 }
 
 export class QueueTable {
@@ -134,7 +148,7 @@ export class QueueTable {
   readonly #queues = new Map<string, Queue>()
   readonly #tickets = new TicketBook<JobTicket>()
   #lastId = 0
-  /** The time of day, as the last command that knew it has told. */
+  /** The wall-clock time of the last command that carried one. */
   #clock = 0
 
   constructor(output: QueueOutput) {
@@ -150,7 +164,7 @@ export class QueueTable {
     return { name, jobs: [...returned.toReversed(), ...fresh], taken: [...taken], waiting: [...waiting] }
   }
 
-  /** How many jobs there are in all queues, with those in work. */
+  /** The number of jobs in all queues, including those in progress. */
   get jobs(): number {
     let jobs = 0
     for (const { returned, fresh, taken } of this.#queues.values()) jobs += returned.length + fresh.size + taken.size
@@ -165,65 +179,49 @@ export class QueueTable {
     for (const { taken } of this.#queues.values()) yield* taken
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
-  apply(command: Uint8Array, owner: Owner): QueueAnswer {
-    const fields = new FieldReader(command)
-    const kind = fields.u32()
-    switch (kind) {
-      case Command.PUT:
-        return this.#put(fields)
-      case Command.TAKE:
-        return this.#take(fields, owner)
-      case Command.DONE:
-      case Command.RENEW:
-        return this.#finishOrRenew(kind, fields, owner)
-      case Command.RETURN:
-        return this.#return(readReturned(fields, this.#tickets, owner))
-      case Command.EXPIRE:
-        return this.#return(readExpired(fields, this.#tickets, ({ job }) => job !== undefined))
-      case Command.CLEAR: {
-        const queue = this.#queues.get(fields.text())
-        checkRead(fields)
-        if (queue === undefined) return { state: 'done' }
-        queue.returned.length = 0
-        queue.fresh = new WaitQueue()
-        this.#settle(queue)
+  /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
+  apply(bytes: Uint8Array, owner: Owner): QueueAnswer {
+    const command = decodeWith(COMMAND, bytes)
+    switch (command.kind) {
+      case 'put':
+        return this.#put(command)
+      case 'take':
+        return this.#take(command, owner)
+      case 'done':
+        return this.#acknowledge(this.find(owner, command.number))
+      case 'return':
+        this.#clock = command.clock
+        this.#giveBack(this.#tickets.findAll(owner, command.numbers))
         return { state: 'done' }
-      }
-      default:
-        throw new RangeError(`unknown command: ${kind}`)
+      case 'renew':
+        return renew(this.find(owner, command.number))
+      case 'expire':
+        this.#clock = command.clock
+        this.#giveBack(findExpired(this.#tickets, command).filter(({ job }) => job !== undefined))
+        return { state: 'done' }
+      case 'clear':
+        return this.#clear(command.queue)
     }
   }
 
-  /** These owners have gone. Their jobs come back. */
+  /** Requeues the jobs, and cancels the requests, of owners that have left. */
   left(owners: readonly Owner[]): void {
     this.#giveBack(this.#tickets.of(owners))
   }
 
-  #put(fields: FieldReader): QueueAnswer {
-    const clock = fields.u53()
-    const name = fields.text()
-    // A copy: the command may be a part of something larger.
-    const value = fields.rest().slice()
-    checkRead(fields)
+  #put({ clock, queue: name, value }: Decoded<typeof PUT>): QueueAnswer {
     this.#clock = clock
-    // Ids follow the time of day, so that they rise even after all nodes have lost their memory.
+    // Ids follow the wall clock, so they keep increasing even after all nodes have lost their state.
     const id = Math.max(this.#lastId + 1, clock)
     this.#lastId = id
-    const queue = this.#obtain(name)
-    queue.fresh.add({ id, queue: name, value, attempts: 0 })
+    const queue = this.#getOrCreate(name)
+    // Copy the value: the command may be a view of a larger buffer.
+    queue.fresh.add({ id, queue: name, value: value.slice(), attempts: 0 })
     this.#settle(queue)
     return { state: 'added', id }
   }
 
-  #take(fields: FieldReader, owner: Owner): QueueAnswer {
-    const number = fields.u53()
-    const name = fields.text()
-    const mayWait = fields.u32() !== 0
-    const pid = fields.u32()
-    const ttlMs = fields.u53()
-    const clock = fields.u53()
-    checkRead(fields)
+  #take({ number, queue: name, mayWait, pid, ttlMs, clock }: TakeRequest, owner: Owner): QueueAnswer {
     this.#clock = clock
     const known = this.find(owner, number)
     if (known !== undefined) return answerOf(known)
@@ -232,33 +230,30 @@ export class QueueTable {
     if (isEmpty && !mayWait) return { state: 'empty' }
     const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0 }
     this.#tickets.add(ticket)
-    const obtained = this.#obtain(name)
-    obtained.waiting.add(ticket)
-    this.#settle(obtained)
+    const target = this.#getOrCreate(name)
+    target.waiting.add(ticket)
+    this.#settle(target)
     return answerOf(ticket)
   }
 
-  #finishOrRenew(kind: typeof Command.DONE | typeof Command.RENEW, fields: FieldReader, owner: Owner): QueueAnswer {
-    const ticket = this.find(owner, fields.u53())
-    checkRead(fields)
+  #acknowledge(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
-    if (kind === Command.RENEW) {
-      ticket.renewals++
-      return { state: 'given' }
-    }
     const queue = this.#queues.get(ticket.queue)!
     this.#end(queue, ticket)
     this.#settle(queue)
     return { state: 'done' }
   }
 
-  #return({ clock, tickets }: { readonly clock: number; readonly tickets: readonly JobTicket[] }): QueueAnswer {
-    this.#clock = clock
-    this.#giveBack(tickets)
+  #clear(name: string): QueueAnswer {
+    const queue = this.#queues.get(name)
+    if (queue === undefined) return { state: 'done' }
+    queue.returned.length = 0
+    queue.fresh = new WaitQueue()
+    this.#settle(queue)
     return { state: 'done' }
   }
 
-  /** All of them come back before anything is given: a program that leaves gets nothing more. */
+  /** Requeues all jobs before delivering any, so that a departing worker receives no new job. */
   #giveBack(tickets: readonly JobTicket[]): void {
     const queues = new Set<Queue>()
     for (const ticket of tickets) {
@@ -278,7 +273,7 @@ export class QueueTable {
     this.#output.ended(ticket)
   }
 
-  /** Jobs go to programs that wait, both in their order. */
+  /** Delivers pending jobs to waiting workers, both in FIFO order, and deletes the queue if it is unused. */
   #settle(queue: Queue): void {
     for (const ticket of queue.waiting) {
       const job = takeFirst(queue)
@@ -294,7 +289,7 @@ export class QueueTable {
     if (returned.length + fresh.size + taken.size + waiting.size === 0) this.#queues.delete(name)
   }
 
-  #obtain(name: string): Queue {
+  #getOrCreate(name: string): Queue {
     const known = this.#queues.get(name)
     if (known !== undefined) return known
     const queue = emptyQueue(name)
@@ -303,43 +298,29 @@ export class QueueTable {
   }
 
   snapshot(): Uint8Array {
-    const fields = new FieldWriter()
-    fields.u32(VERSION)
-    fields.u53(this.#lastId)
-    fields.u53(this.#clock)
     const queues = [...this.#queues.values()]
-    fields.list(
-      queues.flatMap(({ returned, fresh }) => [...returned, ...fresh]),
-      job => writeJob(fields, job),
-    )
-    fields.list(
-      queues.flatMap(({ taken, waiting }) => [...taken, ...waiting]),
-      ticket => writeJobTicket(fields, ticket),
-    )
-    return fields.finish()
+    return encodeWith(SNAPSHOT, {
+      lastId: this.#lastId,
+      clock: this.#clock,
+      jobs: queues.flatMap(({ returned, fresh }) => [...returned, ...fresh]),
+      tickets: queues.flatMap(({ taken, waiting }) => [...taken, ...waiting]),
+    })
   }
 
-  /** Replaces everything. Nobody is told of jobs: look for one's own tickets afterwards. */
+  /** Replaces the whole state without reporting deliveries: the caller must look up its own tickets afterwards. */
   restore(snapshot: Uint8Array): void {
-    const fields = new FieldReader(snapshot)
-    const version = fields.u32()
-    if (version !== VERSION) throw new RangeError(`the queues are of version ${version}, not ${VERSION}`)
-    const lastId = fields.u53()
-    const clock = fields.u53()
-    const jobs = fields.list(JOB_LEAST_BYTES, () => readJob(fields))
-    const tickets = fields.list(TICKET_LEAST_BYTES, () => readJobTicket(fields))
-    checkRead(fields)
+    const { lastId, clock, jobs, tickets } = decodeWith(SNAPSHOT, snapshot)
     this.#lastId = lastId
     this.#clock = clock
     this.#queues.clear()
     this.#tickets.clear()
     for (const job of jobs) {
-      const queue = this.#obtain(job.queue)
+      const queue = this.#getOrCreate(job.queue)
       if (job.attempts === 0) queue.fresh.add(job)
       else queue.returned.push(job)
     }
     for (const ticket of tickets) {
-      const { taken, waiting } = this.#obtain(ticket.queue)
+      const { taken, waiting } = this.#getOrCreate(ticket.queue)
       this.#tickets.add(ticket)
       if (ticket.job === undefined) waiting.add(ticket)
       else taken.add(ticket)
@@ -351,7 +332,7 @@ function emptyQueue(name: string): Queue {
   return { name, returned: [], fresh: new WaitQueue(), taken: new Set(), waiting: new WaitQueue() }
 }
 
-/** The oldest is at the end. */
+/** Keeps `jobs` sorted with the oldest last. */
 function insertByAge(jobs: QueuedJob[], job: QueuedJob): void {
   let low = 0
   let high = jobs.length
@@ -377,25 +358,8 @@ function answerOf({ job }: JobTicket): QueueAnswer {
   return { state: job === undefined ? 'waiting' : 'given' }
 }
 
-function writeJob(fields: FieldWriter, { id, queue, value, attempts }: QueuedJob): void {
-  fields.u53(id)
-  fields.text(queue)
-  fields.bytes(value)
-  fields.u32(attempts)
-}
-
-function readJob(fields: FieldReader): QueuedJob {
-  return { id: fields.u53(), queue: fields.text(), value: fields.bytes().slice(), attempts: fields.u32() }
-}
-
-function writeJobTicket(fields: FieldWriter, ticket: JobTicket): void {
-  writeTicket(fields, ticket)
-  fields.text(ticket.queue)
-  fields.u32(ticket.job === undefined ? 0 : 1)
-  if (ticket.job !== undefined) writeJob(fields, ticket.job)
-}
-
-function readJobTicket(fields: FieldReader): JobTicket {
-  const ticket = readTicket(fields)
-  return { ...ticket, queue: fields.text(), job: fields.u32() === 0 ? undefined : readJob(fields) }
+function renew(ticket: JobTicket | undefined): QueueAnswer {
+  if (ticket?.job === undefined) return { state: 'gone' }
+  ticket.renewals++
+  return { state: 'given' }
 }

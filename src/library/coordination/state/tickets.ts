@@ -1,11 +1,11 @@
-// What programs hold or wait for, by owner: a lock, a job. The owner is a replica, which numbers its tickets. When it
-// leaves, all that it has is freed at one place in the order. Here is what all kinds of tickets have in common: where
-// they are kept, how they are written, and the commands that end them. Must not know: what the tickets are for.
+// A ticket is an owner's claim on a resource, such as a lock or a job, whether granted or still waiting. Each owner
+// numbers its own tickets. When an owner leaves, all its tickets are released at the same log position on every
+// replica. This file has what the services share: the index by owner, and the layouts of tickets and of the commands
+// that release them. It does not know what the tickets are for.
 
-import type { FieldCodec } from '../../codecs/codecs.js'
-import { checkRead, type FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { type Decoded, type FieldCodec, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
 
-/** A replica: a program, or a daemon that acts for the programs of its host. */
+/** A replica, or a client connection of a coordination server (see connections.ts). */
 export interface Owner {
   readonly nodeId: number
   readonly pid: number
@@ -13,53 +13,66 @@ export interface Owner {
 
 export interface Ticket {
   readonly owner: Owner
-  /** Each is used once by its owner. */
+  /** Unique per owner. */
   readonly number: number
 }
 
-/** One that a program may have for a limited time. */
+/** A ticket that can expire. */
 export interface TimedTicket extends Ticket {
-  /** The process that has asked. */
+  /** The requesting process. */
   readonly pid: number
-  /** 0 for ever. */
+  /** 0 means no expiry. */
   readonly ttlMs: number
-  /** When it was asked for or, later, given: the time of day in microseconds. */
+  /** Wall-clock time of the request or, once granted, of the grant, in microseconds. */
   since: number
-  /** How often its time to live has begun again. */
+  /** How often the TTL has been restarted. */
   renewals: number
 }
 
-/** Of a ticket in a command that ends it for its owner. */
-const EXPIRED_BYTES = 8 + 8 + 4
-/** What `writeTicket` writes. */
-export const TICKET_BYTES = 8 + 8 + 4 + 8 + 8 + 4
+export const OWNER: FieldCodec<Owner> = recordOf({ nodeId: U32, pid: U32 })
+/** The fields of a Ticket and of a TimedTicket, to be spread into a record. */
+export const TICKET_FIELDS = { owner: OWNER, number: U53 }
+export const TIMED_TICKET_FIELDS = { ...TICKET_FIELDS, pid: U32, ttlMs: U53, since: U53, renewals: U32 }
 
-/** Node ids and process ids have 32 bits: two of them fit in a text, not in a number. */
+/** Command body: one ticket of the sender. */
+export const ONE_TICKET = recordOf({ number: U53 })
+/** Command body: tickets that the sender releases. `clock` is its wall-clock time in microseconds. */
+export const RELEASED_TICKETS = recordOf({ clock: U53, numbers: listOf(U53) })
+/** Command body: tickets of any owner whose TTL has elapsed. `renewals` detects a concurrent renewal. */
+export const EXPIRED_TICKETS = recordOf({ clock: U53, tickets: listOf(recordOf({ ...TICKET_FIELDS, renewals: U32 })) })
+
+/** A string, because two 32-bit ids do not fit in a safe integer. */
 export function ownerKey({ nodeId, pid }: Owner): string {
   return `${nodeId}:${pid}`
 }
 
-/** Process ids have at most 22 bits: with one of these numbers, they fit in 53. */
+/** A process id has at most 22 bits, which leaves 31 of a safe integer for the counter. */
 const NUMBERS_PER_PROCESS = 2 ** 31
 
-/** A program that counts from there says which process it is, also where its owner is a connection. */
+/** Ticket numbers that start here identify the process, even when the owner is a connection. */
 export function firstNumberOf(pid: number): number {
   return pid * NUMBERS_PER_PROCESS
 }
 
-/** Undefined for a program that counts from 0. */
+/** The process id in a ticket number; undefined for a client that counts from 0. */
 export function processOf(number: number): number | undefined {
   return Math.floor(number / NUMBERS_PER_PROCESS) || undefined
 }
 
-export class TicketBook<Kept extends Ticket> {
-  readonly #byOwner = new Map<string, Map<number, Kept>>()
+/** Tickets, indexed by owner and number. */
+export class TicketBook<Entry extends Ticket> {
+  readonly #byOwner = new Map<string, Map<number, Entry>>()
 
-  find(owner: Owner, number: number): Kept | undefined {
+  find(owner: Owner, number: number): Entry | undefined {
     return this.#byOwner.get(ownerKey(owner))?.get(number)
   }
 
-  add(ticket: Kept): void {
+  /** Skips numbers that the owner does not have. */
+  findAll(owner: Owner, numbers: readonly number[]): readonly Entry[] {
+    return numbers.map(number => this.find(owner, number)).filter(ticket => ticket !== undefined)
+  }
+
+  add(ticket: Entry): void {
     const key = ownerKey(ticket.owner)
     const tickets = this.#byOwner.get(key)
     if (tickets === undefined) this.#byOwner.set(key, new Map([[ticket.number, ticket]]))
@@ -73,8 +86,8 @@ export class TicketBook<Kept extends Ticket> {
     if (tickets?.size === 0) this.#byOwner.delete(key)
   }
 
-  /** All that these owners have, by number: in an order that a snapshot does not change. */
-  of(owners: readonly Owner[]): readonly Kept[] {
+  /** All tickets of these owners. Sorted by number, so that the order is the same after a restore. */
+  of(owners: readonly Owner[]): readonly Entry[] {
     return owners.flatMap(owner => {
       const tickets = [...(this.#byOwner.get(ownerKey(owner))?.values() ?? [])]
       return tickets.sort((a, b) => a.number - b.number)
@@ -86,90 +99,13 @@ export class TicketBook<Kept extends Ticket> {
   }
 }
 
-/** By the owner: about one ticket. */
-export function ticketCommand(kind: number, number: number): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(kind)
-  fields.u53(number)
-  return fields.finish()
-}
-
-/** By the owner, which gives them back. `clock`: the time of day in microseconds. */
-export function returnTicketsCommand(kind: number, numbers: readonly number[], clock: number): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(kind)
-  fields.u53(clock)
-  fields.list(numbers, number => fields.u53(number))
-  return fields.finish()
-}
-
-/** By anyone: their time to live has passed, if it has not begun again since. */
-export function expireTicketsCommand(kind: number, tickets: readonly TimedTicket[], clock: number): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(kind)
-  fields.u53(clock)
-  fields.list(tickets, ({ owner, number, renewals }) => {
-    writeOwner(fields, owner)
-    fields.u53(number)
-    fields.u32(renewals)
+/** The tickets of an expire command that still exist and have not been renewed since it was sent. */
+export function findExpired<Entry extends TimedTicket>(
+  book: TicketBook<Entry>,
+  { tickets }: Decoded<typeof EXPIRED_TICKETS>,
+): readonly Entry[] {
+  return tickets.flatMap(({ owner, number, renewals }) => {
+    const ticket = book.find(owner, number)
+    return ticket?.renewals === renewals ? ticket : []
   })
-  return fields.finish()
 }
-
-/** What is left of a command that gives tickets back, behind its kind. */
-export function readReturned<Kept extends Ticket>(
-  fields: FieldReader,
-  book: TicketBook<Kept>,
-  owner: Owner,
-): { readonly clock: number; readonly tickets: readonly Kept[] } {
-  const clock = fields.u53()
-  const tickets = fields.list(8, () => book.find(owner, fields.u53()))
-  checkRead(fields)
-  return { clock, tickets: tickets.flatMap(ticket => ticket ?? []) }
-}
-
-/** The same for tickets whose time has passed. `isHeld`: one that waits has no time. */
-export function readExpired<Kept extends TimedTicket>(
-  fields: FieldReader,
-  book: TicketBook<Kept>,
-  isHeld: (ticket: Kept) => boolean,
-): { readonly clock: number; readonly tickets: readonly Kept[] } {
-  const clock = fields.u53()
-  const tickets = fields.list(EXPIRED_BYTES, () => {
-    const ticket = book.find(readOwner(fields), fields.u53())
-    return fields.u32() === ticket?.renewals && isHeld(ticket) ? ticket : undefined
-  })
-  checkRead(fields)
-  return { clock, tickets: tickets.flatMap(ticket => ticket ?? []) }
-}
-
-export function writeTicket(fields: FieldWriter, ticket: TimedTicket): void {
-  writeOwner(fields, ticket.owner)
-  fields.u53(ticket.number)
-  fields.u32(ticket.pid)
-  fields.u53(ticket.ttlMs)
-  fields.u53(ticket.since)
-  fields.u32(ticket.renewals)
-}
-
-export function readTicket(fields: FieldReader): TimedTicket {
-  return {
-    owner: readOwner(fields),
-    number: fields.u53(),
-    pid: fields.u32(),
-    ttlMs: fields.u53(),
-    since: fields.u53(),
-    renewals: fields.u32(),
-  }
-}
-
-export function writeOwner(fields: FieldWriter, { nodeId, pid }: Owner): void {
-  fields.u32(nodeId)
-  fields.u32(pid)
-}
-
-export function readOwner(fields: FieldReader): Owner {
-  return { nodeId: fields.u32(), pid: fields.u32() }
-}
-
-export const OWNER: FieldCodec<Owner> = { leastBytes: 8, write: writeOwner, read: readOwner }

@@ -1,15 +1,15 @@
-// Those that wait for something, in their order. Each can leave from any place. In: objects, each of them once. Out:
-// the same in their order. A Set alone would do it, too, but looks for its first element among all that have left
-// before: the longer the line, the longer each step would take.
+// A FIFO queue of distinct objects that supports removal from any position in amortized constant time. A Set alone
+// keeps the order too, but finding its first element scans past deleted entries, so each step gets slower as the queue
+// grows.
 
-/** So short a line is not worth the tidying. */
-const LEAST_GONE = 16
+/** The array is not compacted for fewer removed items than this. */
+const COMPACTION_SLACK = 16
 
 export class WaitQueue<Item extends object> {
   readonly #waiting = new Set<Item>()
-  /** With some that have left. */
-  #line: Item[] = []
-  /** Before it are only those that have left. */
+  /** Insertion order; may still contain removed items. */
+  #order: Item[] = []
+  /** All items before this index have been removed. */
   #first = 0
 
   get size(): number {
@@ -18,21 +18,21 @@ export class WaitQueue<Item extends object> {
 
   add(item: Item): void {
     this.#waiting.add(item)
-    this.#line.push(item)
+    this.#order.push(item)
   }
 
   delete(item: Item): void {
     if (!this.#waiting.delete(item)) return
-    if (this.#line.length > 2 * this.#waiting.size + LEAST_GONE) {
-      this.#line = [...this.#waiting]
+    if (this.#order.length > 2 * this.#waiting.size + COMPACTION_SLACK) {
+      this.#order = [...this.#waiting]
       this.#first = 0
     }
-    while (this.#first < this.#line.length && !this.#waiting.has(this.#line[this.#first]!)) this.#first++
+    while (this.#first < this.#order.length && !this.#waiting.has(this.#order[this.#first]!)) this.#first++
   }
 
-  /** Items may leave meanwhile. */
+  /** Items may be deleted during the iteration. */
   *[Symbol.iterator](): Generator<Item> {
-    const line = this.#line
-    for (let at = this.#first; at < line.length; at++) if (this.#waiting.has(line[at]!)) yield line[at]!
+    const order = this.#order
+    for (let at = this.#first; at < order.length; at++) if (this.#waiting.has(order[at]!)) yield order[at]!
   }
 }

@@ -1,9 +1,7 @@
-// Checkpoints as bytes: the commands that change them, and the snapshot of all of them. In: commands and states. Out:
-// bytes, and back; bytes that contradict themselves throw. What is read are views, because sections may be large. Must
-// not know: what the commands do.
+// The wire format of the checkpoint service's commands and snapshot. Decoded bytes are views of the input, because
+// sections may be large. Malformed input throws a RangeError. state.ts applies the commands.
 
 import {
-  checkVersion,
   type Decoded,
   decodeWith,
   encodeWith,
@@ -17,8 +15,9 @@ import {
   U64,
   VIEW,
   variantOf,
+  versioned,
 } from '../../codecs/codecs.js'
-import { OWNER } from '../../coordination/state/tickets.js'
+import { OWNER, TICKET_FIELDS } from '../../coordination/state/tickets.js'
 
 /** Times are nanoseconds. */
 const ATTRIBUTES = recordOf({
@@ -29,24 +28,24 @@ const ATTRIBUTES = recordOf({
   maxSectionSize: U53,
   maxSectionIdSize: U53,
 })
-/** What is written into a section. */
+/** One write to a section. */
 const PIECE = recordOf({ section: VIEW, offset: U53, data: VIEW })
 const KEPT = recordOf({ number: U53, checkpoint: U53 })
 
-/** `clock`: the time of day at the owner, in microseconds. */
+/** `clock` is the owner's wall-clock time in microseconds. */
 const COMMAND = variantOf({
-  open: recordOf({ number: U53, name: TEXT, attributes: optional(ATTRIBUTES), clock: U53 }),
-  close: recordOf({ numbers: listOf(U53), clock: U53 }),
-  keep: recordOf({ openings: listOf(KEPT), clock: U53 }),
-  unlink: recordOf({ name: TEXT }),
-  retain: recordOf({ checkpoint: U53, duration: U64, clock: U53 }),
-  activate: recordOf({ checkpoint: U53 }),
-  create: recordOf({ checkpoint: U53, section: VIEW, expirationTime: U64, data: VIEW, clock: U53 }),
-  delete: recordOf({ checkpoint: U53, section: VIEW }),
-  limit: recordOf({ checkpoint: U53, section: VIEW, expirationTime: U64, clock: U53 }),
-  write: recordOf({ checkpoint: U53, pieces: listOf(PIECE), clock: U53 }),
-  overwrite: recordOf({ checkpoint: U53, section: VIEW, data: VIEW, clock: U53 }),
-  expire: recordOf({ deadlines: listOf(U53) }),
+  open: [0, recordOf({ number: U53, name: TEXT, attributes: optional(ATTRIBUTES), clock: U53 })],
+  close: [1, recordOf({ numbers: listOf(U53), clock: U53 })],
+  keep: [2, recordOf({ openings: listOf(KEPT), clock: U53 })],
+  unlink: [3, recordOf({ name: TEXT })],
+  retain: [4, recordOf({ checkpoint: U53, duration: U64, clock: U53 })],
+  activate: [5, recordOf({ checkpoint: U53 })],
+  create: [6, recordOf({ checkpoint: U53, section: VIEW, expirationTime: U64, data: VIEW, clock: U53 })],
+  delete: [7, recordOf({ checkpoint: U53, section: VIEW })],
+  limit: [8, recordOf({ checkpoint: U53, section: VIEW, expirationTime: U64, clock: U53 })],
+  write: [9, recordOf({ checkpoint: U53, pieces: listOf(PIECE), clock: U53 })],
+  overwrite: [10, recordOf({ checkpoint: U53, section: VIEW, data: VIEW, clock: U53 })],
+  expire: [11, recordOf({ deadlines: listOf(U53) })],
 })
 
 const DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
@@ -65,33 +64,30 @@ const CHECKPOINT = recordOf({
   activeReplica: optional(OWNER),
   generated: U53,
   retention: optional(DEADLINE),
-  openings: listOf(recordOf({ owner: OWNER, number: U53 })),
+  openings: listOf(recordOf(TICKET_FIELDS)),
   sections: listOf(SECTION),
 })
-const STATE = recordOf({ version: U32, last: U53, checkpoints: listOf(CHECKPOINT) })
-const STATE_VERSION = 1
+const SNAPSHOT = versioned(1, 'the checkpoints', recordOf({ last: U53, checkpoints: listOf(CHECKPOINT) }))
 
 export type CheckpointAttributes = Decoded<typeof ATTRIBUTES>
 export type SectionPiece = Decoded<typeof PIECE>
 export type SavedDeadline = Decoded<typeof DEADLINE>
 export type SavedCheckpoint = Decoded<typeof CHECKPOINT>
-export type SavedCheckpoints = Omit<Decoded<typeof STATE>, 'version'>
+export type SavedCheckpoints = Decoded<typeof SNAPSHOT>
 export type CheckpointCommand = Decoded<typeof COMMAND>
 
 export function encodeCheckpointCommand(command: CheckpointCommand): Uint8Array {
   return encodeWith(COMMAND, command)
 }
 
-/** Throws for what is no command. */
 export function decodeCheckpointCommand(bytes: Uint8Array): CheckpointCommand {
   return decodeWith(COMMAND, bytes)
 }
 
 export function encodeCheckpoints(state: SavedCheckpoints): Uint8Array {
-  return encodeWith(STATE, { version: STATE_VERSION, ...state })
+  return encodeWith(SNAPSHOT, state)
 }
 
 export function decodeCheckpoints(bytes: Uint8Array): SavedCheckpoints {
-  checkVersion(bytes, STATE_VERSION, 'the checkpoints')
-  return decodeWith(STATE, bytes)
+  return decodeWith(SNAPSHOT, bytes)
 }

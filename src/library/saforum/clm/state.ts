@@ -1,24 +1,34 @@
-// Cluster membership (spec: ais 3.3, 3.4): when each node has booted, since which view it is a member, and what differs
-// between two views. In: rings, the processes that take part, their announcements, all in the order of a process group.
-// Out: announcements, views that are the same on all nodes, changes. Must not know: who listens, names, the time.
+// The pure part of cluster membership (spec: ais 3.3, 3.4): each node's boot time, the view in which it became a
+// member, and the changes between two views. Inputs are rings, participating processes and their announcements, in the
+// order of a process group. Outputs are announcements and views that are identical on all nodes. It reads no clock and
+// does not know node names or listeners.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import {
+  encodeWith,
+  type FieldCodec,
+  listOf,
+  prefixed,
+  recordOf,
+  tryDecodeWith,
+  U32,
+  U53,
+} from '../../codecs/codecs.js'
 import { ownerKey } from '../../coordination/state/tickets.js'
 
 export interface ClmNodeRecord {
   readonly nodeId: number
-  /** The time of day in seconds; 0 while no process on the node has announced it. */
+  /** Wall-clock time in seconds; 0 until a process on the node has announced it. */
   readonly bootTime: number
-  /** The view with which it became a member, the last time that it did. */
+  /** The view in which the node most recently became a member. */
   readonly initialView: number
 }
 
-/** What a process says when the ring has changed, and when another one begins to take part. */
+/** Sent by each process after a ring change, and when another process joins. */
 export interface ClmAnnouncement {
   readonly ring: ClmRing
-  /** Of the sender's node. */
+  /** The boot time of the sender's node. */
   readonly bootTime: number
-  /** Of the nodes that have been members together with the sender's since before. */
+  /** The nodes that have remained in the same partition as the sender. */
   readonly records: readonly ClmNodeRecord[]
 }
 
@@ -35,60 +45,49 @@ export interface ClmProcess {
 export interface MemberView {
   readonly viewNumber: number
   readonly records: readonly ClmNodeRecord[]
-  /** Nodes that have been away since the last view that was taken. */
+  /** Nodes that have left at some point since the previous call of `takeView`. */
   readonly returned: ReadonlySet<number>
 }
 
-/** The sequence numbers of rings rise by this much, or a multiple. */
+/** Ring sequence numbers increase by a multiple of this. */
 const RING_STEP = 4
-const PREFIX = 0x4d43 | (1 << 16)
-const RECORD_BYTES = 20
+/** 'C', 'M' and the version as u16. */
+const MAGIC = 0x4d43 | (1 << 16)
+const ANNOUNCEMENT: FieldCodec<ClmAnnouncement> = prefixed(
+  MAGIC,
+  recordOf({
+    ring: recordOf({ nodeId: U32, seq: U53 }),
+    bootTime: U53,
+    records: listOf(recordOf({ nodeId: U32, bootTime: U53, initialView: U53 })),
+  }),
+)
 
-export function encodeClmAnnouncement({ ring, bootTime, records }: ClmAnnouncement): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u32(PREFIX)
-  fields.u32(ring.nodeId)
-  fields.u53(ring.seq)
-  fields.u53(bootTime)
-  fields.list(records, record => {
-    fields.u32(record.nodeId)
-    fields.u53(record.bootTime)
-    fields.u53(record.initialView)
-  })
-  return fields.finish()
+export function encodeClmAnnouncement(announcement: ClmAnnouncement): Uint8Array {
+  return encodeWith(ANNOUNCEMENT, announcement)
 }
 
-/** Undefined for anything else: any process may send to a group. */
+/** Returns undefined for any other message, since any process may send to a group. */
 export function decodeClmAnnouncement(bytes: Uint8Array): ClmAnnouncement | undefined {
-  const fields = new FieldReader(bytes)
-  const isAnnouncement = fields.u32() === PREFIX
-  const ring = { nodeId: fields.u32(), seq: fields.u53() }
-  const bootTime = fields.u53()
-  const records = fields.list(RECORD_BYTES, () => ({
-    nodeId: fields.u32(),
-    bootTime: fields.u53(),
-    initialView: fields.u53(),
-  }))
-  return isAnnouncement && fields.isWhole ? { ring, bootTime, records } : undefined
+  return tryDecodeWith(ANNOUNCEMENT, bytes)
 }
 
 /**
- * When sides of a partition meet, the one with most nodes has been the cluster, and the nodes of the others become
- * members. Every process finds the same one, because all have the same announcements.
+ * When partitions merge, the largest one counts as the cluster and the nodes of the others join it. Every process picks
+ * the same partition, because all receive the same announcements.
  */
 export class MembershipExchange {
   readonly #bootTime: number
   #ring: ClmRing | undefined
   #members: readonly number[] = []
-  /** Of the last settled view, without nodes that have gone since. */
+  /** The records of the last settled view, without nodes that have left since. */
   #known: readonly ClmNodeRecord[] = []
   #processes: readonly string[] = []
   #awaited = new Set<string>()
-  /** The announced records that count. */
-  #prevailing: readonly ClmNodeRecord[] = []
+  /** The records of the winning partition so far. */
+  #winning: readonly ClmNodeRecord[] = []
   #bootTimes = new Map<number, number>()
   #isSettled = false
-  /** Nodes that do not come along to the next ring, though they may be in it. */
+  /** Nodes that have left, even if they are members of the next ring. */
   readonly #lost = new Set<number>()
   readonly #away = new Set<number>()
 
@@ -101,12 +100,12 @@ export class MembershipExchange {
     return this.#members
   }
 
-  /** Some processes have not announced what they know. */
+  /** True while announcements are outstanding. */
   get isWaiting(): boolean {
     return this.#ring !== undefined && !this.#isSettled
   }
 
-  /** The processes that take part have changed. `lostNodes` do not come along to the next ring. */
+  /** Updates the participating processes. `lostNodes` have left, even if they are members of the next ring. */
   processesChanged(processes: readonly ClmProcess[], lostNodes: readonly number[]): void {
     const before = new Set(this.#processes)
     this.#processes = processes.map(ownerKey)
@@ -117,7 +116,7 @@ export class MembershipExchange {
     this.#settleIfComplete()
   }
 
-  /** False if it is the same ring as before. */
+  /** Returns false if the ring is unchanged. */
   ringChanged(ring: ClmRing, members: readonly number[]): boolean {
     if (this.#ring !== undefined && isSameRing(ring, this.#ring)) return false
     for (const nodeId of this.#members) if (!members.includes(nodeId)) this.#lost.add(nodeId)
@@ -127,7 +126,7 @@ export class MembershipExchange {
     this.#ring = ring
     this.#members = members
     this.#awaited = new Set(this.#processes)
-    this.#prevailing = []
+    this.#winning = []
     this.#bootTimes.clear()
     this.#isSettled = false
     return true
@@ -138,25 +137,25 @@ export class MembershipExchange {
     return this.#ring && { ring: this.#ring, bootTime: this.#bootTime, records: this.#known }
   }
 
-  /** Also from this process itself. */
+  /** Handles an announcement, including this process's own. */
   announced(from: ClmProcess, { ring, bootTime, records }: ClmAnnouncement): void {
     if (this.#ring === undefined || !isSameRing(ring, this.#ring)) return
     if (!this.#bootTimes.has(from.nodeId)) this.#bootTimes.set(from.nodeId, bootTime)
     const current = records.filter(({ nodeId }) => this.#members.includes(nodeId))
-    if (prevails(current, this.#prevailing)) this.#prevailing = current
+    if (wins(current, this.#winning)) this.#winning = current
     this.#awaited.delete(ownerKey(from))
     if (this.#isSettled) this.settle()
     else this.#settleIfComplete()
   }
 
-  /** Waits no longer. What comes late still counts. */
+  /** Stops waiting for announcements. Late ones are still applied. */
   settle(): void {
     if (this.#ring === undefined) return
     this.#isSettled = true
     this.#known = this.#records(viewNumberOf(this.#ring))
   }
 
-  /** Undefined while processes are awaited. */
+  /** Undefined while announcements are outstanding. */
   takeView(): MemberView | undefined {
     if (this.#ring === undefined || !this.#isSettled) return undefined
     const returned = new Set(this.#away)
@@ -169,7 +168,7 @@ export class MembershipExchange {
   }
 
   #records(viewNumber: number): readonly ClmNodeRecord[] {
-    const known = new Map(this.#prevailing.map(record => [record.nodeId, record]))
+    const known = new Map(this.#winning.map(record => [record.nodeId, record]))
     return this.#members.map(nodeId => {
       const { bootTime = 0, initialView = viewNumber } = known.get(nodeId) ?? {}
       return { nodeId, bootTime: bootTime || (this.#bootTimes.get(nodeId) ?? 0), initialView }
@@ -185,13 +184,13 @@ function isSameRing(a: ClmRing, b: ClmRing): boolean {
   return a.seq === b.seq && a.nodeId === b.nodeId
 }
 
-/** More nodes do. Among equals, the lowest node decides. */
-function prevails(records: readonly ClmNodeRecord[], others: readonly ClmNodeRecord[]): boolean {
+/** The larger partition wins. On a tie, the one with the lowest node id wins. */
+function wins(records: readonly ClmNodeRecord[], others: readonly ClmNodeRecord[]): boolean {
   const lowest = (all: readonly ClmNodeRecord[]) => Math.min(...all.map(({ nodeId }) => nodeId))
   return records.length > others.length || (records.length === others.length && lowest(records) < lowest(others))
 }
 
-/** A node as programs see it. */
+/** A node as clients see it. */
 export interface DescribedNode extends ClmNodeRecord {
   readonly name: string
   readonly address: string
@@ -202,7 +201,7 @@ export interface NodeChange {
   readonly change: 'none' | 'joined' | 'left' | 'reconfigured'
 }
 
-/** All members, then the nodes that have left. A node that was away and is back has joined. */
+/** All members, then the nodes that have left. A node that left and returned is reported as joined. */
 export function changesBetween(
   before: readonly DescribedNode[],
   after: readonly DescribedNode[],
@@ -218,7 +217,7 @@ export function changesBetween(
   return [...changes, ...[...old.values()].map((node): NodeChange => ({ node, change: 'left' }))]
 }
 
-/** When it booted may become known later, which is no change of the node. */
+/** Ignores the boot time, which may become known later. */
 function isSameNode(a: DescribedNode, b: DescribedNode): boolean {
   return a.name === b.name && a.address === b.address && a.initialView === b.initialView
 }

@@ -1,39 +1,52 @@
-// The commands of the event service, and how its events are written (spec: ais 5.2, 5.4). In: what a program asks for.
-// Out: bytes, and events back. Little-endian. A number of 64 bits has its higher half first. Must not know: which
-// channels there are.
+// The wire format of the event service's commands and events (spec: ais 5.2, 5.4). It does not know the channels that
+// exist; state.ts applies the commands.
 
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { type Owner, readOwner, type Ticket, writeOwner } from '../../coordination/state/tickets.js'
+import {
+  type Decoded,
+  decodeWith,
+  encodeWith,
+  type FieldCodec,
+  listOf,
+  mapped,
+  recordOf,
+  STRICT_FLAG,
+  sized,
+  TEXT,
+  U32,
+  U53,
+  unknownCommand,
+  VIEW,
+  variantOf,
+} from '../../codecs/codecs.js'
+import { OWNER, type Owner, type Ticket } from '../../coordination/state/tickets.js'
 
 export const EVT_PRIORITIES = 4
 export const EVT_MAX_DATA_BYTES = 64 << 10
 export const EVT_MAX_PATTERNS = 64
 export const EVT_MAX_PATTERN_BYTES = 1024
 /** An event with this retention time stays until it is cleared. */
-const FOR_EVER = 2n ** 63n - 1n
+const FOREVER = 2n ** 63n - 1n
 
 const NANOSECONDS_PER_MS = 1_000_000n
 
-export const EvtCommand = { OPEN: 1, CHANGE_OPENS: 2, UNLINK: 3, PUBLISH: 4, CLEAR: 5, EXPIRE: 6 } as const
-
-/** What its publisher says of an event. */
+/** The attributes and data that the publisher supplies. */
 export interface EventContent {
-  /** 0 is the highest one. */
+  /** 0 is the highest priority. */
   readonly priority: number
-  /** Nanoseconds; 0 for an event that is not kept. */
+  /** Nanoseconds; 0 for an event that is not retained. */
   readonly retentionTime: bigint
-  /** The time of day at the publisher, in microseconds. */
+  /** The publisher's wall-clock time in microseconds. */
   readonly publishTime: number
   readonly publisherName: string
   readonly patterns: readonly Uint8Array[]
   readonly data: Uint8Array
 }
 
-/** `number`: the lower half of its id. */
+/** `number` is the lower half of `id`. */
 export interface ServiceEvent extends EventContent, Ticket {
   readonly id: bigint
   readonly channel: number
-  /** How long it is retained; 0 for ever, or not at all. */
+  /** The retention time; 0 if the event never expires or is not retained. */
   readonly ttlMs: number
   readonly renewals: 0
 }
@@ -45,73 +58,98 @@ export interface OpenedChannel {
   readonly name: string
 }
 
-/** `clock`: the time of day at the owner, in microseconds. */
+/** Unlike U64, the high half comes first. */
+const LONG = mapped(recordOf({ high: U32, low: U32 }), {
+  encode: (value: bigint) => ({ high: Number(value >> 32n), low: Number(value & 0xffff_ffffn) }),
+  decode: ({ high, low }) => (BigInt(high) << 32n) | BigInt(low),
+})
+/** Rejects priorities for which subscribers have no queue. */
+const PRIORITY = mapped(U32, {
+  encode: (priority: number) => priority,
+  decode: priority => {
+    if (priority >= EVT_PRIORITIES) throw new RangeError(`an event has priority ${priority}`)
+    return priority
+  },
+})
+const CONTENT_FIELDS = {
+  priority: PRIORITY,
+  retentionTime: LONG,
+  publishTime: U53,
+  publisherName: TEXT,
+  patterns: listOf(VIEW),
+  data: VIEW,
+}
+const PUBLISH = recordOf({ channel: U53, content: recordOf(CONTENT_FIELDS) })
+/** The event outlives the command. Its patterns and data are views of a single copy. */
+const COPIED_PUBLISH: typeof PUBLISH = { ...PUBLISH, read: fields => decodeWith(PUBLISH, fields.rest().slice()) }
+const OPENED_CHANNEL = recordOf({ number: U53, channel: U53, name: TEXT })
+
+const COMMAND = variantOf(
+  {
+    open: [1, recordOf({ number: U53, canCreate: STRICT_FLAG, clock: U53, name: TEXT })],
+    changeOpens: [2, recordOf({ closed: listOf(U53), lost: listOf(OPENED_CHANNEL) })],
+    unlink: [3, recordOf({ name: TEXT })],
+    publish: [4, COPIED_PUBLISH],
+    clear: [5, recordOf({ channel: U53, id: LONG })],
+    expire: [6, recordOf({ ids: listOf(LONG) })],
+  },
+  unknownCommand,
+)
+export type EvtCommand = Decoded<typeof COMMAND>
+
+/** An event in a snapshot. */
+export const RETAINED_EVENT: FieldCodec<ServiceEvent> = mapped(
+  sized(recordOf({ channel: U53, owner: OWNER, number: U32, ...CONTENT_FIELDS })),
+  {
+    encode: (event: ServiceEvent) => event,
+    decode: saved => eventOf(saved, saved.channel, saved.owner, saved.number),
+  },
+)
+
+/** `clock` is the owner's wall-clock time in microseconds. */
 export function openChannelCommand(number: number, name: string, canCreate: boolean, clock: number): Uint8Array {
-  const fields = begin(EvtCommand.OPEN)
-  fields.u53(number)
-  fields.u32(canCreate ? 1 : 0)
-  fields.u53(clock)
-  fields.text(name)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'open', number, canCreate, clock, name })
 }
 
-/** By the owner: it has closed some, and still uses others. */
+/** Sent by the owner. Closes the `closed` handles and restores the `lost` ones, which it still uses. */
 export function changeOpensCommand(closed: readonly number[], lost: readonly OpenedChannel[]): Uint8Array {
-  const fields = begin(EvtCommand.CHANGE_OPENS)
-  fields.list(closed, number => fields.u53(number))
-  fields.list(lost, ({ number, channel, name }) => {
-    fields.u53(number)
-    fields.u53(channel)
-    fields.text(name)
-  })
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'changeOpens', closed, lost })
 }
 
 export function unlinkChannelCommand(name: string): Uint8Array {
-  const fields = begin(EvtCommand.UNLINK)
-  fields.text(name)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'unlink', name })
 }
 
 export function publishEventCommand(channel: number, content: EventContent): Uint8Array {
-  const fields = begin(EvtCommand.PUBLISH)
-  fields.u53(channel)
-  writeContent(fields, content)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'publish', channel, content })
 }
 
 export function clearEventCommand(channel: number, id: bigint): Uint8Array {
-  const fields = begin(EvtCommand.CLEAR)
-  fields.u53(channel)
-  writeLong(fields, id)
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'clear', channel, id })
 }
 
-/** By anyone: the time of these events has passed. */
+/** Sent by any replica. Deletes events whose retention time has elapsed. */
 export function expireEventsCommand(events: readonly ServiceEvent[]): Uint8Array {
-  const fields = begin(EvtCommand.EXPIRE)
-  fields.list(events, ({ id }) => writeLong(fields, id))
-  return fields.finish()
+  return encodeWith(COMMAND, { kind: 'expire', ids: events.map(({ id }) => id) })
 }
 
-function begin(kind: number): FieldWriter {
-  const fields = new FieldWriter()
-  fields.u32(kind)
-  return fields
+/** Throws a RangeError for a malformed command. */
+export function decodeEvtCommand(bytes: Uint8Array): EvtCommand {
+  return decodeWith(COMMAND, bytes)
 }
 
-/** (spec: ais 5.4) */
+/** An event id is the publisher's node id and a per-node number (spec: ais 5.4). */
 export function eventIdOf({ nodeId }: Owner, number: number): bigint {
   return (BigInt(nodeId) << 32n) | BigInt(number)
 }
 
 export function eventOf(content: EventContent, channel: number, owner: Owner, number: number): ServiceEvent {
   const { retentionTime } = content
-  // Never too short.
+  // Round up, so that an event never expires early.
   const ms = (retentionTime + NANOSECONDS_PER_MS - 1n) / NANOSECONDS_PER_MS
-  const ttlMs = retentionTime === FOR_EVER ? 0 : Number(ms)
+  const ttlMs = retentionTime === FOREVER ? 0 : Number(ms)
   const { priority, publishTime, publisherName, patterns, data } = content
-  // One by one: for every event, a spread would take too long.
+  // No object spread: this runs for every event.
   return {
     id: eventIdOf(owner, number),
     channel,
@@ -126,57 +164,4 @@ export function eventOf(content: EventContent, channel: number, owner: Owner, nu
     ttlMs,
     renewals: 0,
   }
-}
-
-/** For a snapshot. */
-export function encodeServiceEvent(event: ServiceEvent): Uint8Array {
-  const fields = new FieldWriter()
-  fields.u53(event.channel)
-  writeOwner(fields, event.owner)
-  fields.u32(event.number)
-  writeContent(fields, event)
-  return fields.finish()
-}
-
-/** Patterns and data are views. */
-export function decodeServiceEvent(bytes: Uint8Array): ServiceEvent {
-  const fields = new FieldReader(bytes)
-  const channel = fields.u53()
-  const owner = readOwner(fields)
-  const number = fields.u32()
-  const content = readContent(fields)
-  checkRead(fields)
-  return eventOf(content, channel, owner, number)
-}
-
-function writeContent(fields: FieldWriter, content: EventContent): void {
-  fields.u32(content.priority)
-  writeLong(fields, content.retentionTime)
-  fields.u53(content.publishTime)
-  fields.text(content.publisherName)
-  fields.list(content.patterns, pattern => fields.bytes(pattern))
-  fields.bytes(content.data)
-}
-
-/** Patterns and data are views. Throws RangeError for a priority that does not exist: no queue has a place for it. */
-export function readContent(fields: FieldReader): EventContent {
-  const priority = fields.u32()
-  if (priority >= EVT_PRIORITIES) throw new RangeError(`an event has priority ${priority}`)
-  return {
-    priority,
-    retentionTime: readLong(fields),
-    publishTime: fields.u53(),
-    publisherName: fields.text(),
-    patterns: fields.list(4, () => fields.bytes()),
-    data: fields.bytes(),
-  }
-}
-
-function writeLong(fields: FieldWriter, value: bigint): void {
-  fields.u32(Number(value >> 32n))
-  fields.u32(Number(value & 0xffff_ffffn))
-}
-
-export function readLong(fields: FieldReader): bigint {
-  return (BigInt(fields.u32()) << 32n) | BigInt(fields.u32())
 }

@@ -1,22 +1,22 @@
-// The channels of the event service as a state machine: who has them open, and which events are retained (spec: ais
-// 5.3 to 5.5). In: commands in their order, owners that have left. Out: answers, and every event that is published, in
-// the one order of all nodes. Must not know: subscriptions, clocks of this host.
+// The replicated state machine of the event service: channels, their open handles and their retained events (spec: ais
+// 5.3 to 5.5). Inputs are commands in log order and departed owners; outputs are results and every published event, in
+// the same order on all nodes. It reads no local clock and does not know subscriptions.
 
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { type Owner, readOwner, type Ticket, TicketBook, writeOwner } from '../../coordination/state/tickets.js'
 import {
-  decodeServiceEvent,
-  EvtCommand,
-  encodeServiceEvent,
-  eventIdOf,
-  eventOf,
-  type OpenedChannel,
-  readContent,
-  readLong,
-  type ServiceEvent,
-} from './messages.js'
+  decodeWith,
+  encodeWith,
+  listOf,
+  recordOf,
+  STRICT_FLAG,
+  TEXT,
+  U32,
+  U53,
+  versioned,
+} from '../../codecs/codecs.js'
+import { type Owner, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { decodeEvtCommand, type EvtCommand, eventIdOf, eventOf, RETAINED_EVENT, type ServiceEvent } from './messages.js'
 
-/** `channel` and `event`: what was opened or published; 0 if there is no such channel. */
+/** `channel` and `event` are the ids that the command opened or published; 0 if the channel does not exist. */
 export interface EvtAnswer {
   readonly isDone: boolean
   readonly channel: number
@@ -24,11 +24,11 @@ export interface EvtAnswer {
 }
 
 export interface ChannelOutput {
-  /** Also of a retained event that this node has missed. */
+  /** Also called for a retained event that this node missed and learns from a snapshot. */
   published(event: ServiceEvent): void
-  /** A retained event is no longer kept. */
+  /** A retained event was deleted. */
   forgotten(event: ServiceEvent): void
-  /** Its owner has closed it, or has left. */
+  /** The owner closed the handle or left. */
   closed(open: Ticket): void
 }
 
@@ -36,7 +36,7 @@ interface Channel {
   readonly id: number
   readonly name: string
   readonly opens: Set<ChannelOpen>
-  /** In the order in which they were published. */
+  /** In publication order. */
   readonly retained: Set<ServiceEvent>
 }
 
@@ -44,27 +44,34 @@ interface ChannelOpen extends Ticket {
   readonly channel: Channel
 }
 
-const VERSION = 1
+type CommandOf<Kind extends EvtCommand['kind']> = Extract<EvtCommand, { readonly kind: Kind }>
+
 /** Lower ids are reserved. */
 const LAST_RESERVED_ID = 1000
 const MAX_EVENT_NUMBER = 2 ** 32 - 1
-/** In a snapshot: id, name, whether the name leads to it, opens. */
-const CHANNEL_LEAST_BYTES = 8 + 4 + 4 + 4
-const OPEN_BYTES = 8 + 8
-/** Length, channel, owner, number, priority, times, publisher, patterns, data. */
-const EVENT_LEAST_BYTES = 4 + 8 + 8 + 4 + 4 + 8 + 8 + 4 + 4 + 4
-const LOST_OPEN_LEAST_BYTES = 8 + 8 + 4
 
-const NOTHING: EvtAnswer = { isDone: false, channel: 0, event: 0n }
+const CHANNEL = recordOf({ id: U53, name: TEXT, isLinked: STRICT_FLAG, opens: listOf(recordOf(TICKET_FIELDS)) })
+const SNAPSHOT = versioned(
+  1,
+  'the event channels',
+  recordOf({
+    lastChannel: U53,
+    numbers: listOf(recordOf({ nodeId: U32, number: U32 })),
+    channels: listOf(CHANNEL),
+    events: listOf(RETAINED_EVENT),
+  }),
+)
+
+const NOT_FOUND: EvtAnswer = { isDone: false, channel: 0, event: 0n }
 
 export class ChannelTable {
   readonly #output: ChannelOutput
   readonly #channels = new Map<number, Channel>()
-  /** Those that were not unlinked. */
+  /** Channels that have not been unlinked. */
   readonly #byName = new Map<string, Channel>()
   readonly #opens = new TicketBook<ChannelOpen>()
   readonly #retained = new Map<bigint, ServiceEvent>()
-  /** The last number of an event, by node. It outlives the node's programs, so that no id is used again. */
+  /** The last event number of each node. It outlives the node's clients, so that ids are not reused. */
   readonly #numbers = new Map<number, number>()
   #lastChannel = 0
 
@@ -76,61 +83,53 @@ export class ChannelTable {
     return this.#opens.find(owner, number) !== undefined
   }
 
-  /** Those that can be opened by their names. `openings`: how often each is open. `retained`: how many events. */
+  /** The channels that can be opened by name, with their numbers of open handles and retained events. */
   *named(): Generator<{ readonly name: string; readonly openings: number; readonly retained: number }> {
     for (const { name, opens, retained } of this.#byName.values()) {
       yield { name, openings: opens.size, retained: retained.size }
     }
   }
 
-  /** In the order in which they were published. */
+  /** In publication order. */
   retained(channel: number): Iterable<ServiceEvent> {
     return this.#channels.get(channel)?.retained ?? []
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
-  apply(command: Uint8Array, owner: Owner): EvtAnswer {
-    const fields = new FieldReader(command)
-    const kind = fields.u32()
-    switch (kind) {
-      case EvtCommand.OPEN:
-        return this.#open(fields, owner)
-      case EvtCommand.CHANGE_OPENS:
-        return this.#changeOpens(fields, owner)
-      case EvtCommand.UNLINK:
-        return this.#unlink(fields)
-      case EvtCommand.PUBLISH:
-        return this.#publish(fields, owner)
-      case EvtCommand.CLEAR:
-        return this.#clear(fields)
-      case EvtCommand.EXPIRE:
-        return this.#expire(fields)
-      default:
-        throw new RangeError(`unknown command: ${kind}`)
+  /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
+  apply(bytes: Uint8Array, owner: Owner): EvtAnswer {
+    const command = decodeEvtCommand(bytes)
+    switch (command.kind) {
+      case 'open':
+        return this.#open(command, owner)
+      case 'changeOpens':
+        return this.#changeOpens(command, owner)
+      case 'unlink':
+        return this.#unlink(command.name)
+      case 'publish':
+        return this.#publish(command, owner)
+      case 'clear':
+        return this.#clear(command)
+      case 'expire':
+        return this.#expire(command.ids)
     }
   }
 
-  /** These owners have gone, with their open channels. What they have published stays. */
+  /** Closes the handles of owners that have left. Their retained events stay. */
   left(owners: readonly Owner[]): void {
     for (const open of this.#opens.of(owners)) this.#close(open)
   }
 
-  #open(fields: FieldReader, owner: Owner): EvtAnswer {
-    const number = fields.u53()
-    const canCreate = fields.u32() === 1
-    const clock = fields.u53()
-    const name = fields.text()
-    checkRead(fields)
+  #open({ number, canCreate, clock, name }: CommandOf<'open'>, owner: Owner): EvtAnswer {
     if (this.hasOpen(owner, number)) throw new RangeError(`number ${number} is used twice`)
     const known = this.#byName.get(name)
-    if (known === undefined && !canCreate) return NOTHING
+    if (known === undefined && !canCreate) return NOT_FOUND
     const channel = known ?? this.#create(name, clock)
     this.#attach(channel, owner, number)
     return { isDone: true, channel: channel.id, event: 0n }
   }
 
   #create(name: string, clock: number): Channel {
-    // Ids follow the time of day, so that none is used again even after all nodes have lost their memory.
+    // Ids follow the wall clock, so they are not reused even after all nodes have lost their state.
     this.#lastChannel = Math.max(this.#lastChannel + 1, clock)
     const channel = this.#add(this.#lastChannel, name)
     this.#byName.set(name, channel)
@@ -150,17 +149,12 @@ export class ChannelTable {
     channel.opens.add(open)
   }
 
-  #changeOpens(fields: FieldReader, owner: Owner): EvtAnswer {
-    const closed = fields.list(8, () => fields.u53())
-    const lost = fields.list(LOST_OPEN_LEAST_BYTES, (): OpenedChannel => {
-      return { number: fields.u53(), channel: fields.u53(), name: fields.text() }
-    })
-    checkRead(fields)
+  #changeOpens({ closed, lost }: CommandOf<'changeOpens'>, owner: Owner): EvtAnswer {
     for (const number of closed) {
       const open = this.#opens.find(owner, number)
       if (open !== undefined) this.#close(open)
     }
-    // A channel that has gone was unlinked. Those that still use it meet in it again, and nobody else does.
+    // A missing channel was unlinked. Recreate it for its remaining users, without making its name visible.
     for (const { number, channel, name } of lost) {
       this.#attach(this.#channels.get(channel) ?? this.#add(channel, name), owner, number)
     }
@@ -174,31 +168,25 @@ export class ChannelTable {
     this.#output.closed(open)
   }
 
-  #unlink(fields: FieldReader): EvtAnswer {
-    const name = fields.text()
-    checkRead(fields)
+  #unlink(name: string): EvtAnswer {
     const channel = this.#byName.get(name)
-    if (channel === undefined) return NOTHING
+    if (channel === undefined) return NOT_FOUND
     this.#byName.delete(name)
     for (const event of channel.retained) this.#forget(event)
     this.#reap(channel)
     return { isDone: true, channel: channel.id, event: 0n }
   }
 
-  /** A channel stays while it has a name, or is open. */
+  /** Deletes a channel that is unlinked and has no open handle. */
   #reap(channel: Channel): void {
     if (channel.opens.size > 0 || this.#byName.get(channel.name) === channel) return
     this.#channels.delete(channel.id)
     for (const event of channel.retained) this.#forget(event)
   }
 
-  #publish(command: FieldReader, owner: Owner): EvtAnswer {
-    // A copy: the command may be a part of something larger.
-    const fields = new FieldReader(command.rest().slice())
-    const channel = this.#channels.get(fields.u53())
-    const content = readContent(fields)
-    checkRead(fields)
-    if (channel === undefined) return NOTHING
+  #publish({ channel: id, content }: CommandOf<'publish'>, owner: Owner): EvtAnswer {
+    const channel = this.#channels.get(id)
+    if (channel === undefined) return NOT_FOUND
     const event = eventOf(content, channel.id, owner, this.#nextNumber(owner))
     if (event.retentionTime > 0n) this.#retain(channel, event)
     this.#output.published(event)
@@ -207,7 +195,7 @@ export class ChannelTable {
 
   #nextNumber(owner: Owner): number {
     let number = this.#numbers.get(owner.nodeId) ?? LAST_RESERVED_ID
-    // After four thousand million events, numbers begin again; an old event may still have one.
+    // Numbers wrap at 32 bits. Skip those that retained events still use.
     do number = number === MAX_EVENT_NUMBER ? LAST_RESERVED_ID + 1 : number + 1
     while (this.#retained.has(eventIdOf(owner, number)))
     this.#numbers.set(owner.nodeId, number)
@@ -219,18 +207,14 @@ export class ChannelTable {
     this.#retained.set(event.id, event)
   }
 
-  #clear(fields: FieldReader): EvtAnswer {
-    const channel = fields.u53()
-    const event = this.#retained.get(readLong(fields))
-    checkRead(fields)
-    if (event?.channel !== channel) return NOTHING
+  #clear({ channel, id }: CommandOf<'clear'>): EvtAnswer {
+    const event = this.#retained.get(id)
+    if (event?.channel !== channel) return NOT_FOUND
     this.#forget(event)
     return { isDone: true, channel, event: event.id }
   }
 
-  #expire(fields: FieldReader): EvtAnswer {
-    const ids = fields.list(8, () => readLong(fields))
-    checkRead(fields)
+  #expire(ids: readonly bigint[]): EvtAnswer {
     for (const id of ids) {
       const event = this.#retained.get(id)
       if (event !== undefined) this.#forget(event)
@@ -245,45 +229,26 @@ export class ChannelTable {
   }
 
   snapshot(): Uint8Array {
-    const fields = new FieldWriter()
-    fields.u32(VERSION)
-    fields.u53(this.#lastChannel)
-    fields.list([...this.#numbers], ([nodeId, number]) => {
-      fields.u32(nodeId)
-      fields.u32(number)
+    return encodeWith(SNAPSHOT, {
+      lastChannel: this.#lastChannel,
+      numbers: [...this.#numbers].map(([nodeId, number]) => ({ nodeId, number })),
+      channels: [...this.#channels.values()].map(channel => ({
+        id: channel.id,
+        name: channel.name,
+        isLinked: this.#byName.get(channel.name) === channel,
+        opens: [...channel.opens],
+      })),
+      events: [...this.#retained.values()],
     })
-    fields.list([...this.#channels.values()], channel => {
-      fields.u53(channel.id)
-      fields.text(channel.name)
-      fields.u32(this.#byName.get(channel.name) === channel ? 1 : 0)
-      fields.list([...channel.opens], ({ owner, number }) => {
-        writeOwner(fields, owner)
-        fields.u53(number)
-      })
-    })
-    fields.list([...this.#retained.values()], event => fields.bytes(encodeServiceEvent(event)))
-    return fields.finish()
   }
 
-  /** Replaces everything, and tells which retained events are new here, and which have gone. */
+  /** Replaces the whole state and reports the retained events that were added or deleted. */
   restore(snapshot: Uint8Array): void {
-    const fields = new FieldReader(snapshot)
-    const version = fields.u32()
-    if (version !== VERSION) throw new RangeError(`the event channels are of version ${version}, not ${VERSION}`)
-    const lastChannel = fields.u53()
-    const numbers = fields.list(8, () => [fields.u32(), fields.u32()] as const)
-    const channels = fields.list(CHANNEL_LEAST_BYTES, () => ({
-      id: fields.u53(),
-      name: fields.text(),
-      isLinked: fields.u32() === 1,
-      opens: fields.list(OPEN_BYTES, () => ({ owner: readOwner(fields), number: fields.u53() })),
-    }))
-    const events = fields.list(EVENT_LEAST_BYTES, () => decodeServiceEvent(fields.bytes().slice()))
-    checkRead(fields)
+    const { lastChannel, numbers, channels, events } = decodeWith(SNAPSHOT, snapshot)
     const before = new Map(this.#retained)
     for (const kept of [this.#channels, this.#byName, this.#opens, this.#retained, this.#numbers]) kept.clear()
     this.#lastChannel = lastChannel
-    for (const [nodeId, number] of numbers) this.#numbers.set(nodeId, number)
+    for (const { nodeId, number } of numbers) this.#numbers.set(nodeId, number)
     for (const { id, name, isLinked, opens } of channels) {
       const channel = this.#add(id, name)
       if (isLinked) this.#byName.set(name, channel)
@@ -292,7 +257,7 @@ export class ChannelTable {
     for (const event of events) {
       const channel = this.#channels.get(event.channel)
       const known = before.get(event.id)
-      // The same object: whoever measures its time goes on.
+      // Keep the existing object, so that its expiry timer keeps running.
       if (channel !== undefined) this.#retain(channel, known?.channel === event.channel ? known : event)
     }
     for (const event of before.values()) if (this.#retained.get(event.id) !== event) this.#output.forgotten(event)

@@ -1,5 +1,5 @@
-// The commands of the lock service of the SA Forum as bytes (spec: ais 7.2). In: requests of programs. Out: bytes, and
-// back. What is no command throws a RangeError. Must not know: what the commands do.
+// The wire format of the SA Forum lock service's commands (spec: ais 7.2). Malformed input throws a RangeError.
+// state.ts applies the commands.
 
 import {
   type Decoded,
@@ -16,11 +16,11 @@ import {
 
 const OPEN = recordOf({
   number: U53,
-  /** The owner counts them. */
+  /** Numbered by the owner. */
   connection: U53,
   name: TEXT,
   isCreating: FLAG,
-  /** Of the connection: it is told who waits for its locks. */
+  /** True if the connection is notified of waiters for its locks. */
   hasCallback: FLAG,
 })
 const LOCK = recordOf({
@@ -28,17 +28,23 @@ const LOCK = recordOf({
   /** The number of the open resource. */
   open: U53,
   isExclusive: FLAG,
-  /** It stays when its program dies. */
+  /** True if the lock outlives its process. */
   isOrphanable: FLAG,
-  /** It may wait. */
+  /** True if the request may be queued. */
   isQueued: FLAG,
-  /** It has time to wait. */
+  /** True if the request's timeout allows waiting. */
   mayWait: FLAG,
-  /** For the holders that it waits for; 0: they are not told. */
+  /** Passed to the holders that block the request; with 0 they are not notified. */
   signal: U64,
 })
 const NUMBERS = recordOf({ numbers: listOf(U53) })
-const COMMAND = variantOf({ open: OPEN, close: NUMBERS, lock: LOCK, unlock: NUMBERS, purge: recordOf({ open: U53 }) })
+const COMMAND = variantOf({
+  open: [0, OPEN],
+  close: [1, NUMBERS],
+  lock: [2, LOCK],
+  unlock: [3, NUMBERS],
+  purge: [4, recordOf({ open: U53 })],
+})
 
 export type LckOpenRequest = Decoded<typeof OPEN>
 export type LckLockRequest = Decoded<typeof LOCK>
@@ -48,7 +54,7 @@ export function openLckCommand(request: LckOpenRequest): Uint8Array {
   return encodeWith(COMMAND, { kind: 'open', ...request })
 }
 
-/** By the owner: with all locks that it has through them. */
+/** Sent by the owner. Closes resources and releases the locks held through them. */
 export function closeLckCommand(opens: readonly number[]): Uint8Array {
   return encodeWith(COMMAND, { kind: 'close', numbers: opens })
 }
@@ -57,12 +63,12 @@ export function lockLckCommand(request: LckLockRequest): Uint8Array {
   return encodeWith(COMMAND, { kind: 'lock', ...request })
 }
 
-/** By the owner. Those that wait are given up. */
+/** Sent by the owner. Releases held locks and cancels waiting requests. */
 export function unlockLckCommand(locks: readonly number[]): Uint8Array {
   return encodeWith(COMMAND, { kind: 'unlock', numbers: locks })
 }
 
-/** By the owner of an open resource: frees the locks that have outlived their programs. */
+/** Sent by the owner of an open resource. Releases its orphaned locks. */
 export function purgeLckCommand(open: number): Uint8Array {
   return encodeWith(COMMAND, { kind: 'purge', open })
 }

@@ -3,18 +3,7 @@
 // answers; word of locks that have changed, and of holders that others wait for. Must not know: clocks, handles and
 // error codes of programs.
 
-import {
-  checkVersion,
-  decodeWith,
-  encodeWith,
-  FLAG,
-  listOf,
-  recordOf,
-  TEXT,
-  U32,
-  U53,
-  U64,
-} from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, FLAG, listOf, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
 import { OWNER, type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
@@ -44,7 +33,6 @@ export interface LckOutput {
   blocked(holder: LckLock, waiter: LckLock): void
 }
 
-const VERSION = 1
 const LOCK = recordOf({
   number: U53,
   isExclusive: FLAG,
@@ -55,7 +43,7 @@ const LOCK = recordOf({
 })
 const OPEN = recordOf({ owner: OWNER, number: U53, connection: U53, hasCallback: FLAG, locks: listOf(LOCK) })
 const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U32, opens: listOf(OPEN) })
-const SNAPSHOT = recordOf({ version: U32, order: U53, resources: listOf(RESOURCE) })
+const SNAPSHOT = versioned(1, 'the locks', recordOf({ order: U53, resources: listOf(RESOURCE) }))
 
 export class LckTable {
   readonly #output: LckOutput
@@ -302,12 +290,11 @@ export class LckTable {
         return { owner, number, connection: connected, hasCallback, locks: [...locks] }
       }),
     }))
-    return encodeWith(SNAPSHOT, { version: VERSION, order: this.#order, resources })
+    return encodeWith(SNAPSHOT, { order: this.#order, resources })
   }
 
   /** Replaces everything. Nobody is told: look for one's own locks afterwards. */
   restore(snapshot: Uint8Array): void {
-    checkVersion(snapshot, VERSION, 'the locks')
     const { order, resources } = decodeWith(SNAPSHOT, snapshot)
     this.#order = order
     this.#count = 0

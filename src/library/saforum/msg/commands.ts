@@ -1,12 +1,13 @@
-// Commands of the message service, and its answers, as bytes (spec: ais 6.2). In: what programs ask for. Out: one
-// command for all nodes, and back. Each request has a number of its owner, so that it can be sent again and counts
-// once; the answers that the owner has got travel with its next command. Must not know: the state.
+// The wire format of the message service's commands and results (spec: ais 6.2). Each request carries a number that is
+// unique per owner, so a retry is applied only once. An owner acknowledges the results that it has received in its
+// next command. state.ts applies the commands.
 
 import {
   BYTES,
   type Decoded,
   decodeWith,
   encodeWith,
+  enumOf,
   type FieldCodec,
   FLAG,
   listOf,
@@ -17,15 +18,14 @@ import {
   U53,
   U64,
   variantOf,
-  wordOf,
 } from '../../codecs/codecs.js'
 
-/** Areas of a queue; 0 is the most urgent one. */
+/** The number of priority areas of a queue; 0 is the highest priority. */
 export const MSG_PRIORITIES = 4
-/** Of a buffer without end. */
+/** The size of an unbounded receive buffer. */
 export const ANY_ROOM = Number.MAX_SAFE_INTEGER
 
-/** Equal on all nodes (spec: ais 2.8). Bytes, and numbers of things. */
+/** Sizes in bytes, and counts. Identical on all nodes (spec: ais 2.8). */
 export const MSG_LIMITS = {
   area: 2 ** 20,
   queue: 2 ** 22,
@@ -41,9 +41,9 @@ export type MsgPolicy = (typeof MSG_POLICIES)[number]
 
 const OUTCOMES = [
   'done',
-  /** The answer comes later. */
+  /** The result follows later. */
   'waiting',
-  /** The owner was gone in between, with all that it had: nothing was done. */
+  /** The owner left in the meantime and lost its state; the command was not applied. */
   'outdated',
   'absent',
   'exists',
@@ -58,14 +58,14 @@ const OUTCOMES = [
   'invalid',
   'interrupted',
   'expired',
-  /** The program no longer has that queue. */
+  /** The client no longer has the queue open. */
   'lost',
 ] as const
 export type MsgOutcome = (typeof OUTCOMES)[number]
 
-/** One number for each area. */
+/** One number per priority area. */
 const PER_PRIORITY: FieldCodec<readonly number[]> = {
-  leastBytes: 8 * MSG_PRIORITIES,
+  minBytes: 8 * MSG_PRIORITIES,
   write: (fields, values) => {
     for (let priority = 0; priority < MSG_PRIORITIES; priority++) fields.u53(values[priority] ?? 0)
   },
@@ -78,20 +78,20 @@ const ATTRIBUTES = recordOf({ isPersistent: FLAG, sizes: PER_PRIORITY, retention
 
 export const MSG_MESSAGE = recordOf({
   ...CONTENT,
-  /** Rises from message to message. */
+  /** Strictly increasing. */
   id: U53,
-  /** The time of day at the sender, in microseconds. */
+  /** The sender's wall-clock time in microseconds. */
   sendTime: U53,
   senderNode: U32,
-  /** Where a reply goes; 0 for none. */
+  /** The reply slot; 0 if no reply is expected. */
   slot: U32,
 })
 export const MSG_ANSWER = recordOf({
-  state: wordOf(OUTCOMES),
+  state: enumOf(OUTCOMES),
   message: optional(MSG_MESSAGE),
-  /** Of the message that did not fit. */
+  /** The size of the message that did not fit in the buffer. */
   size: U53,
-  /** That was opened, or that the message was taken from. */
+  /** The queue that was opened, or that the message came from. */
   queue: U53,
 })
 
@@ -100,42 +100,42 @@ export type MsgMessage = Decoded<typeof MSG_MESSAGE>
 export type MsgAnswer = Decoded<typeof MSG_ANSWER>
 export type MsgAttributes = Decoded<typeof ATTRIBUTES>
 
-/** A queue, and the number of the request that has opened it. */
+/** A queue, and the number of the request that opened it. */
 const OPENED = { queue: U53, open: U53 }
 
 const BODY = variantOf({
-  open: recordOf({ name: TEXT, attributes: optional(ATTRIBUTES), isEmptied: FLAG }),
-  setRetention: recordOf({ ...OPENED, retention: U64 }),
-  setThresholds: recordOf({ ...OPENED, reached: PER_PRIORITY, available: PER_PRIORITY }),
-  unlink: recordOf({ name: TEXT }),
-  createGroup: recordOf({ name: TEXT, policy: wordOf(MSG_POLICIES) }),
-  deleteGroup: recordOf({ name: TEXT }),
-  insert: recordOf({ group: TEXT, queue: TEXT }),
-  remove: recordOf({ group: TEXT, queue: TEXT }),
-  /** `replyRoom`: undefined for a message without a reply. */
-  send: recordOf({ destination: TEXT, content: CONTENT_RECORD, replyRoom: optional(U53) }),
-  reply: recordOf({ senderNode: U32, slot: U32, content: CONTENT_RECORD }),
-  get: recordOf({ ...OPENED, room: U53, mayWait: FLAG }),
-  cancel: recordOf(OPENED),
-  /** The time of a request has passed. */
-  expire: recordOf({ request: U53 }),
-  /** By the owner: it no longer wants what these have got, such as an open queue or a message. */
-  abandon: recordOf({ requests: listOf(U53), connections: listOf(U53) }),
-  /** By anyone: the retention time of these queues has passed, unless they were opened since. */
-  expireQueues: recordOf({ queues: listOf(recordOf({ id: U53, renewals: U32 })) }),
+  open: [0, recordOf({ name: TEXT, attributes: optional(ATTRIBUTES), isEmptied: FLAG })],
+  setRetention: [1, recordOf({ ...OPENED, retention: U64 })],
+  setThresholds: [2, recordOf({ ...OPENED, reached: PER_PRIORITY, available: PER_PRIORITY })],
+  unlink: [3, recordOf({ name: TEXT })],
+  createGroup: [4, recordOf({ name: TEXT, policy: enumOf(MSG_POLICIES) })],
+  deleteGroup: [5, recordOf({ name: TEXT })],
+  insert: [6, recordOf({ group: TEXT, queue: TEXT })],
+  remove: [7, recordOf({ group: TEXT, queue: TEXT })],
+  /** `replyRoom` is the size of the reply buffer; undefined if no reply is expected. */
+  send: [8, recordOf({ destination: TEXT, content: CONTENT_RECORD, replyRoom: optional(U53) })],
+  reply: [9, recordOf({ senderNode: U32, slot: U32, content: CONTENT_RECORD })],
+  get: [10, recordOf({ ...OPENED, room: U53, mayWait: FLAG })],
+  cancel: [11, recordOf(OPENED)],
+  /** A request has timed out. */
+  expire: [12, recordOf({ request: U53 })],
+  /** Sent by the owner. Releases what these requests and connections obtained, such as an open queue or a message. */
+  abandon: [13, recordOf({ requests: listOf(U53), connections: listOf(U53) })],
+  /** Sent by any replica. Deletes queues whose retention time has elapsed, unless they have been opened since. */
+  expireQueues: [14, recordOf({ queues: listOf(recordOf({ id: U53, renewals: U32 })) })],
 })
 export type MsgBody = Decoded<typeof BODY>
 
 const HEADER = recordOf({
-  /** 0 for a command whose answer nobody needs twice. */
+  /** 0 if the result need not be stored for a retry. */
   number: U53,
-  /** Of the owner, as it knows it; 0 for none yet. */
+  /** The owner's epoch as known to the owner; 0 if it has none yet. */
   epoch: U53,
-  /** Which of the owner's programs asks. */
+  /** The requesting client of the owner. */
   connection: U53,
-  /** The time of day at the owner, in microseconds. */
+  /** The owner's wall-clock time in microseconds. */
   clock: U53,
-  /** Answers that the owner has got. */
+  /** Requests whose results the owner has received. */
   taken: listOf(U53),
 })
 export type MsgHeader = Decoded<typeof HEADER>
@@ -146,7 +146,7 @@ export function encodeMsgCommand(header: MsgHeader, body: MsgBody): Uint8Array {
   return encodeWith(COMMAND, { header, body })
 }
 
-/** Throws a RangeError for what is no command. */
+/** Throws a RangeError for a malformed command. */
 export function decodeMsgCommand(bytes: Uint8Array): Decoded<typeof COMMAND> {
   const command = decodeWith(COMMAND, bytes)
   const { body } = command

@@ -2,7 +2,7 @@
 // inserted, messages. Out: the member that accepts one, by the policy of the group. Whose turn it is belongs to the
 // state, and so does it for each node. Must not know: what accepts a message, commands.
 
-import { FLAG, listOf, recordOf, TEXT, U32, U53, wordOf } from '../../codecs/codecs.js'
+import { enumOf, FLAG, listOf, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'
 import { MSG_POLICIES, MSG_PRIORITIES, type MsgPolicy } from './commands.js'
 import type { MsgQueue } from './queues.js'
 
@@ -23,7 +23,7 @@ export interface MsgGroup {
 export const MSG_GROUP = recordOf({
   id: U53,
   name: TEXT,
-  policy: wordOf(MSG_POLICIES),
+  policy: enumOf(MSG_POLICIES),
   members: listOf(U53),
   next: U32,
   nextOn: listOf(recordOf({ nodeId: U32, next: U32 })),

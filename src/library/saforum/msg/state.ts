@@ -1,8 +1,8 @@
 // The message service as a state machine (spec: ais 6): queues, groups, who has opened what, who waits for a message or
 // a reply. In: commands in their order, owners that have left. Out: answers, and word of what has changed. The rules of
-// one queue are in msg-queues.ts, those of groups in msg-groups.ts. Must not know: clocks of this host, error codes.
+// one queue are in queues.ts, those of groups in groups.ts. Must not know: clocks of this host, error codes.
 
-import { checkVersion, decodeWith, encodeWith, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, listOf, recordOf, U32, U53, versioned } from '../../codecs/codecs.js'
 import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
 import {
   decodeMsgCommand,
@@ -44,18 +44,20 @@ interface Asking {
 
 type BodyOf<Kind extends MsgBody['kind']> = Extract<MsgBody, { readonly kind: Kind }>
 
-const VERSION = 1
-const SNAPSHOT = recordOf({
-  version: U32,
-  last: U53,
-  lastSlot: U32,
-  clock: U53,
-  queues: listOf(MSG_QUEUE),
-  groups: listOf(MSG_GROUP),
-  clients: listOf(MSG_CLIENT),
-  /** Of each queue those that wait, in their order. */
-  requests: listOf(MSG_REQUEST),
-})
+const SNAPSHOT = versioned(
+  1,
+  'the messages',
+  recordOf({
+    last: U53,
+    lastSlot: U32,
+    clock: U53,
+    queues: listOf(MSG_QUEUE),
+    groups: listOf(MSG_GROUP),
+    clients: listOf(MSG_CLIENT),
+    /** Of each queue those that wait, in their order. */
+    requests: listOf(MSG_REQUEST),
+  }),
+)
 
 export class MsgTable {
   readonly #output: MsgOutput
@@ -364,7 +366,6 @@ export class MsgTable {
   snapshot(): Uint8Array {
     const clients = this.#requests.written()
     return encodeWith(SNAPSHOT, {
-      version: VERSION,
       last: this.#last,
       lastSlot: this.#requests.lastSlot,
       clock: this.#clock,
@@ -377,7 +378,6 @@ export class MsgTable {
 
   /** Replaces everything. Nobody is told of changes: look for one's own afterwards. */
   restore(snapshot: Uint8Array): void {
-    checkVersion(snapshot, VERSION, 'the messages')
     const { last, lastSlot, clock, clients, requests, ...written } = decodeWith(SNAPSHOT, snapshot)
     const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))
     this.#groups.restore(written.groups, queues)
