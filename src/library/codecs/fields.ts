@@ -7,10 +7,13 @@ import { pooledBytes } from './pooled-bytes.js'
 const DEFAULT_CAPACITY = 256
 const ENCODER = new TextEncoder()
 /** Shared scratch space: creating a DataView per message would cost more than encoding all its fields. */
-const DOUBLE = new Uint8Array(8)
-const DOUBLE_VIEW = new DataView(DOUBLE.buffer)
+const DOUBLE = new DataView(new ArrayBuffer(8))
 /** Preserves a leading byte order mark. */
 const DECODER = new TextDecoder('utf-8', { ignoreBOM: true })
+/** For longer text, TextDecoder is faster than a loop. */
+const SHORT_TEXT_BYTES_MAX = 32
+/** Scratch arrays for `shortAscii`, one per length. */
+const CHAR_CODES = Array.from({ length: SHORT_TEXT_BYTES_MAX + 1 }, (_, length) => Array.from({ length }, () => 0))
 
 export class FieldWriter {
   #bytes: Uint8Array
@@ -28,8 +31,9 @@ export class FieldWriter {
   /** An integer of up to 53 bits, as a double. */
   u53(value: number): void {
     const at = this.#grow(8)
-    DOUBLE_VIEW.setFloat64(0, value, true)
-    for (let i = 0; i < 8; i++) this.#bytes[at + i] = DOUBLE[i]!
+    DOUBLE.setFloat64(0, value, true)
+    this.#putU32(at, DOUBLE.getInt32(0, true))
+    this.#putU32(at + 4, DOUBLE.getInt32(4, true))
   }
 
   fingerprint([first, second]: readonly [number, number]): void {
@@ -119,10 +123,7 @@ export class FieldReader {
   }
 
   u32(): number {
-    if (!this.#has(4)) return 0
-    const bytes = this.#bytes
-    const at = this.#at - 4
-    return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
+    return this.#has(4) ? this.#int32(this.#at - 4) >>> 0 : 0
   }
 
   /** A non-negative safe integer. */
@@ -162,12 +163,21 @@ export class FieldReader {
   }
 
   text(): string {
-    return DECODER.decode(this.bytes())
+    const length = this.u32()
+    if (!this.#has(length)) return ''
+    const start = this.#at - length
+    return shortAscii(this.#bytes, start, length) ?? DECODER.decode(this.#bytes.subarray(start, this.#at))
+  }
+
+  #int32(at: number): number {
+    const bytes = this.#bytes
+    return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
   }
 
   #double(at: number): number {
-    for (let i = 0; i < 8; i++) DOUBLE[i] = this.#bytes[at + i]!
-    return DOUBLE_VIEW.getFloat64(0, true)
+    DOUBLE.setInt32(0, this.#int32(at), true)
+    DOUBLE.setInt32(4, this.#int32(at + 4), true)
+    return DOUBLE.getFloat64(0, true)
   }
 
   #has(bytes: number): boolean {
@@ -178,6 +188,18 @@ export class FieldReader {
     this.#at += bytes
     return true
   }
+}
+
+/** Fast path for names, which avoids a view and a native call. Returns undefined for long or non-ASCII text. */
+function shortAscii(bytes: Uint8Array, start: number, length: number): string | undefined {
+  const codes = CHAR_CODES[length]
+  if (codes === undefined) return undefined
+  for (let i = 0; i < length; i++) {
+    const code = bytes[start + i]!
+    if (code > 0x7f) return undefined
+    codes[i] = code
+  }
+  return String.fromCharCode(...codes)
 }
 
 /** Throws a RangeError if the input was truncated, invalid or too long. */
