@@ -1,20 +1,12 @@
 // Applies a mutation to the compiled module that has its switch points. The result is text for mutant-hooks.ts; no file
-// changes. A mutation that no longer fits the code throws here, before any mutant runs.
+// changes. A missing marker or operand throws here, before any mutant runs.
 
 import { readFileSync } from 'node:fs'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { AnyNode } from 'acorn'
 import type { Change, Edit } from './edits.js'
 import type { MutatedModule } from './mutant-hooks.js'
-import {
-  fileOfRule,
-  findMarkers,
-  findSwitchPoints,
-  type Marker,
-  operandsOf,
-  parseModule,
-  valueIn,
-} from './switch-points.js'
+import { fileOfRule, findMarkers, findSwitchPoints, type Marker, operandsOf, valueIn } from './switch-points.js'
 
 interface Splice extends Edit {
   readonly target: AnyNode
@@ -66,10 +58,7 @@ export function applyChange(source: string, change: Change): string {
   const splices = change
     .map(edit => ({ ...edit, target: targetOf(pointOf(edit.rule), edit) }))
     .sort((a, b) => a.target.start - b.target.start || b.target.end - a.target.end)
-  const mutated = render({ start: 0, end: source.length }, splices)
-  // Throws on bad syntax, and on a private name that the class no longer has.
-  parseModule(mutated)
-  return mutated
+  return render({ start: 0, end: source.length }, splices)
 }
 
 function targetOf(point: AnyNode, { rule, part }: Edit): AnyNode {

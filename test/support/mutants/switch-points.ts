@@ -70,6 +70,7 @@ export function operandsOf(node: AnyNode): readonly (AnyNode | null | undefined)
     case 'IfStatement':
       return [undefined, node.test, node.consequent, node.alternate]
     case 'BinaryExpression':
+    case 'LogicalExpression':
       return [undefined, node.left, node.right]
     case 'UpdateExpression':
       return [undefined, node.argument]

@@ -10,13 +10,14 @@ import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
-import { fileOfRule, findMarkers } from '../../support/mutants/switch-points.js'
+import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
 import { BROKEN_RULES as MANAGER_RULES } from '../library/availability/manager/broken-rules.js'
+import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/broken-rules.js'
 
 const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
 
 describe('the switch points in src/', () => {
-  const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, MANAGER_RULES]
+  const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [RESET_ON_JOIN, ...tables.flatMap(table => table.map(({ change }) => change))]
 
   it('are those that the mutations use, once each', () => {
@@ -28,7 +29,8 @@ describe('the switch points in src/', () => {
   })
 
   it('fit their mutations', () => {
-    for (const change of changes) assert.doesNotThrow(() => mutate(change), JSON.stringify(change))
+    // The parser also rejects a private name that the class no longer has.
+    for (const change of changes) assert.doesNotThrow(() => parseModule(mutate(change).source), JSON.stringify(change))
   })
 })
 
@@ -77,6 +79,5 @@ describe('a mutation', () => {
   it('fails when it does not fit the marked code', () => {
     assert.throws(() => applyChange(SOURCE, force('loop', true)), /without a value/)
     assert.throws(() => applyChange(SOURCE, set('factor', '$2')), /has no \$2/)
-    assert.throws(() => applyChange(SOURCE, rewrite('first', 'this.#gone()')), SyntaxError)
   })
 })

@@ -100,11 +100,13 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.isActive = isActive
     if (isActive) {
       this.#lookUpAll()
+      // rule: send-releases-on-resume
       this.#flush()
       return
     }
     // The other nodes may now release what this process holds.
     this.#lastBefore = this.#last
+    // rule: lose-claims-without-quorum
     for (const claim of this.#claims.values()) if (claim.state === 'held') this.#lose(claim, reason)
   }
 

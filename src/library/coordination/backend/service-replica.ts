@@ -110,6 +110,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
 
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   async sync(): Promise<Machine> {
+    // rule: sync-before-read
     await (await this.#open()).sync()
     return this.machine
   }

@@ -197,6 +197,7 @@ export class LockTable {
 
   /** Releases all tickets of owners that have left. */
   left(owners: readonly Owner[]): void {
+    // rule: release-locks-of-departed
     this.#free(this.#tickets.of(owners))
   }
 
@@ -222,6 +223,7 @@ export class LockTable {
 
   #grant(lock: Lock, ticket: LockTicket): void {
     // Tokens follow the wall clock, so they keep increasing even after all nodes have lost their state.
+    // rule: increasing-fencing-token
     this.#fence = Math.max(this.#fence + 1, this.#clock)
     ticket.fence = this.#fence
     ticket.since = this.#clock
@@ -288,7 +290,9 @@ function createLock(kind: LockKindCode, name: string): Lock {
 
 /** True if compatible with the holders. Does not iterate them: that is slow in a Set with many deleted entries. */
 function canHold({ holders, isShared }: Lock, ticket: LockTicket): boolean {
-  return holders.size === 0 || (isShared && ticket.isShared)
+  if (holders.size === 0) return true
+  // rule: only-shared-holders-coexist
+  return isShared && ticket.isShared
 }
 
 function answerOf({ fence }: LockTicket): LockAnswer {

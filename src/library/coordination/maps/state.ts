@@ -152,6 +152,7 @@ export class MapTable {
 
   /** Deletes the ephemeral entries of owners that have left. */
   left(owners: readonly Owner[]): void {
+    // rule: delete-ephemeral-entries
     for (const entry of this.#ephemeral.of(owners)) this.#replace(entry, undefined)
   }
 
@@ -159,6 +160,7 @@ export class MapTable {
     const { flags, map, key, expected, ttlMs, clock } = request
     const before = this.find(map, key)
     const version = before?.version ?? 0
+    // rule: compare-version
     if ((flags & Flag.EXPECTED) !== 0 && expected !== version) return { isDone: false, version }
     if ((flags & Flag.DELETE) !== 0) {
       if (before !== undefined) this.#replace(before, undefined)

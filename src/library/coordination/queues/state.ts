@@ -206,12 +206,14 @@ export class QueueTable {
 
   /** Requeues the jobs, and cancels the requests, of owners that have left. */
   left(owners: readonly Owner[]): void {
+    // rule: requeue-jobs-of-departed
     this.#giveBack(this.#tickets.of(owners))
   }
 
   #put({ clock, queue: name, value }: Decoded<typeof PUT>): QueueAnswer {
     this.#clock = clock
     // Ids follow the wall clock, so they keep increasing even after all nodes have lost their state.
+    // rule: increasing-job-id
     const id = Math.max(this.#lastId + 1, clock)
     this.#lastId = id
     const queue = this.#getOrCreate(name)
@@ -239,6 +241,7 @@ export class QueueTable {
   #acknowledge(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
     const queue = this.#queues.get(ticket.queue)!
+    // rule: remove-acknowledged-job
     this.#end(queue, ticket)
     this.#settle(queue)
     return { state: 'done' }
