@@ -1,5 +1,5 @@
 // Finds switch points: the marker comments in a tree of files, and the syntax that each marks in a compiled module.
-// edits.ts describes the markers. The compiler keeps comments, so the sources and the compiled files have the same ones.
+// edits.ts describes the markers. The compiler keeps comments, so compiled files have them too.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
