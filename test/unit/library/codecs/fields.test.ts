@@ -23,6 +23,17 @@ describe('fields of messages', () => {
     )
   })
 
+  it('decode texts on both sides of the limits of the fast path', () => {
+    const texts = ['ab', 'cd', '', '\0', '\x7f', '\x80', 'x'.repeat(32), 'x'.repeat(33)]
+    const fields = new FieldWriter()
+    fields.list(texts, text => fields.text(text))
+    const read = new FieldReader(fields.finish())
+    assert.deepEqual(
+      read.list(4, () => read.text()),
+      texts,
+    )
+  })
+
   it('are little-endian, and doubles where they may be large', () => {
     const fields = new FieldWriter()
     fields.u32(0x81020304)
