@@ -54,7 +54,7 @@ const SNAPSHOT = versioned(
     queues: listOf(MSG_QUEUE),
     groups: listOf(MSG_GROUP),
     clients: listOf(MSG_CLIENT),
-    /** Of each queue those that wait, in their order. */
+    /** The waiting requests of each queue are in FIFO order. */
     requests: listOf(MSG_REQUEST),
   }),
 )
