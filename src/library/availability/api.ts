@@ -100,7 +100,11 @@ export class Availability {
     return this.#agent === undefined ? this.#service.load(model) : this.#agent.load(model)
   }
 
-  /** The manager as it is now on all nodes. */
+  /**
+   * The manager's state machine, up to date with all nodes.
+   * @internal
+   * @deprecated Use `state`.
+   */
   manager(): Promise<AmfManager> {
     return this.#service.sync()
   }

@@ -7,7 +7,6 @@
 // Fields are encoded in the order of their declaration, so that order is part of the wire format. An invalid tag throws
 // a RangeError at once; truncated input and trailing bytes are detected after the last field (see fields.ts).
 
-import { compileRecord } from './compile-record.js'
 import { checkRead, FieldReader, FieldWriter } from './fields.js'
 
 export interface FieldCodec<Value> {
@@ -114,8 +113,6 @@ export function recordOf<Fields extends Shape>(shape: Fields): FieldCodec<Record
   const names = Object.keys(shape)
   const codecs = Object.values(shape)
   const minBytes = codecs.reduce((sum, codec) => sum + codec.minBytes, 0)
-  const compiled = compileRecord<RecordFields<Fields>>(names, codecs)
-  if (compiled !== undefined) return { minBytes, ...compiled }
   return {
     minBytes,
     write: (fields, value) => {

@@ -2,7 +2,6 @@
 // stored bytes were produced by commit 24441aa5 from the values in service-samples.ts.
 
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { MESSAGES, owner, SERVICES } from './service-samples.js'
@@ -29,16 +28,6 @@ describe('the bytes of an earlier version', () => {
       assertStored(`${service}.snapshot`, restored.snapshot())
     })
   }
-
-  it('match in a process that forbids code generation', () => {
-    const script = `
-      import { SERVICES } from '${new URL('service-samples.js', import.meta.url)}'
-      const machine = SERVICES.queues.create()
-      machine.restore(Buffer.from('${STORED['queues.snapshot']}', 'hex'))
-      process.stdout.write(machine.snapshot())`
-    const flags = ['--disallow-code-generation-from-strings', '--input-type=module']
-    assertStored('queues.snapshot', execFileSync(process.execPath, [...flags, '--eval', script]))
-  })
 
   it('match frames and group messages', () => {
     for (const [name, { value, bytes, decode }] of Object.entries(MESSAGES)) {

@@ -241,10 +241,12 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       self: { nodeId: 1, pid: 1 },
       machine: new MapTable(() => {}),
       open: async () => {},
-      follow: () => {},
-      unfollow: () => {},
-      submitFor: (connection: number) =>
-        new Promise<void>(resolve => submitted.push({ connection, commit: () => resolve() })),
+      clients: {
+        add: () => {},
+        remove: () => {},
+        submit: (connection: number) =>
+          new Promise<void>(resolve => submitted.push({ connection, commit: () => resolve() })),
+      },
     }
     const replicaOf = async () => stalled as unknown as AnyServiceReplica
     const host = new CoordinationServer({ path: pathOf(4), mode: 0o600, replicaOf, log: line => assert.fail(line) })
