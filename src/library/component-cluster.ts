@@ -1,5 +1,5 @@
-// The cluster as a component has it: that of the daemon on its host, or of the node inside the program that has started
-// the component. Of the latter, it has what programs share. In: environment. Out: a cluster handle.
+// The cluster handle of a component. It connects to the daemon of this host, or to the embedded node that has started
+// the component. That node offers only the coordination services. In: the environment. Out: a cluster handle.
 
 import { CsError } from '../base/cs-errors.js'
 import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'
@@ -16,7 +16,7 @@ export async function clusterOfComponent(): Promise<Cluster> {
   return cluster
 }
 
-/** To a node that offers nothing but what programs share (node-sharing.ts). */
+/** The connection to an embedded node of another process (availability/agent/coordination-socket.ts). */
 class AgentConnection implements EngineConnection {
   readonly engine = 'agent'
   readonly nodeId: number

@@ -106,14 +106,14 @@ async function startNative(start: Start): Promise<Cluster | NativeFailure> {
   const problem = nativeProblem()
   if (problem !== undefined) return { problem }
   const recording = recordingOf(start)
-  let link: WorkerConnection | undefined
+  let connection: WorkerConnection | undefined
   try {
     return await onRing(start, recording, listener => {
-      link = new WorkerConnection(start.setup, listener, start.log, recording)
-      return link
+      connection = new WorkerConnection(start.setup, listener, start.log, recording)
+      return connection
     })
   } catch (error) {
-    if (link !== undefined && !link.died) throw error
+    if (connection !== undefined && !connection.died) throw error
     return { problem: (error as Error).message, cause: error }
   }
 }

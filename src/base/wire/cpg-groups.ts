@@ -1,4 +1,4 @@
-// The event by which a program that has the engine inside hears of a group (engine/services/cpg/group-watch.ts): the
+// The event by which a process with an embedded node learns of a group (engine/services/cpg/group-watch.ts): the
 // header of events, then the name.
 
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from './service.js'

@@ -143,7 +143,11 @@ export class ClusterConfiguration {
     return stream
   }
 
-  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  /**
+   * Closes this client for all users of the cluster handle.
+   * @internal
+   * @deprecated Use `close` of the cluster.
+   */
   close(error?: ClusterError): void {
     this.#questions?.end(error)
     this.#questions = undefined

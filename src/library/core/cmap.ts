@@ -210,7 +210,11 @@ export class ConfigurationMap {
     return stream
   }
 
-  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  /**
+   * Closes this client for all users of the cluster handle.
+   * @internal
+   * @deprecated Use `close` of the cluster.
+   */
   close(error?: ClusterError): void {
     for (const stream of this.#trackings.values()) stream.end(error)
     this.#trackings.clear()

@@ -1,5 +1,5 @@
-// The nodes of the configuration, and those of them that keep what programs share (`shared_state`). In: the
-// configuration map of this node, and word of its changes. Out: both lists as of now. Must not know: replicas.
+// The configured nodes, and those that vote on coordination services (`shared_state`). In: the configuration map of
+// this node, and its changes. Out: both lists, kept up to date.
 
 import type { ClusterHandle } from './handle.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
@@ -7,7 +7,7 @@ import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 /** Lists stay the same objects until they change. */
 export interface NodeLists {
   readonly nodes: readonly number[]
-  /** Those that vote on shared state. */
+  /** The nodes that vote on coordination services. */
   readonly voters: readonly number[]
 }
 
@@ -16,14 +16,14 @@ export class ConfiguredNodes {
   #lists: NodeLists | undefined
   #isLoading = false
   #isStale = false
-  /** By what they are for. */
+  /** Deferred actions, by their purpose. */
   readonly #waiting = new Map<string, () => void>()
 
   private constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
   }
 
-  /** One for all replicas of this program, until the cluster is closed. Never rejects. */
+  /** One instance for each cluster handle. Never rejects. */
   static of(cluster: ClusterHandle): Promise<ConfiguredNodes> {
     return cluster.context.feature('configured nodes', () => new ConfiguredNodes(cluster).#start())
   }
@@ -33,7 +33,7 @@ export class ConfiguredNodes {
     return this.#lists
   }
 
-  /** Acts once this node votes: now, if it does or if that is not known. `purpose`: waits once. */
+  /** Runs `act` when this node is a voter, or now if that is unknown. Only one action waits for each `purpose`. */
   whenVoting(purpose: string, act: () => void): void {
     if (this.#isVoting) act()
     else this.#waiting.set(purpose, act)
@@ -53,7 +53,7 @@ export class ConfiguredNodes {
     return this
   }
 
-  /** Never rejects: without an answer, the last lists stay. */
+  /** Never rejects: after an error, the last lists remain. */
   async #load(): Promise<void> {
     this.#isStale = true
     if (this.#isLoading) return
@@ -65,7 +65,7 @@ export class ConfiguredNodes {
     this.#isLoading = false
   }
 
-  /** A reload may come between two keys, so the map has to say the same twice. */
+  /** A reload may come between two keys, so two reads must return the same. */
   async #read(): Promise<void> {
     let before: string | undefined = ''
     for (;;) {

@@ -19,7 +19,8 @@ export class ClusterContext {
   readonly #features = new Map<string, unknown>()
 
   log(level: LogLevel, message: string): void {
-    this.logger?.({ timeMs: Date.now(), level, subsystem: 'CPG', message })
+    const { logger } = this
+    logger?.({ timeMs: Date.now(), level, subsystem: 'CPG', message })
   }
 
   /** The only instance of a feature, created at its first use. A process can join each group only once. */

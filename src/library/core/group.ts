@@ -267,7 +267,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   service(): void {
     if (this.#state === 'ended') return
     this.#member.service()
-    // The node has ended the membership, so queued messages will not be sent. The last event has the reason.
+    // The node has closed the membership, so queued messages will not be sent. The last event has the reason.
     if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)
     if (this.#options.onEvent !== undefined && this.#state !== 'joining') this.#callBack(this.#options.onEvent)
     this.#changed()

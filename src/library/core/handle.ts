@@ -58,8 +58,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   readonly quorum: Quorum
   /** Available if the quorum provider is corosync_votequorum; otherwise calls reject. */
   readonly votequorum: VoteQuorum
-  /** @internal */
-  readonly context = new ClusterContext()
+  readonly #context = new ClusterContext()
   readonly #directory: GroupDirectory
   readonly #engine: EngineConnection
   readonly #onStart: StartHook | undefined
@@ -106,6 +105,11 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
    */
   get engine(): EngineKind {
     return this.#engine.engine
+  }
+
+  /** @internal */
+  get context(): ClusterContext {
+    return this.#context
   }
 
   get nodeId(): number {

@@ -1,18 +1,18 @@
-// What a group needs of whatever connects this process to its membership: a channel in shared memory to an executive
-// inside the program, or a connection to a daemon. Results are codes of the service; they do not reject.
+// The interface between a group and its node: a mailbox in shared memory for an embedded node, or an IPC connection to
+// a daemon. Requests resolve with result codes, and never reject.
 
 import type { CsErrorCode } from '../../base/cs-errors.js'
 import type { Member, MessageEvent, SafeGroupEvent } from './events.js'
 import type { SendAnswer } from './open-sends.js'
 
-/** The membership was ended by the other side. Nothing follows. */
+/** The node has closed the membership. This is the last event. */
 export interface ConnectionEnd {
   readonly type: 'end'
-  /** `slow`: because events were not taken. */
+  /** `slow`: too many events were unread. */
   readonly reason: 'slow' | Error
 }
 
-/** Others got a message of this process, and this member did not: it joined while the message was under way. */
+/** This member missed a message, because it joined while the message was in flight. */
 export interface MissedMessage {
   readonly type: 'missed'
   readonly from: Member
@@ -20,7 +20,7 @@ export interface MissedMessage {
 
 export type ConnectionEvent = SafeGroupEvent | MissedMessage | ConnectionEnd
 
-/** The event for a message in pieces, once its last one is there. */
+/** The event for a fragmented message, after its last fragment. */
 export function assembledEvent(nodeId: number, pid: number, data: Uint8Array | 'missed'): MessageEvent | MissedMessage {
   return data === 'missed' ? { type: 'missed', from: { nodeId, pid } } : { type: 'message', nodeId, pid, data }
 }
@@ -29,28 +29,28 @@ export interface MemberConnection {
   join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode>
   leave(name: Uint8Array, pid: number): Promise<CsErrorCode>
   /**
-   * Resolves when the ring has accepted the whole message. The bytes must stay as they are until then. `isQuiet`: that
-   * may be as late as the next event, which can spare this process a wake-up. `placed` is called if
-   * the message leaves at once: then it has its place in the order long before it is delivered.
+   * Resolves when the ring has accepted the whole message. The bytes must not change until then. With `isQuiet`, the
+   * promise may resolve as late as the next event, which saves a wake-up. `placed` is called if the message is sent at
+   * once, and therefore has its position in the order long before it is delivered.
    */
   mcast(bytes: Uint8Array, isQuiet?: boolean, placed?: () => void): Promise<CsErrorCode>
   /**
-   * As `mcast`, but resolves with OK only when every node has the message. With node ids: it was delivered here, and
-   * the ring ended before these were known to have it. The answer comes whether or not events are taken.
+   * Like `mcast`, but resolves with OK only when every node has the message. Node ids mean that it was delivered here,
+   * and that the ring broke before these nodes confirmed it. It resolves even if no events are read.
    */
   mcastSafely(bytes: Uint8Array): Promise<SendAnswer>
-  /** Calls `act`. The other side may hear of its requests together. */
+  /** Calls `act`, and may pass its requests to the node as one batch. */
   together?(act: () => void): void
-  /** The service has let go of the membership; events may remain. */
+  /** The node has released the membership; events may remain. */
   readonly ended: boolean
-  /** Why the other side has gone, if that is more than a code can say. */
+  /** Why the connection was lost, if a result code is not specific enough. */
   readonly lostBy?: Error | undefined
   /** The next event, or undefined when there is none at present. */
   next(): ConnectionEvent | undefined
-  /** The other side has done something: settles what was performed, and sends what waits. */
+  /** Resolves completed requests, and sends queued ones. */
   service(): void
-  /** No request will be performed any more: each gets `failure`, now and later. Events can still be taken. */
+  /** Fails all pending and future requests with `failure`. Events can still be read. */
   refuse(failure: CsErrorCode): void
-  /** Lets go of the membership, which ends if it has not. */
+  /** Closes the connection, which also leaves the group. */
   close(failure: CsErrorCode): void
 }

@@ -85,15 +85,19 @@ export class Quorum {
   async track(options: QuorumTrackOptions = {}): Promise<Tracking<QuorumTrackEvent>> {
     checkOptions(options, { model: (name, value) => checkWord(name, value, [0, 1]) })
     const { model = 1, current = true } = options
-    return this.#trackings.start('tracking quorum', async link => {
+    return this.#trackings.start('tracking quorum', async client => {
       const number = model === 1 ? QUORUM_MODEL_1 : QUORUM_MODEL_0
-      await link.call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
+      await client.call('choosing a model of quorum', quorumValueRequest(QuorumRequest.modelGetType, number))
       const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
-      await link.call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
+      await client.call('tracking quorum', quorumValueRequest(QuorumRequest.trackStart, flags))
     })
   }
 
-  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  /**
+   * Closes this client for all users of the cluster handle.
+   * @internal
+   * @deprecated Use `close` of the cluster.
+   */
   close(error?: ClusterError): void {
     this.#trackings.close(error)
     this.#client.close(error)

@@ -22,8 +22,8 @@ export class Trackings<Event> {
   }
 
   /** `what` names it in errors; `begin` makes the calls after which the service tells. */
-  async start(what: string, begin: (link: ServiceClient) => Promise<void>): Promise<Tracking<Event>> {
-    const link = new ServiceClient(this.#service, this.#access, {
+  async start(what: string, begin: (client: ServiceClient) => Promise<void>): Promise<Tracking<Event>> {
+    const client = new ServiceClient(this.#service, this.#access, {
       event: (buf, off, len) => {
         const event = this.#read(buf, off, len)
         if (event !== undefined) stream.push(event)
@@ -32,15 +32,15 @@ export class Trackings<Event> {
     })
     const stream = new EventStream<Event>(what, async () => {
       this.#streams.delete(stream)
-      link.close()
+      client.close()
     })
     // Before the calls: a service that never answers must not keep the connection open after `close`.
     this.#streams.add(stream)
     try {
-      await begin(link)
+      await begin(client)
     } catch (error) {
       this.#streams.delete(stream)
-      link.close()
+      client.close()
       throw error
     }
     return stream

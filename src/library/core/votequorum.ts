@@ -155,12 +155,16 @@ export class VoteQuorum {
    */
   async track({ current = true }: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
     const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
-    return this.#trackings.start('tracking votes', async link => {
-      await link.call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
+    return this.#trackings.start('tracking votes', async client => {
+      await client.call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))
     })
   }
 
-  /** Rejects waiting calls and ends trackings; `error` is the reason if the program did not close the service. */
+  /**
+   * Closes this client for all users of the cluster handle.
+   * @internal
+   * @deprecated Use `close` of the cluster.
+   */
   close(error?: ClusterError): void {
     this.#trackings.close(error)
     this.#client.close(error)

@@ -1,5 +1,5 @@
-// The link to a node on this thread over node:dgram: where there is no Linux or no binding to the C library. Assembles
-// node, driver and the in-thread channels.
+// The connection to a node on this thread over node:dgram: where there is no Linux or no binding to the C library.
+// Assembles node, driver and the in-thread mailboxes.
 
 import type { LogSink } from '../../base/log-types.js'
 import { isDeathNotice } from '../../base/wire/death-notice.js'
@@ -47,7 +47,7 @@ export function createDgramConnection(
     if (error === undefined) recording?.end('left')
     else recording?.end('failed', error.message)
     listener.ended(error)
-    link.ended()
+    connection.ended()
   }
   const ringId = openRingIdStore(setup)
   const config = nodeConfig(setup)
@@ -101,7 +101,7 @@ export function createDgramConnection(
     await end(undefined)
   }
   leaveAtSignal(stop)
-  const link = new InlineConnection(
+  const connection = new InlineConnection(
     {
       nodeId: setup.nodeId,
       configuredNodeIds: setup.memberNodeIds,
@@ -121,10 +121,10 @@ export function createDgramConnection(
     listener,
   )
   node.onMembership(({ ring, members, synchronised }) => {
-    link.synchronised(synchronised)
+    connection.synchronised(synchronised)
     if (synchronised) listener.ringChanged(ring, members)
   })
-  node.onReady(() => link.ready())
+  node.onReady(() => connection.ready())
 
   /** A failure inside the node is the node's end, not the program's. */
   const guarded = (work: () => void): void => {
@@ -135,7 +135,7 @@ export function createDgramConnection(
       end(new EngineError(error instanceof Error ? error.message : String(error), { cause: error }))
       return
     }
-    link.worked()
+    connection.worked()
   }
   const driven: DrivenNode = {
     start: (now, ringSequence) => guarded(() => node.start(now, ringSequence)),
@@ -150,5 +150,5 @@ export function createDgramConnection(
     leave: now => guarded(() => node.leave(now)),
   }
   driver.open(driven).catch(error => end(new EngineError((error as Error).message, { cause: error })))
-  return link
+  return connection
 }

@@ -1,6 +1,6 @@
-// The link to a node that runs on this very thread: the same channels as between threads, over ordinary memory, and
-// rings that are turns of Node's event loop. A program that blocks holds up such a node; the worker thread exists for
-// that reason.
+// The connection to a node that runs on this very thread: the same mailboxes as between threads, over ordinary memory,
+// and rings that are turns of Node's event loop. A program that blocks holds up such a node; the worker thread exists
+// for that reason.
 
 import { type CpgConnector, LocalMembers } from '../../runtime/executive/local-members.js'
 import type { FromService, LocalPrograms, ToService } from '../../runtime/executive/local-programs.js'

@@ -1,6 +1,6 @@
-// The user's side of a member's channel: puts requests in, settles them as the executive performs them, and shows the
+// The user's side of a member's mailbox: puts requests in, settles them as the executive performs them, and shows the
 // events in order. Messages larger than one piece are sent as partial messages (spec: services 2.10). Knows the
-// channel's layout, not what a program makes of the events.
+// mailbox's layout, not what a program makes of the events.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
@@ -34,7 +34,7 @@ interface Request {
 }
 
 /**
- * A message of several pieces. It has the channel to itself until every piece is performed, so that it can begin again.
+ * A message of several pieces. It has the mailbox to itself until every piece is performed, so that it can begin again.
  */
 interface LargeMessage {
   sentBytes: number
@@ -171,7 +171,7 @@ export class MailboxClient {
     this.#openSends.end(failure)
   }
 
-  /** Lets go of the channel: the executive ends the membership if it lives. */
+  /** Lets go of the mailbox: the executive ends the membership if it lives. */
   close(failure: CsErrorCode): void {
     this.refuse(failure)
     Atomics.store(this.#control, MailboxWord.ABANDONED, 1)

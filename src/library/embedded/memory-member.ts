@@ -1,5 +1,5 @@
-// A member's channel to an executive of this process: requests and events through rings in shared memory. In: the link
-// that has the memory. Out: events as programs see them. Pieces of long messages are put together here.
+// A member's mailbox to an executive of this process: requests and events through rings in shared memory. In: the
+// connection that has the memory. Out: events as programs see them. Pieces of long messages are put together here.
 
 import type { CsErrorCode } from '../../base/cs-errors.js'
 import { decodeAddresses, decodeNodeIds, EventKind, type SharedMemory } from '../../runtime/executive/mailbox.js'
@@ -10,15 +10,15 @@ import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../
 import type { SendAnswer } from '../core/open-sends.js'
 import { MailboxClient } from './mailbox-client.js'
 
-/** Where channels come from and go to. */
+/** Where mailboxes come from and go to. */
 export interface MailboxMemory {
-  /** Memory of a channel, of the sort that the executive can reach. */
+  /** Memory of a mailbox, of the sort that the executive can reach. */
   allocate(bytes: number): SharedMemory
   /**
-   * This side is done with a channel's memory; it may serve another member once the executive has let go of it, too.
+   * This side is done with a mailbox's memory; it may serve another member once the executive has let go of it, too.
    */
   release(memory: SharedMemory): void
-  /** Hands a channel over: a new member that is about to join. */
+  /** Hands a mailbox over: a new member that is about to join. */
   addMember(memory: SharedMemory): void
   /** Wakes the executive if it does not know already. */
   ring(): void

@@ -13,9 +13,9 @@ import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { LocalAccess } from './local-access.js'
 import { type MailboxMemory, MemoryMemberConnection } from './memory-member.js'
 
-/** How long a process that just exits waits for its node to say good-bye. */
+/** How long an exiting process waits for its node to leave the ring. */
 const EXIT_TIMEOUT_MS = 500
-/** Channels kept for later members; of more than that at once the collector takes care. */
+/** At most this many mailboxes are kept for reuse. */
 const USED_MAX = 16
 
 export class WorkerConnection implements EngineConnection, MailboxMemory {
@@ -25,7 +25,7 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
   readonly services: LocalAccess
   readonly #executive: ExecutiveThread
   readonly #ended: Promise<void>
-  /** Channels that the program is done with. */
+  /** Mailboxes of members that have left. */
   readonly #used: SharedArrayBuffer[] = []
   #stopping = false
   #died = false
@@ -73,7 +73,7 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
 
   /**
    * Memory of a member that has left is used again. Neither thread allocates much otherwise, so their collectors seldom
-   * run, and a program that joins and leaves all the time would grow by a channel each time until they do.
+   * run, and a program that joins and leaves all the time would grow by a mailbox each time until they do.
    */
   allocate(bytes: number): SharedMemory {
     const at = this.#used.findIndex(memory => memory.byteLength === bytes && isReleased(memory))

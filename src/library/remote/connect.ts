@@ -48,17 +48,17 @@ export async function connectHandle<Handle extends ClusterHandle>(
     maxQueuedBytes: options.maxQueuedBytes ?? MAX_QUEUED_BYTES,
     tellsSafety: () => tellsSafety(access),
   }
-  let link: DaemonConnection | undefined
+  let connection: DaemonConnection | undefined
   const cluster = new HandleClass(listener => {
-    link = new DaemonConnection(member, listed.length > 0 ? listed : [nodeId], watch, listener)
-    return link
+    connection = new DaemonConnection(member, listed.length > 0 ? listed : [nodeId], watch, listener)
+    return connection
   })
   const { context } = cluster
   context.hasNodelist = listed.length > 0
   context.logger = options.log ?? undefined
   context.loopHold = daemon.hold
   context.serverSocket = serverSocket(daemon.prefix ?? '')
-  link?.start()
+  connection?.start()
   return cluster
 }
 

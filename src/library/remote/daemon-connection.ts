@@ -1,5 +1,5 @@
-// The link to a node that a daemon of this host runs: a connection for each membership, and one that watches the ring.
-// The end of that one is the end of the daemon.
+// The connection to a node that a daemon of this host runs: a connection for each membership, and one that watches the
+// ring. The end of that one is the end of the daemon.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
@@ -10,7 +10,7 @@ import type { ServiceAccess } from '../core/service-client.js'
 import { daemonAccess } from './daemon-access.js'
 import { IpcMemberConnection, type IpcMemberOptions } from './ipc-member.js'
 
-/** What follows the ring for the link. */
+/** What follows the ring for the connection. */
 export interface RingWatch {
   readonly first: { readonly ring: RingIdentity; readonly members: readonly number[] }
   readonly events: Tracking<QuorumTrackEvent>
@@ -51,14 +51,14 @@ export class DaemonConnection implements EngineConnection {
   }
 
   open(): MemberConnection {
-    for (const channel of this.#members) if (channel.ended) this.#members.delete(channel)
-    const channel = new IpcMemberConnection(this.#options, () => this.#listener.rung())
-    this.#members.add(channel)
-    return channel
+    for (const member of this.#members) if (member.ended) this.#members.delete(member)
+    const member = new IpcMemberConnection(this.#options, () => this.#listener.rung())
+    this.#members.add(member)
+    return member
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#members].map(channel => channel.closed))
+    await Promise.all([...this.#members].map(member => member.closed))
     await this.#watch.events.stop()
     this.#end(undefined)
   }

@@ -1,4 +1,4 @@
-// A member's channel to a daemon: one connection to its service of closed process groups (spec: services 2). In: joins,
+// A member's connection to a daemon's service of closed process groups (spec: services 2). In: joins,
 // messages. Out: events as programs see them, put together where they come in pieces. The connection is opened by
 // `join`. Events are taken as they come, because the daemon keeps what is not taken without a bound; here there is one.
 

@@ -1,4 +1,4 @@
-// Checks of what a program passes to `replicate`, before anything is joined.
+// Checks the arguments of `replicate` and `witness`, before any group is joined.
 
 import { CsError } from '../../base/cs-errors.js'
 import {
@@ -19,8 +19,10 @@ import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
 function checkGroup(cluster: unknown, name: unknown): void {
-  const { cpg } = (cluster ?? {}) as Partial<ClusterHandle>
-  if (typeof cpg?.join !== 'function') throw wrongArgument('cluster', 'what startNode or connect gave', cluster)
+  const { cpg, context } = (cluster ?? {}) as Partial<ClusterHandle>
+  if (typeof cpg?.join !== 'function' || context === undefined) {
+    throw wrongArgument('cluster', 'what startNode or connect gave', cluster)
+  }
   checkText('name', name)
 }
 
@@ -30,7 +32,7 @@ export function checkWitness(cluster: ClusterHandle, name: string, options: Witn
   checkNodelist(cluster, 'a witness needs')
 }
 
-/** `words`: who needs it. */
+/** `words` starts the error message, and names what needs the nodelist. */
 export function checkNodelist(cluster: ClusterHandle, words: string): void {
   if (cluster.nodes.length > 0 && cluster.context.hasNodelist) return
   throw new ClusterError(CsError.INVALID_PARAM, `${words} a configuration with a nodelist`)
@@ -55,9 +57,9 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
   })
 }
 
-/** The nodes of the configuration, of which one at least has to vote. `isCommitted`: a majority is the quorum. */
-export async function configuredVoters(cluster: ClusterHandle, isCommitted: boolean): Promise<ConfiguredNodes> {
-  if (!isCommitted) {
+/** The configured nodes. Rejects unless the quorum is a majority and at least one node is a voter. */
+export async function configuredVoters(cluster: ClusterHandle, hasMajority: boolean): Promise<ConfiguredNodes> {
+  if (!hasMajority) {
     throw new ClusterError(
       CsError.INVALID_PARAM,
       "followConfiguration needs quorum 'majority', and a configuration with a nodelist",
@@ -77,8 +79,8 @@ function checkQuorum(name: string, quorum: unknown): void {
 }
 
 /**
- * A machine whose snapshot is no bytes is refused before it holds a state, and not when another replica needs that. One
- * that cannot give a state yet may do so later.
+ * Rejects a state machine whose snapshot is not bytes now, rather than at the first state transfer. A snapshot that
+ * throws is accepted, because it may work later.
  */
 export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot>): Promise<void> {
   let state: unknown
@@ -99,7 +101,7 @@ export function quorumOf(cluster: ClusterHandle, quorum: number | 'majority' | u
   return Math.floor(cluster.nodes.length / 2) + 1
 }
 
-/** Two parts of the cluster can never have that many nodes each, and the nodes are known. */
+/** True if the nodes are known, and two partitions can never both have that many. */
 export function isMajority(cluster: ClusterHandle, quorum: number): boolean {
   const known = cluster.context.hasNodelist ? cluster.nodes.length : 0
   return known > 0 && quorum * 2 > known

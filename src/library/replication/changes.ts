@@ -1,5 +1,5 @@
-// What a program is told of its replica or witness: each change of its state or members once, and when it is active.
-// In: a core, to be looked at after each event. Out: calls, and promises that are kept.
+// Notifies the owner of a replica or witness once of each change of its state or members. In: an algorithm, which is
+// checked after each event. Out: callbacks, and the promises of `active`.
 
 import type { Member } from '../core/events.js'
 import { sameMemberList } from '../core/members.js'
@@ -7,32 +7,32 @@ import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
 export class ReplicaChanges {
   readonly #core: Pick<ReplicationAlgorithm<unknown>, 'state' | 'members'>
-  readonly #tell: (state: ReplicaState, members: readonly Member[]) => void
+  readonly #notify: (state: ReplicaState, members: readonly Member[]) => void
   #waiting: (() => void)[] = []
-  #toldState: ReplicaState = 'joining'
-  #toldMembers: readonly Member[] = []
+  #notifiedState: ReplicaState = 'joining'
+  #notifiedMembers: readonly Member[] = []
 
   constructor(
     core: Pick<ReplicationAlgorithm<unknown>, 'state' | 'members'>,
-    tell: (state: ReplicaState, members: readonly Member[]) => void,
+    notify: (state: ReplicaState, members: readonly Member[]) => void,
   ) {
     this.#core = core
-    this.#tell = tell
+    this.#notify = notify
   }
 
-  /** To be called when the core has changed. */
+  /** To be called when the algorithm has changed. */
   review(): void {
     const waiting = this.#waiting
     this.#waiting = []
     for (const resolve of waiting) resolve()
     const { state, members } = this.#core
-    if (state === this.#toldState && sameMemberList(members, this.#toldMembers)) return
-    this.#toldState = state
-    this.#toldMembers = members
-    this.#tell(state, members)
+    if (state === this.#notifiedState && sameMemberList(members, this.#notifiedMembers)) return
+    this.#notifiedState = state
+    this.#notifiedMembers = members
+    this.#notify(state, members)
   }
 
-  /** Resolves when the state is `active`; rejects with `endError` if it ends before that. */
+  /** Resolves when the state is `active`; rejects with `endError` if it closes first. */
   async active(endError: () => Error): Promise<void> {
     while (this.#core.state !== 'active') {
       if (this.#core.state === 'closed') throw endError()

@@ -31,7 +31,7 @@ export interface ReplicaDriverOptions<Result> {
 
 export class ReplicaDriver<Result> {
   readonly name: string
-  /** What `create` returned. It receives membership changes and timeouts, even after it has a successor. */
+  /** The result of `create`. It receives membership changes and timeouts, even after it has a successor. */
   readonly front: ReplicationAlgorithm<Result>
   /** Why the directory cannot be written; undefined while it can. */
   diskError: Error | undefined

@@ -1,5 +1,4 @@
-// What the program's log says about its replicas, beside why they wait (replica-patience.ts). In: what a replica's core
-// has noticed. Out: remarks for the person who has to do something about it.
+// Log messages about events that an algorithm reports. timeouts.ts logs why replicas wait.
 
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicaOutput } from './machine/types.js'

@@ -1,17 +1,17 @@
-// How long a replica waits for others: for their answers when the state that prevails is being found, and for a quorum.
-// In: a core, to be looked at after each change. Out: its calls when time has passed, and words for the log.
+// The timers of a replica: for replies during an election, for confirmations, and for the quorum. In: an algorithm,
+// which is checked after each change. Out: calls of its timeout methods, and log messages.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Member } from '../core/events.js'
 import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
-/** One that takes longer to answer is left out until it does, unless it may hold the state. */
+/** A replica that takes longer is left out until it replies, unless it may hold the state. */
 const ANSWER_MS = 1000
-/** With a quorum, the rules say whom to wait for. */
+/** The first timeout of the majority algorithm is short, because its rules decide whom to wait for. */
 const FIRST_ANSWER_MS = 100
-/** A program that does not run for one to two of these is left out until it does. */
+/** A process that stalls for one to two of these intervals is left out until it runs again. */
 const CONFIRMATION_MS = 1000
-/** After this many times, the log says whose answer is missing. */
+/** After this many timeouts, the log names the replicas that have not replied. */
 const REPORT_AT = 5
 /** After this time, the log says why nothing is committed. */
 const REPORT_MS = 5000
@@ -36,7 +36,7 @@ export class ReplicaTimeouts {
   #quorum: NodeJS.Timeout | undefined
   #confirmations: NodeJS.Timeout | undefined
   #trouble: NodeJS.Timeout | undefined
-  /** The log says that they wait. */
+  /** A warning was logged, and no recovery since. */
   #isReported = false
 
   constructor(core: TimedAlgorithm, options: ReplicaTimeoutsOptions) {
@@ -44,7 +44,7 @@ export class ReplicaTimeouts {
     this.#options = options
   }
 
-  /** To be called when the core has changed. */
+  /** To be called when the algorithm has changed. */
   review(): void {
     const { state, awaitsReplies } = this.#core
     this.#watchConfirmations(state)
@@ -86,7 +86,7 @@ export class ReplicaTimeouts {
   }
 
   async #repliesTimedOut(): Promise<void> {
-    // A program that was busy has events to read: answers, and who is a replica.
+    // After a busy period, replies and membership events may be waiting to be read.
     await nextTurn()
     this.#answers = undefined
     const missing = this.#core.repliesTimedOut(this.#options.replicas())
@@ -106,7 +106,7 @@ export class ReplicaTimeouts {
   }
 
   async #confirmationsTimedOut(): Promise<void> {
-    // As above: what has come is to be read first.
+    // As above, waiting events are read first.
     await nextTurn()
     this.#core.confirmationsTimedOut?.()
   }

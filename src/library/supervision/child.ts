@@ -1,6 +1,6 @@
 // The side of the supervised process: life signs, stored data, the end with the supervisor. In: calls of the program,
 // answers of the supervisor. Out: messages on the channel to the supervisor. Must not know: what the supervisor decides
-// (sam-recovery.ts).
+// (recovery.ts).
 
 import { CsError } from '../../base/cs-errors.js'
 import { type Bytes, checkBoolean, checkFunction, checkOptions } from '../core/arguments.js'
@@ -79,17 +79,17 @@ export function supervised(options: SupervisedOptions = {}): Promise<Supervised>
 
 async function begin(options: SupervisedOptions): Promise<Supervised> {
   checkOptions(options, { manual: checkBoolean, check: checkFunction })
-  const link = await SupervisorConnection.open()
-  await link.watch(options)
+  const connection = await SupervisorConnection.open()
+  await connection.watch(options)
   return {
-    instance: link.terms.instance,
+    instance: connection.terms.instance,
     get data() {
-      return link.data.slice()
+      return connection.data.slice()
     },
-    alive: () => link.alive(),
-    store: data => link.store(data),
-    finish: () => link.release(),
-    failed: () => link.failed(),
+    alive: () => connection.alive(),
+    store: data => connection.store(data),
+    finish: () => connection.release(),
+    failed: () => connection.failed(),
   }
 }
 
@@ -116,17 +116,17 @@ export class SupervisorConnection {
     if (!isSupervised()) {
       throw new ClusterError(CsError.BAD_HANDLE, 'this program is not supervised: start it with supervise()')
     }
-    const link = new SupervisorConnection()
-    process.on('message', message => link.#received(message))
-    process.on('disconnect', () => link.#orphaned())
+    const connection = new SupervisorConnection()
+    process.on('message', message => connection.#received(message))
+    process.on('disconnect', () => connection.#orphaned())
     for (const event of ['newListener', 'removeListener']) {
-      process.on(event, () => queueMicrotask(() => link.#listenersChanged()))
+      process.on(event, () => queueMicrotask(() => connection.#listenersChanged()))
     }
-    const { terms } = await link.#request({ call: 'hello' })
+    const { terms } = await connection.#request({ call: 'hello' })
     if (terms === undefined) throw new ClusterError(CsError.MESSAGE_ERROR, 'the supervisor has another version')
-    link.#terms = terms
-    link.#data = terms.data
-    return link
+    connection.#terms = terms
+    connection.#data = terms.data
+    return connection
   }
 
   get terms(): SupervisedTerms {

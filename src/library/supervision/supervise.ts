@@ -1,6 +1,6 @@
 // A process that is watched and started again, after the Simple Availability Manager of corosync. In: a script, a
-// policy, life signs, quorum. Out: its processes, the reason of the end. What is decided when is in sam-recovery.ts;
-// the other side, in sam-child.ts. Must not know: what the process does.
+// policy, life signs, quorum. Out: its processes, the reason of the end. What is decided when is in recovery.ts;
+// the other side, in child.ts. Must not know: what the process does.
 
 import type { ChildProcess, ForkOptions } from 'node:child_process'
 import { existsSync } from 'node:fs'

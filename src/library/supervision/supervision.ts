@@ -1,4 +1,4 @@
-// One supervision: carries out what sam-recovery.ts decides. In: messages and exits of the process, quorum, time, calls
+// One supervision: carries out what recovery.ts decides. In: messages and exits of the process, quorum, time, calls
 // of the program. Out: processes, signals, keys, callbacks. Must not know: why a decision is as it is.
 
 import { type ChildProcess, fork } from 'node:child_process'
@@ -94,7 +94,11 @@ export class Supervision {
     await this.stop()
   }
 
-  /** For `supervise`. */
+  /**
+   * Starts the first instance.
+   * @internal
+   * @deprecated `supervise` has already started it.
+   */
   begin(quorum: Tracking<QuorumTrackEvent> | undefined): void {
     this.#quorum = quorum
     if (this.#plan.options.endWithChild) this.#listen()

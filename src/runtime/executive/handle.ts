@@ -29,7 +29,7 @@ import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.j
 /** What the library wants to know besides. */
 export interface EmbeddedListener extends ExecutiveListener {
   ringChanged(ring: RingIdentity, members: readonly number[]): void
-  /** Channels have news. */
+  /** Mailboxes have news. */
   rung(): void
   /** A service of the node has something to say. */
   service(message: FromService): void
@@ -110,7 +110,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     signalEventFd(this.#wakerFd)
   }
 
-  /** Hands over the channel of a member. */
+  /** Hands over the mailbox of a member. */
   addMember(memory: SharedArrayBuffer): void {
     if (this.#ended) return
     this.#post({ type: 'member', memory })

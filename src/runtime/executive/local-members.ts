@@ -1,5 +1,5 @@
 // The executive's side of the library: serves the members of groups that live in this process. In: requests from each
-// member's channel; out: calls on the closed-process-group service, and what the service tells, written to the channel.
+// member's mailbox; out: calls on the closed-process-group service, and what the service tells, written to the mailbox.
 // Never waits and never holds up the ring: what a member does not take in time waits in a queue of its own, and when
 // that is full the membership ends. Knows nothing of threads; how the user's side is rung is given to it.
 
@@ -31,7 +31,7 @@ import {
   type SharedMemory,
 } from './mailbox.js'
 
-/** What a member of this process may leave untaken before its membership ends, besides its channel's ring. */
+/** What a member of this process may leave untaken before its membership ends, besides its mailbox's ring. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
 /** Accounted for each queued event besides its bytes. */
 const QUEUED_EVENT_OVERHEAD = 128
@@ -148,7 +148,7 @@ class LocalMember implements CpgListener {
     return accepted
   }
 
-  /** The last touch of a finished member's channel. */
+  /** The last touch of a finished member's mailbox. */
   release(): void {
     Atomics.store(this.#control, MailboxWord.RELEASED, 1)
   }

@@ -33,11 +33,11 @@ export const MailboxWord = {
   REQUEST_SPACE_WANTED: 2,
   /** Set by the executive when the event ring was full. */
   EVENT_SPACE_WANTED: 3,
-  /** The user's side is done with the channel; the executive closes the connection. */
+  /** The user's side is done with the mailbox; the executive closes the connection. */
   ABANDONED: 4,
   /** The membership is over and its connection closed; events may remain. */
   ENDED: 6,
-  /** The executive will not touch the channel again: its memory can serve another member. */
+  /** The executive will not touch the mailbox again: its memory can serve another member. */
   RELEASED: 7,
   /** Messages sent as ANSWERED that have their answer, modulo 2^32: every node has them, or they are doubtful. */
   ANSWERED: 8,
@@ -117,13 +117,13 @@ export function mailboxLayout(ringDataBytes: number): MailboxLayout {
   return { doubtfulNodes, requestRing, eventRing, ringDataBytes, totalBytes: eventRing + ringBytes(ringDataBytes) }
 }
 
-/** The layout of a channel that the other side has made. */
+/** The layout of a mailbox that the other side has made. */
 export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
   for (let size = 1024; size <= MAX_RING_BYTES; size *= 2) {
     const layout = mailboxLayout(size)
     if (layout.totalBytes === memory.byteLength) return layout
   }
-  throw new RangeError(`a channel of ${memory.byteLength} bytes`)
+  throw new RangeError(`a mailbox of ${memory.byteLength} bytes`)
 }
 
 const ADDRESS_BYTES = 12

@@ -1,5 +1,5 @@
 // What the main thread and the executive's worker share and say to each other. Events of groups do not pass here but
-// through channels (channel.ts); these are the rare things: lines of the log, rings, the end.
+// through mailboxes (mailbox.ts); these are the rare things: lines of the log, rings, the end.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
@@ -13,7 +13,7 @@ import type { FromService, ToService } from './local-programs.js'
 import type { SharedMemory } from './mailbox.js'
 import type { ExecutiveSetup } from './setup.js'
 
-/** Words of the memory that the two threads share, besides channels. */
+/** Words of the memory that the two threads share, besides mailboxes. */
 export const SharedWord = {
   /** Advances at every turn of the executive's loop. */
   HEARTBEAT: 0,

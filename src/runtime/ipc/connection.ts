@@ -17,13 +17,13 @@ import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcStatistics } fro
 
 /**
  * The kernel reports that a program has read bytes, and a program of libqb reads an event before its byte. Other
- * programs may do it the other way round, so a full channel is also looked at by the clock (spec: ipc 13.4).
+ * programs may do it the other way round, so a full endpoint is also looked at by the clock (spec: ipc 13.4).
  */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
 /**
  * The kernel reports bytes as read when all of one call have been. While events wait for room, bytes are therefore sent
- * in at most this many calls instead of one, so that the report comes before the channel is empty.
+ * in at most this many calls instead of one, so that the report comes before the endpoint is empty.
  */
 const CALLS_WHILE_WAITING = 4
 /** A program whose own multicasts are refused may make all other requests (spec: ipc 12.1). */
@@ -89,7 +89,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #countedBytes = 0
   /** There may be requests; stays set while the rate forbids to look. */
   #hasRequests = false
-  /** The owner could not accept a request, which waits in the channel until `resume`. */
+  /** The owner could not accept a request, which waits in the endpoint until `resume`. */
   #held = false
   /** The loop tells of requests that have a descriptor of their own. */
   #listening = true
@@ -116,7 +116,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     serial: number,
     program: Credentials,
     fd: number,
-    channel: IpcEndpoint,
+    endpoint: IpcEndpoint,
     processName: string,
   ) {
     this.#host = host
@@ -128,13 +128,13 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.uid = program.uid
     this.gid = program.gid
     this.#fd = fd
-    this.#endpoint = channel
+    this.#endpoint = endpoint
     this.statistics = newStatistics(processName)
     this.statistics.flowControl = state.level
     host.loop.addFd(fd, Epoll.IN, (now, events) => this.#streamReady(now, events))
     try {
-      if (channel.requestFd >= 0) host.loop.addFd(channel.requestFd, Epoll.IN, () => this.#requestReady())
-      if (channel.eventFd >= 0) host.loop.addFd(channel.eventFd, Epoll.EDGE, now => this.#eventsRead(now))
+      if (endpoint.requestFd >= 0) host.loop.addFd(endpoint.requestFd, Epoll.IN, () => this.#requestReady())
+      if (endpoint.eventFd >= 0) host.loop.addFd(endpoint.eventFd, Epoll.EDGE, now => this.#eventsRead(now))
     } catch (error) {
       this.#leaveLoop()
       throw error
@@ -211,32 +211,32 @@ export class Connection implements IpcConnection, ExpectedProgram {
   /** Passes as many requests to the owner as the rate allows. Returns true if there may be more. */
   takeRequests(): boolean {
     if (!this.#hasRequests || this.#held) return false
-    const channel = this.#endpoint
+    const endpoint = this.#endpoint
     const { owner } = this.#host
     // The quota is asked for again each time: a request may lead to a lower rate.
     for (let i = 0; i < this.state.quota; i++) {
       if (!this.#open) return false
-      if (!channel.next()) {
+      if (!endpoint.next()) {
         this.#hasRequests = false
-        if (channel.fault !== undefined) this.#end(channel.fault)
+        if (endpoint.fault !== undefined) this.#end(endpoint.fault)
         return false
       }
-      if (isDisconnect(channel)) {
+      if (isDisconnect(endpoint)) {
         this.#end(undefined)
         return false
       }
-      const taken = owner.request(this, channel.bytes, channel.off, channel.len)
+      const taken = owner.request(this, endpoint.bytes, endpoint.off, endpoint.len)
       if (!this.#open) return false
       if (!taken) {
-        channel.unread()
+        endpoint.unread()
         this.#held = true
         this.#listen(false)
         this.statistics.receiveRetries++
         return false
       }
       this.statistics.requests++
-      channel.reclaim()
-      if (channel.fault !== undefined) this.#end(channel.fault)
+      endpoint.reclaim()
+      if (endpoint.fault !== undefined) this.#end(endpoint.fault)
     }
     return this.#open && this.state.quota > 0
   }
@@ -512,9 +512,9 @@ export class Connection implements IpcConnection, ExpectedProgram {
   }
 }
 
-function isDisconnect(channel: IpcEndpoint): boolean {
-  const at = channel.off + RequestHeader.id
-  const { bytes } = channel
+function isDisconnect(endpoint: IpcEndpoint): boolean {
+  const at = endpoint.off + RequestHeader.id
+  const { bytes } = endpoint
   const id = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
   return id === DISCONNECT_ID
 }

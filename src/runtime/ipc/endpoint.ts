@@ -10,7 +10,7 @@ import type { Credentials } from './types.js'
 export type SendResult = 'sent' | 'full' | 'failed'
 
 export interface IpcEndpointOptions {
-  /** The directory of this connection. The channel creates its files there, and removes it when it is closed. */
+  /** The directory of this connection. The endpoint creates its files there, and removes it when it is closed. */
   readonly directory: PrivateDirectory
   readonly service: string
   readonly program: Credentials
@@ -22,7 +22,7 @@ export interface IpcEndpointOptions {
 }
 
 export interface IpcEndpoint {
-  /** The handshake response, with which the program finds the channel. */
+  /** The handshake response, with which the program finds the endpoint. */
   readonly connected: Connected
   /** The request that `next` showed; valid until `reclaim` or `unread`. */
   readonly bytes: Uint8Array
@@ -36,12 +36,12 @@ export interface IpcEndpoint {
   readonly notifiesByStream: boolean
   /** Whether `next` seems to have a request, as shared memory says: no system call. */
   readonly hasRequest: boolean
-  /** True: there is a request. False: there is none, or the channel is broken (see `fault`). */
+  /** True: there is a request. False: there is none, or the endpoint is broken (see `fault`). */
   next(): boolean
   reclaim(): void
   /** Instead of `reclaim`: makes `next` show the same request again. */
   unread(): void
-  /** What the program did to break the channel; undefined while it is intact. */
+  /** What the program did to break the endpoint; undefined while it is intact. */
   readonly fault: string | undefined
   respond(buf: Uint8Array, off: number, len: number): SendResult
   notify(

@@ -1,4 +1,4 @@
-// Names by which programs find a daemon and its channels (spec: ipc 3 and 4.5). In: service, prefix, what the host's
+// Names by which programs find a daemon and its endpoints (spec: ipc 3 and 4.5). In: service, prefix, what the host's
 // libqb is told. Out: addresses and paths. Knows no sockets.
 
 import { existsSync } from 'node:fs'

@@ -417,22 +417,22 @@ export class IpcServer implements ConnectionOwner {
       return
     }
     const serial = ++this.#lastSerial
-    const channel = this.#createChannel(state, fd, program, Math.max(wish, ConnectionResponse.bytes), serial)
-    if (typeof channel === 'number') {
-      answerHandshake(fd, { error: channel })
+    const endpoint = this.#createEndpoint(state, fd, program, Math.max(wish, ConnectionResponse.bytes), serial)
+    if (typeof endpoint === 'number') {
+      answerHandshake(fd, { error: endpoint })
       closeFd(fd)
       return
     }
     let connection: Connection
     try {
-      connection = new Connection(this, state, serial, program, fd, channel, processName(program.pid))
+      connection = new Connection(this, state, serial, program, fd, endpoint, processName(program.pid))
     } catch (error) {
       answerHandshake(fd, { error: this.#refused(program, state, error) })
       closeFd(fd)
-      channel.close()
+      endpoint.close()
       return
     }
-    if (!answerHandshake(fd, channel.connected)) {
+    if (!answerHandshake(fd, endpoint.connected)) {
       connection.abandon()
       return
     }
@@ -451,7 +451,7 @@ export class IpcServer implements ConnectionOwner {
   }
 
   /** Returns the negated error number on failure. */
-  #createChannel(
+  #createEndpoint(
     state: ServiceState,
     fd: number,
     program: Credentials,
@@ -463,9 +463,9 @@ export class IpcServer implements ConnectionOwner {
       directory = new PrivateDirectory(connectionDirectory(this.#directory, process.pid, program.pid, fd))
       const { name: service, level } = state
       const options = { directory, service, program, maxMessage, level, serial }
-      const channel = this.#options.transport === 'shm' ? new ShmEndpoint(options) : new SocketEndpoint(options)
+      const endpoint = this.#options.transport === 'shm' ? new ShmEndpoint(options) : new SocketEndpoint(options)
       directory.handOver(program)
-      return channel
+      return endpoint
     } catch (error) {
       directory?.remove()
       return this.#refused(program, state, error)

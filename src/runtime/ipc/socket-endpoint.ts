@@ -1,6 +1,6 @@
 // A connection over datagram sockets, the server's end (spec: ipc 8): one socket for requests and answers, one for
-// events, a file of six words with the flow-control level. In: credentials, sizes. Out: a channel. One datagram is one
-// message. Abstract names have no owner: who sends a request is looked at for each.
+// events, a file of six words with the flow-control level. In: credentials, sizes. Out: an endpoint. One datagram is
+// one message. Abstract names have no owner: who sends a request is looked at for each.
 
 import { closeSync } from 'node:fs'
 import { type Arena, type ArenaSlot, pageSize, sharedArena } from '../../base/sys/arena.js'

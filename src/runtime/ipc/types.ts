@@ -62,7 +62,7 @@ export interface IpcOwner {
   /**
    * A request with a valid header: at least 16 bytes, and its size field is `len`. The bytes are valid during the call,
    * in memory that the program can change. Return false if the request cannot be accepted now because the cluster ring
-   * is busy. It then waits in the channel, with all later requests of the connection, and is offered again after
+   * is busy. It then waits in the endpoint, with all later requests of the connection, and is offered again after
    * `IpcServer.resume()`. So no accepted request is lost, and a program notices the delay when its own ring is full.
    */
   request(connection: IpcConnection, buf: Uint8Array, off: number, len: number): boolean

@@ -24,15 +24,16 @@ export class ServedClients implements MachineFollower {
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
   readonly #disconnected = new Set<number>()
-  #isActive = false
+  readonly #replica: { readonly isActive: boolean }
 
-  constructor(service: string) {
+  constructor(service: string, replica: { readonly isActive: boolean }) {
+    this.#replica = replica
     this.#service = service
   }
 
   add(follower: StateFollower): void {
     this.#followers.add(follower)
-    follower.activeChanged(this.#isActive)
+    follower.activeChanged(this.#replica.isActive)
   }
 
   /** Releases everything that the client held. */
@@ -60,7 +61,6 @@ export class ServedClients implements MachineFollower {
   }
 
   activeChanged(isActive: boolean): void {
-    this.#isActive = isActive
     for (const follower of this.#followers) follower.activeChanged(isActive)
     this.#reportDisconnected()
   }
@@ -73,7 +73,7 @@ export class ServedClients implements MachineFollower {
 
   #reportDisconnected(): void {
     const { driver } = this
-    if (!this.#isActive || driver === undefined) return
+    if (!this.#replica.isActive || driver === undefined) return
     for (const connection of this.#disconnected) {
       this.#disconnected.delete(connection)
       relayCommand(driver, connectionEndCommand(connection)).catch(() => {

@@ -58,7 +58,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
   #awaitingClose: (() => void)[] = []
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
-    this.clients = new ServedClients(service)
+    this.clients = new ServedClients(service, this)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.#cluster = cluster
     this.#service = service
@@ -75,6 +75,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
   /** This process as an owner of locks, jobs and entries. */
   get self(): Owner {
     return this.#self
+  }
+
+  /** True while commands are committed on this node. */
+  get isActive(): boolean {
+    return this.#isActive
   }
 
   isOwn({ owner: { nodeId, pid } }: Ticket): boolean {

@@ -1,5 +1,5 @@
-// Calls of a program's machine, which may return promises: until one is settled, its core must not call again. In:
-// calls. Out: results, and word that the next call may follow.
+// Calls of the application's state machine, which may return promises. The next call must wait until a promise has
+// settled. In: calls. Out: their results, and a callback when the next call may follow.
 
 import { isPromise } from '../../core/arguments.js'
 
@@ -8,17 +8,17 @@ export class MachineCalls {
   #isBusy = false
   #isClosed = false
 
-  /** `goOn`: a promise was settled, and its result has been passed on. */
+  /** `goOn` is called after a promise has settled and its result has been passed on. */
   constructor(goOn: () => void) {
     this.#goOn = goOn
   }
 
-  /** The machine has returned a promise. */
+  /** A promise of the state machine is pending. */
   get isBusy(): boolean {
     return this.#isBusy
   }
 
-  /** Nobody waits for results any more. */
+  /** Results are dropped from now on. */
   get isClosed(): boolean {
     return this.#isClosed
   }

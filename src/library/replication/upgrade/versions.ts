@@ -1,5 +1,5 @@
-// Which members of a group speak which version of the replicas' messages, as far as they have spoken. In: members,
-// messages. Out: whether a replica without a state has to do as the older ones do.
+// Tracks which version of the replica protocol each member uses. In: membership changes, messages. Out: whether a
+// replica without a state must join the optimistic phase of older replicas.
 
 import type { Member } from '../../core/events.js'
 import { keyOf } from '../../core/members.js'
@@ -14,15 +14,15 @@ export class ReplicaVersions {
   readonly #new = new Set<string>()
   readonly #old = new Set<string>()
   readonly #withLog = new Set<string>()
-  /** Questions for states and their answers, in the older version, since the last change of the group. */
+  /** COLLECT and STATUS messages of version 1 since the last change of the group. */
   #heard: HeardMessage[] = []
 
-  /** It speaks version 2. */
+  /** The member has sent a message of version 2. */
   isNew(member: Member): boolean {
     return this.#new.has(keyOf(member))
   }
 
-  /** It has spoken, and version 1 only. */
+  /** The member has sent messages of version 1 only. */
   isOld(member: Member): boolean {
     const key = keyOf(member)
     return this.#old.has(key) && !this.#new.has(key)
@@ -59,10 +59,10 @@ export class ReplicaVersions {
   }
 
   /**
-   * A replica without a state is to do as older ones do. They answer it, and one of these is true: all configured nodes
-   * are in the ring, so that nobody else can have a state; an older replica is there, and they have a state; or a
-   * majority of the nodes has it. Otherwise others may have changed and gone on, and this one would help to form a
-   * second majority.
+   * True if a replica without a state must run the optimistic algorithm. That needs a reply of version 1, and one of
+   * these: all configured nodes are in the ring; an older replica is present and a member has the state; a majority of
+   * the nodes has the state. Otherwise other nodes may have switched, and this one would help to form a second
+   * majority.
    */
   shouldJoinOld(configured: readonly number[], nodes: readonly number[]): boolean {
     if (this.someHaveLog) return false

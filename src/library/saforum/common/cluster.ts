@@ -1,7 +1,6 @@
-// Which node the programs of SA Forum services talk to: the daemon of this host, as in C, or a cluster that the program
-// has. The connection to the daemon opens with the first service. It closes with the last one, unless this program has
-// to keep what the services know: then it stays until the program ends. When the daemon has been restarted, services
-// that are initialized again get another one.
+// Chooses the node for the SA Forum services: the daemon of this host, as in C, or a cluster of the application. The
+// connection to the daemon opens with the first service and closes with the last. If this process holds a service's
+// state, it stays open until the process exits. After a restart of the daemon, a new initialization connects again.
 
 import { existsSync } from 'node:fs'
 import { ClusterHandle } from '../../core/handle.js'
@@ -20,17 +19,17 @@ const own = new RefCounted(async () => {
 })
 
 /**
- * Services that are initialized from now on use this cluster, for example one with the engine inside the program.
+ * Services that are initialized from now on use this cluster, for example an embedded node.
  * Undefined: the daemon of this host, as without this call.
  */
 export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster
 }
 
-/** Closes the connection that no service uses, unless one has begun to. */
+/** Closes the connection that was kept open only for its state. */
 let closeUnused: (() => Promise<void>) | undefined
 
-/** To be released once. `hasState`: of a service whose state has to outlive its handles. Rejects as `connect` does. */
+/** Call `release` once. `hasState` is true if the service's state must outlive its handles. Rejects like `connect`. */
 export async function acquireCluster(
   hasState = false,
 ): Promise<{ readonly cluster: ClusterHandle; release(): Promise<void> }> {
@@ -44,7 +43,7 @@ export async function acquireCluster(
   closeUnused = undefined
   const releaseOrKeep = async () => {
     const isLast = --kept.users === 0
-    // The host of shared services keeps the state for all programs of this machine.
+    // A coordination server holds the state for all clients on this host.
     if (!isLast || !kept.hasState || kept.isOver || existsSync(cluster.context.serverSocket ?? '')) return release()
     cluster.context.loopHold?.hold(false)
     closeUnused = release

@@ -1,5 +1,5 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
-// results, callbacks that the program dispatches. Must not know: how the nodes agree (see ./lck-state.ts).
+// results, callbacks that the program dispatches. Must not know: how the nodes agree (see replica.ts).
 
 import {
   SA_AIS_ERR_INVALID_PARAM,

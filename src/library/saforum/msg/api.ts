@@ -1,6 +1,6 @@
 // The message service of the SA Forum, B.03.01, under the names of its C header saMsg.h (spec: ais 6.2). In: calls.
 // Out: results, callbacks that the program dispatches. Here are its queues, and the checks that need no state; messages
-// and groups have files of their own. The rules are in ../../apps/msg.ts, equal on all nodes.
+// and groups have files of their own. The rules are in state.ts, equal on all nodes.
 
 import {
   SA_AIS_ERR_NOT_EXIST,

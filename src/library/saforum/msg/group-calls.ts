@@ -1,5 +1,5 @@
 // Queue groups of the message service, under the names of saMsg.h (spec: ais 6.4). In: calls. Out: results, callbacks
-// that tell the members of a group. Which member gets a message, ../../apps/msg-groups.ts decides.
+// that tell the members of a group. Which member gets a message, groups.ts decides.
 
 import {
   SA_AIS_ERR_INVALID_PARAM,

@@ -1,5 +1,5 @@
 // Messages of the message service, under the names of saMsg.h (spec: ais 6.5). In: calls. Out: results, callbacks of
-// messages that were delivered. Which message comes when, ../../apps/msg-flow.ts decides.
+// messages that were delivered. Which message comes when, flow.ts decides.
 
 import {
   SA_AIS_ERR_TIMEOUT,
