@@ -1,6 +1,6 @@
 // Runs the program that `npm run SCRIPT NAME -- OPTIONS` selects. The program is loaded into this process, so it gets
 // signals and sets the exit status as if node had started it, and no extra process disturbs a measurement.
-import { existsSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { similarNames } from './similar-names.mjs'
 
@@ -45,7 +45,7 @@ export async function runNamed(script, programs, fallback) {
 
 /** An option or a file, such as the state file in `npm run campaign -- other.json`. */
 function isArgument(word) {
-  return /^-|[./]/.test(word) || existsSync(word)
+  return /^-|[./]/.test(word) || statSync(word, { throwIfNoEntry: false })?.isFile() === true
 }
 
 function listOf(script, programs) {

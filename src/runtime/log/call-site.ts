@@ -11,7 +11,7 @@ import type { CallSite } from './record.js'
 /** Enough to get past the functions that only pass a line on. */
 const FRAMES_MAX = 5
 /** The modules whose functions pass lines on. */
-const FORWARDERS: readonly string[] = ['rate-limit.js', 'log-budget.js']
+const FORWARDERS: readonly string[] = ['log-rate-limit.js', 'log-budget.js']
 
 /** By the name of a program in dist/programs/; undefined where it has no readable map. */
 const sourceMaps = new Map<string, SourceMap | undefined>()

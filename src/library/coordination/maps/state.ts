@@ -2,8 +2,7 @@
 // owners; outputs are results and every change of an entry. Each write gets a version above all earlier ones, which
 // clients use for compare-and-set. The state machine reads no local clock.
 //
-// To add an operation, add a row with an unused tag to COMMAND and a case to `MapTable.apply`. api.ts submits it as
-// `encodeMapCommand({ kind, ... })`. Replicas of older versions reject tags that they do not know.
+// docs/architecture.md explains how to add an operation.
 
 import {
   BYTES,
