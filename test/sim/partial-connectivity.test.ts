@@ -10,6 +10,8 @@ import { formatFailure } from '../../src/sim/trace.js'
 import { eventsOf, type Seen, type Setting, watchCluster } from '../support/sim/watched-cluster.js'
 
 const SEEDS = Number(process.env.CUT_SEEDS ?? 30)
+/** In these patterns, the nodes outside the largest set form rings of their own several times. */
+const HARD_SEEDS = [98, 659, 1124]
 const ROUND_MS = SHORT_TIMERS.tokenTimeoutMs + SHORT_TIMERS.consensusMs
 const WATCH_MS = 20 * ROUND_MS
 const TIMERS = { ...SHORT_TIMERS, removesDeadDaemons: true }
@@ -131,7 +133,7 @@ describe('a knet link that flaps', () => {
 
 describe('several random cuts among four to eight nodes', () => {
   it('leave a ring that is as large as any set of nodes that all reach each other', () => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
+    for (const seed of new Set([...Array.from({ length: SEEDS }, (_, i) => i + 1), ...HARD_SEEDS])) {
       const prng = new Prng(seed, 'cuts')
       const nodes = 4 + prng.int(5)
       const ways = Array.from({ length: 2 + prng.int(3) }, (): Way[] => {

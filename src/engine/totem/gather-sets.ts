@@ -280,15 +280,19 @@ export class GatherSets {
 
   /**
    * The sender has restarted, or installed a ring, and no longer lists a failure that it told this node of. It will
-   * learn the failure again from this node, and each would leave the absent node to the other. The same holds for a
-   * refusal of this node that the sender no longer repeats: it may have come from a join that was delayed.
+   * learn the failure again from this node, and each would leave the absent node to the other.
+   *
+   * A refusal of this node is withdrawn, too, if the sender now proposes a ring with it: the refusal may have come from
+   * a delayed join. Other refusals stay, or nodes under a lasting cut would retry without end.
    */
-  #forgetWithdrawn({ systemFrom, failedList }: Join): void {
+  #forgetWithdrawn({ systemFrom, procList, failedList }: Join): void {
+    const acceptsSelf = procList.includes(this.#self)
     for (const [processor, grounds] of this.#grounds) {
+      const refused = grounds.kind === 'refuses' && processor === systemFrom ? grounds.whom : []
       const isWithdrawn =
         grounds.kind === 'told'
           ? grounds.by === systemFrom && !failedList.includes(processor)
-          : grounds.kind === 'refuses' && processor === systemFrom && !grounds.whom.some(p => failedList.includes(p))
+          : acceptsSelf && refused.includes(this.#self) && !refused.some(other => failedList.includes(other))
       if (isWithdrawn) this.#grounds.set(processor, SILENT)
     }
   }
