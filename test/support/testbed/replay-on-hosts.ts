@@ -9,6 +9,7 @@
 //   within a node the order is kept.
 // - Before a node that was frozen is back with the others, both sides may have rings of their own once more: that
 //   depends on what waits in its socket.
+// - When a C daemon stops, the remaining nodes sometimes form their ring twice. The second one is left out.
 // - Reasons in the answers about members are uninitialised memory of the C daemon.
 // - After `leave` our daemons let a handle join again, as the manual says; in the C daemon it keeps hearing its group
 //   and can never join. So where the client's daemon is ours, its events of that group are not expected, and that it
@@ -47,6 +48,9 @@ export class HostReplay {
   /** Clients of our daemons that have left their group. */
   readonly #left = new Map<string, string>()
   readonly #lastRing = new Map<string, number>()
+  /** The members of each client's last ring, and those that remained when a C daemon last stopped. */
+  readonly #lastMembers = new Map<string, string>()
+  #remaining: string | undefined
 
   constructor(cluster: ServiceCluster, transcript: Transcript) {
     this.#cluster = cluster
@@ -61,7 +65,9 @@ export class HostReplay {
       const expected = this.#expected(step.seen)
       const wanted = Object.entries(expected)
       const arrived = () =>
-        wanted.every(([name, lines]) => (this.#clients.get(name)?.peek().length ?? 0) >= lines.length)
+        wanted.every(
+          ([name, lines]) => this.#withoutRepeats(name, this.#clients.get(name)?.peek() ?? []).length >= lines.length,
+        )
           ? true
           : undefined
       // Lines that never come are the business of the comparison.
@@ -110,6 +116,8 @@ export class HostReplay {
         await this.#cluster.stop(node, 'SIGKILL')
         break
       case 'stopped with SIGTERM':
+        if (this.#cluster.kinds[node - 1] === 'c')
+          this.#remaining = `[${this.#cluster.nodes.filter(id => id !== node)}]`
         await this.#cluster.stop(node)
         break
       case 'started':
@@ -169,7 +177,7 @@ export class HostReplay {
   #collect(seen: Seen, resumed = false): void {
     const rings = new Map<string, number>()
     for (const [name, client] of this.#clients) {
-      const lines = client.look()
+      const lines = this.#withoutRepeats(name, client.look())
       if (lines.length === 0) continue
       seen[name] = lines.map(line => {
         const ring = /^TOTEM ring=(\d+)\.(\d+) members=(.*)$/.exec(line)
@@ -186,6 +194,17 @@ export class HostReplay {
     rings?.set(same, seq)
     assert.ok(seq > (this.#lastRing.get(name) ?? 0), `the ring of client ${name} goes back to ${seq}`)
     this.#lastRing.set(name, seq)
+    this.#lastMembers.set(name, members)
+  }
+
+  #withoutRepeats(name: string, lines: readonly string[]): string[] {
+    let last = this.#lastMembers.get(name)
+    return lines.filter(line => {
+      const members = /^TOTEM .* members=(.*)$/.exec(line)?.[1]
+      const isRepeat = members !== undefined && members === last && members === this.#remaining
+      last = members ?? last
+      return !isRepeat
+    })
   }
 
   #named(line: string, node: number): string {
