@@ -57,7 +57,9 @@ export class ServedClients implements MachineFollower {
   }
 
   replaced(machine: { snapshot(): Uint8Array }): void {
-    for (const follower of this.#followers) follower.replaced(machine.snapshot())
+    if (this.#followers.size === 0) return
+    const snapshot = machine.snapshot()
+    for (const follower of this.#followers) follower.replaced(snapshot)
   }
 
   activeChanged(isActive: boolean): void {
