@@ -34,7 +34,7 @@ interface Request {
 }
 
 /**
- * A message of several pieces. It has the mailbox to itself until every piece is performed, so that it can begin again.
+ * A message of several pieces. It has the mailbox to itself until every piece is performed, so that it can restart.
  */
 interface LargeMessage {
   sentBytes: number

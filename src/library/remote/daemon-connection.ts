@@ -10,7 +10,7 @@ import type { ServiceAccess } from '../core/service-client.js'
 import { daemonAccess } from './daemon-access.js'
 import { IpcMemberConnection, type IpcMemberOptions } from './ipc-member.js'
 
-/** What follows the ring for the connection. */
+/** The current ring, and the stream of its changes. */
 export interface RingWatch {
   readonly first: { readonly ring: RingIdentity; readonly members: readonly number[] }
   readonly events: Tracking<QuorumTrackEvent>

@@ -31,7 +31,7 @@ import {
   type SharedMemory,
 } from './mailbox.js'
 
-/** What a member of this process may leave untaken before its membership ends, besides its mailbox's ring. */
+/** Bytes that a member of this process may leave unread before its membership ends, besides its mailbox's ring. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
 /** Accounted for each queued event besides its bytes. */
 const QUEUED_EVENT_OVERHEAD = 128

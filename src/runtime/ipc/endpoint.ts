@@ -41,7 +41,7 @@ export interface IpcEndpoint {
   reclaim(): void
   /** Instead of `reclaim`: makes `next` show the same request again. */
   unread(): void
-  /** What the program did to break the endpoint; undefined while it is intact. */
+  /** The way in which the client broke the endpoint; undefined while it is intact. */
   readonly fault: string | undefined
   respond(buf: Uint8Array, off: number, len: number): SendResult
   notify(

@@ -183,7 +183,7 @@ export class CfgService implements Service {
   }
 
   /**
-   * The log files are open again, or could not be: see CfgEnvironment.reopenLogFiles. Answers whoever has waited
+   * The log files are open again, or could not be: see CfgEnvironment.reopenLogFiles. Answers the client that waited
    * longest.
    */
   logFilesReopened(worked: boolean): void {
