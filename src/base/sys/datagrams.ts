@@ -5,6 +5,7 @@
 import { LAYOUT, Socket, SocketOption } from './layout.js'
 import { errno, type Native, NativeMemory, native } from './native.js'
 import { SOCKADDR_SIZE } from './sockaddr.js'
+import { socketMemoryInfo } from './socket.js'
 
 const { msghdr, mmsghdr, iovec, cmsghdr } = LAYOUT
 
@@ -17,6 +18,7 @@ export class DatagramSender {
   readonly #addresses: NativeMemory
   readonly #lengths: Uint8Array
   readonly #header: NativeMemory
+  readonly #scratch = new NativeMemory(64)
   readonly #libc: Native
   readonly #iov = msghdr.size
   readonly #control = msghdr.size + iovec.size
@@ -51,6 +53,11 @@ export class DatagramSender {
     header.words[(this.#control + cmsghdr.data) >> 2] = segment
     const sent = this.#libc.sendmsg(fd, header.pointer, Socket.MSG_NOSIGNAL)
     return sent < 0 ? -errno() : 0
+  }
+
+  /** The bytes of this socket that wait in the transmit queues of the host, with the kernel's overhead. */
+  unsentBytes(fd: number): number {
+    return socketMemoryInfo(fd, this.#scratch, LAYOUT.memInfo.unsent)
   }
 }
 

@@ -54,7 +54,7 @@ export const LAYOUT = {
   /** struct sock_extended_err, before which kernels put nothing else in the error queue of a UDP socket. */
   sockExtendedErr: { errno: 0, origin: 4, info: 8, offender: 16 },
   /** The value of SO_MEMINFO: nine u32. */
-  memInfo: { size: 36, received: 0, drops: 32 },
+  memInfo: { size: 36, received: 0, unsent: 8, drops: 32 },
   /** struct rlimit: two u64. */
   rlimit: { size: 16, current: 0, maximum: 8 },
 } as const

@@ -6,6 +6,14 @@ import { checkResult, NativeMemory, native } from './native.js'
 import { encodeSockaddr, SOCKADDR_SIZE } from './sockaddr.js'
 import { closeFd, closeWithThread } from './thread-fd.js'
 
+/** One counter of SO_MEMINFO, at an offset of `LAYOUT.memInfo`; 0 if the kernel has none. `scratch` needs 40 bytes. */
+export function socketMemoryInfo(fd: number, { pointer, words }: NativeMemory, offset: number): number {
+  const { size } = LAYOUT.memInfo
+  words[size >> 2] = size
+  const { SOL_SOCKET, SO_MEMINFO } = SocketOption
+  return native().getsockopt(fd, SOL_SOCKET, SO_MEMINFO, pointer, pointer + BigInt(size)) < 0 ? 0 : words[offset >> 2]!
+}
+
 export class UdpSocket {
   readonly fd: number
   readonly family: 4 | 6
@@ -68,22 +76,12 @@ export class UdpSocket {
 
   /** Datagrams that the receive buffer had no room for; 0 where the kernel does not tell. */
   get dropped(): number {
-    return this.#memoryInfo(LAYOUT.memInfo.drops)
+    return socketMemoryInfo(this.fd, this.#scratch, LAYOUT.memInfo.drops)
   }
 
   /** Whether datagrams wait in the receive buffer; false where the kernel does not tell. */
   get hasUnread(): boolean {
-    return this.#memoryInfo(LAYOUT.memInfo.received) > 0
-  }
-
-  #memoryInfo(offset: number): number {
-    const { pointer, words } = this.#scratch
-    const { size } = LAYOUT.memInfo
-    words[size >> 2] = size
-    const { SOL_SOCKET, SO_MEMINFO } = SocketOption
-    return native().getsockopt(this.fd, SOL_SOCKET, SO_MEMINFO, pointer, pointer + BigInt(size)) < 0
-      ? 0
-      : words[offset >> 2]!
+    return socketMemoryInfo(this.fd, this.#scratch, LAYOUT.memInfo.received) > 0
   }
 
   /** Asks for buffer space beyond the system's limit, within it where that is not allowed; the bytes granted. */

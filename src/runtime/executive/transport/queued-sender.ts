@@ -24,7 +24,7 @@ interface Run extends WaitingRun {
 }
 
 export interface QueuedSenderOptions {
-  readonly sender: Pick<DatagramSender, 'send'>
+  readonly sender: Pick<DatagramSender, 'send' | 'unsentBytes'>
   /** The memory that `sender` sends from. */
   readonly slab: Uint8Array
   /** A place of DATAGRAM_SIZE_MAX bytes in the slab that is reserved for this class. */

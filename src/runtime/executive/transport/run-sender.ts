@@ -9,7 +9,7 @@ import { SegmentationMemory } from '../../net/send-runs.js'
 import type { TransportStats } from '../../net/stats.js'
 
 export interface RunSenderOptions {
-  readonly sender: Pick<DatagramSender, 'send'>
+  readonly sender: Pick<DatagramSender, 'send' | 'unsentBytes'>
   /** The kernel may cut runs apart. */
   readonly offload: boolean
   readonly stats: TransportStats
@@ -26,6 +26,13 @@ export interface RunSenderOptions {
 
 /** Each failure may hide another about an earlier datagram; beyond this many the datagram is given up. */
 const TRIES_MAX = 3
+/**
+ * With more than this in the transmit queue, the link is the bottleneck and offload gains nothing. It can also lose
+ * data there: a traffic shaper drops the part of a run that does not fit its queue, and reports success.
+ */
+export const LONG_QUEUE_BYTES = 256 << 10
+/** The queue is measured once per this many bytes of runs, which costs less than 1 % of sending them. */
+export const QUEUE_CHECK_BYTES = 128 << 10
 
 /** The transmit queue of the interface is full (ENOBUFS), or the buffer of the socket is (EAGAIN). */
 export function isFull(errno: number): boolean {
@@ -37,6 +44,8 @@ export class RunSender {
   singly = false
   readonly #options: RunSenderOptions
   readonly #segmentation = new SegmentationMemory()
+  #uncheckedBytes = 0
+  #isQueueLong = false
 
   constructor(options: RunSenderOptions) {
     this.#options = options
@@ -53,7 +62,8 @@ export class RunSender {
    */
   sendRun(fd: number, place: number, start: number, length: number, segment: number, datagrams: number): number {
     const { offload, stats, log, failed } = this.#options
-    if (datagrams > 1 && offload && !this.singly && this.#segmentation.allows(place, segment)) {
+    const maySegment = datagrams > 1 && offload && !this.singly && this.#segmentation.allows(place, segment)
+    if (maySegment && this.#isQueueShort(fd, length)) {
       const errno = this.send(fd, place, start, length, segment)
       if (errno === 0) {
         this.#sent(place, datagrams, length, segment)
@@ -77,6 +87,15 @@ export class RunSender {
       if (!this.#sendOne(fd, place, at, Math.min(segment, start + length - at))) return at - start
     }
     return length
+  }
+
+  #isQueueShort(fd: number, length: number): boolean {
+    this.#uncheckedBytes += length
+    if (this.#isQueueLong || this.#uncheckedBytes >= QUEUE_CHECK_BYTES) {
+      this.#uncheckedBytes = 0
+      this.#isQueueLong = this.#options.sender.unsentBytes(fd) > LONG_QUEUE_BYTES
+    }
+    return !this.#isQueueLong
   }
 
   /** False if the datagram waits. */

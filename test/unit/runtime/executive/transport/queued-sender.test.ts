@@ -10,6 +10,7 @@ import {
   SINGLY_AFTER_FULL_MS,
   SINGLY_AFTER_LOSS_MS,
 } from '../../../../../src/runtime/executive/transport/queued-sender.js'
+import { LONG_QUEUE_BYTES, QUEUE_CHECK_BYTES } from '../../../../../src/runtime/executive/transport/run-sender.js'
 import { PATH_BYTES_MAX, SEND_RETRY_MS, STALL_MS } from '../../../../../src/runtime/net/send-backlog.js'
 import { TransportStats } from '../../../../../src/runtime/net/stats.js'
 
@@ -21,6 +22,7 @@ class Host {
   now = 0
   /** Datagrams that the queue takes from now on. */
   room = NEVER
+  unsentBytes = 0
   fullErrno: number = Errno.ENOBUFS
   /** The kernel reports a full queue for these, whatever the room. */
   refuses: (path: number, size: number) => boolean = () => false
@@ -34,7 +36,10 @@ class Host {
 
   constructor() {
     this.sender = new QueuedSender({
-      sender: { send: (_fd, path, offset, length, segment) => this.#take(path, offset, length, segment || length) },
+      sender: {
+        send: (_fd, path, offset, length, segment) => this.#take(path, offset, length, segment || length),
+        unsentBytes: () => this.unsentBytes,
+      },
       slab: this.#slab,
       spare: DATAGRAM_SIZE_MAX,
       fdOf: () => 3,
@@ -219,6 +224,18 @@ describe('segmentation offload', () => {
     host.send([1], [1])
     host.run(SEND_RETRY_MS, NEVER)
     assertPaused(host, SINGLY_AFTER_FULL_MS)
+  })
+
+  it('pauses while the transmit queue is long, before a shaper can drop part of a run', () => {
+    const host = new Host()
+    const callsAtNextCheck = () =>
+      Array.from({ length: QUEUE_CHECK_BYTES / (4 * SIZE) }, () => host.callsForRun()).at(-1)
+    host.unsentBytes = LONG_QUEUE_BYTES
+    assert.equal(callsAtNextCheck(), 1)
+    host.unsentBytes++
+    assert.equal(callsAtNextCheck(), 4)
+    host.unsentBytes = 0
+    assert.equal(host.callsForRun(), 1)
   })
 
   it('pauses after a retransmit request', () => {
