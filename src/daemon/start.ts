@@ -15,10 +15,12 @@ import {
   amfProblemLines,
   type Configuration,
   errorText,
+  followingNotice,
   type LoadResult,
   loadConfiguration,
   mainFilePath,
   problemLines,
+  sharedStateSetup,
 } from '../engine/config/index.js'
 import { readPriority } from '../engine/config/refusals.js'
 import type { LoggingConfiguration, SchedulingConfiguration } from '../engine/config/types.js'
@@ -269,6 +271,8 @@ function banner(logger: Logger): void {
 function announce(configuration: Configuration, logger: Logger): void {
   banner(logger)
   for (const warning of configuration.warnings) logger.log('warning', 'MAIN', warning.message)
+  const following = followingNotice(sharedStateSetup(configuration))
+  if (following !== undefined) logger.log('notice', 'MAIN', following)
   if (isJitless()) logger.log('warning', 'MAIN', JITLESS)
   for (const { text } of amfProblemLines(configuration.availability)) logger.log('error', 'MAIN', text)
   const { wire, transport, nodeId } = configuration

@@ -40,7 +40,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/recorder runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
   'library/replication':  'engine/services library/codecs library/core',
-  'library/coordination': 'engine/services library/codecs library/core library/replication',
+  'library/coordination': 'engine/config engine/services library/codecs library/core library/replication',
   'library/evs':          'engine/services library/codecs library/core',
   'library/supervision':  'library/core',
   'library/availability': 'engine/config library/core library/coordination',

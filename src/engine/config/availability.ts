@@ -7,6 +7,7 @@ import { readAmfModel } from './amf/read-model.js'
 import { errorText } from './errors.js'
 import type { LoadOptions } from './load.js'
 import type { Settings } from './settings.js'
+import { lossText } from './shared-state.js'
 import type { AvailabilityConfiguration, ConfigProblem, Place } from './types.js'
 
 const VARIABLES = ['COROSYNC_AMF_CONFIG_FILE', 'OPENAIS_AMF_CONFIG_FILE']
@@ -29,11 +30,15 @@ function namedFile(environment: LoadOptions['environment']): string | undefined 
   return VARIABLES.map(name => environment[name]).find(path => path !== undefined && path !== '')
 }
 
-/** Undefined if the daemon manages no applications. */
-export function readAvailability(settings: Settings, options: LoadOptions): AvailabilityConfiguration | undefined {
+/** Undefined if the daemon manages no applications. `memberCount`: the length of an old file's member list. */
+export function readAvailability(
+  settings: Settings,
+  options: LoadOptions,
+  memberCount: number,
+): AvailabilityConfiguration | undefined {
   if (settings.text('amf.mode') !== 'enabled') return undefined
   const file = amfFilePath(options)
-  warnAboutMajority(settings)
+  warnAboutMajority(settings, memberCount)
   let text: string
   try {
     text = withPlainBlanks(textFileText(options.read(file)))
@@ -59,10 +64,17 @@ export function readAvailability(settings: Settings, options: LoadOptions): Avai
 }
 
 /** Of two nodes, the one that is left is no majority. */
-function warnAboutMajority(settings: Settings): void {
+function warnAboutMajority(settings: Settings, memberCount: number): void {
+  if (settings.legacy && memberCount === 0) {
+    const loss = lossText({ list: 'none', voters: 0, map: settings.map }, ['availability'])
+    settings.warn(
+      `amf.mode is enabled, and the file lists no nodes, so the manager follows the cluster's quorum. ${loss}`,
+    )
+    return
+  }
   const nodes = settings.map.keys('nodelist.node.').filter(key => key.endsWith('.ring0_addr'))
   const voters = nodes.filter(key => settings.given(key.replace('ring0_addr', 'shared_state')) !== 'no')
-  if (voters.length !== 2) return
+  if ((settings.legacy ? memberCount : voters.length) !== 2) return
   settings.warn(
     'amf.mode is enabled, and only two nodes vote on what runs where: when one is lost, the other one ends its ' +
       'applications. Add a third node, which may have no applications.',

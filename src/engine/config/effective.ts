@@ -112,7 +112,7 @@ export function noteSystem(
  * Keys that the table shows under other names: the node, its links, its members, encryption, log subsystems, votes.
  */
 const TOLD =
-  /^(totem\.(version|nodeid|secauth|crypto_cipher|crypto_hash)|nodelist\.node\.\d+\.(ring\d+_addr|nodeid|name)|totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport|broadcast|ttl|member\.\d+|knet_(link_priority|ping_interval|ping_timeout))|logging\.logger_subsys\..+|quorum\.([^.]+|device\.(votes|timeout|sync_timeout)))$/
+  /^(totem\.(version|nodeid|secauth|crypto_cipher|crypto_hash)|nodelist\.node\.\d+\.(ring\d+_addr|nodeid|name)|totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport|broadcast|ttl|member\.\d+|knet_(link_priority|ping_interval|ping_timeout))|logging\.logger_subsys\..+|quorum\.((?!shared_state)[^.]+|device\.(votes|timeout|sync_timeout)))$/
 
 /** The other keys of the file that have an effect. The vote counting adds its own lines. */
 export function noteOthers(settings: Settings): void {

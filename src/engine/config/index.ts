@@ -18,6 +18,7 @@ export {
   successLines,
 } from './report.js'
 export { type KeySchema, SCHEMA } from './schema.js'
+export { followingNotice, sharedStateSetup } from './shared-state.js'
 export type { TranslationNote } from './translation/draft.js'
 export { translateConfiguration } from './translation/translate.js'
 export type {

@@ -98,7 +98,7 @@ function quorumRules(settings: Settings, { wire }: Choices): Rule[] {
   const isOff = (name: string) => settings.number(`quorum.${name}`) === 0
   return [
     [
-      /^(quorum\.(?!provider)|nodelist\.node\.\d+\.quorum_votes$)/,
+      /^(quorum\.(?!provider|shared_state)|nodelist\.node\.\d+\.quorum_votes$)/,
       settings.given('quorum.provider') !== 'corosync_votequorum',
       'needs quorum.provider corosync_votequorum',
     ],

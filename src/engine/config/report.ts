@@ -4,6 +4,7 @@
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import { findStoredKey } from './keys.js'
 import type { MapValue } from './map.js'
+import { followingNotice, sharedStateAdvice, sharedStateSetup } from './shared-state.js'
 import type {
   AvailabilityConfiguration,
   ConfigProblem,
@@ -23,7 +24,7 @@ export interface ReportLine {
 }
 
 /**
- * The output of `-t` for a valid file. Warnings and what prevents the start are always shown; the notice at the end
+ * The output of `-t` for a valid file. Warnings, advice and what prevents the start are always shown; the last line
  * follows the logging settings, as in the C daemon.
  */
 export function successLines(configuration: Configuration): ReportLine[] {
@@ -33,7 +34,11 @@ export function successLines(configuration: Configuration): ReportLine[] {
   const problems = amfProblemLines(availability)
   if (problems.length > 0) return [...warningLines(warnings), ...problems]
   const end = { level: 'notice' as const, text: 'Corosync Cluster Engine exiting normally' }
-  return [...warningLines(warnings), ...(reachesStderr(logging, end.level) ? [end] : [])]
+  const setup = sharedStateSetup(configuration)
+  const notices = [followingNotice(setup), sharedStateAdvice(setup)].flatMap(text =>
+    text === undefined ? [] : [{ level: 'notice' as const, text }],
+  )
+  return [...warningLines(warnings), ...notices, ...(reachesStderr(logging, end.level) ? [end] : [])]
 }
 
 /** What is wrong with the file of the applications. */

@@ -232,6 +232,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('nodelist.node.**', 'str', '2 3', '', 'live', 'silent', 'Any other key of a node is stored for other programs.', { cmap: `${NODE}**`, ro: true }),
   // --- quorum
   key('quorum.provider', 'str', '1 2 3', '', 'refused', 'honour', 'Quorum algorithm: corosync_votequorum counts votes; corosync_ykd gives quorum to the part that has at least half of the nodes of the last part with quorum; corosync_quorum_ykd is its name in 1.x.', { words: validatedWords('Invalid quorum provider', 'corosync_votequorum', 'corosync_ykd', 'corosync_quorum_ykd') }),
+  key('quorum.shared_state', 'str', 'project', 'auto', 'refused', 'honour', "When replicated services commit a write. `majority`: when a majority of the voters has it. `follow`: when the cluster has quorum, so one of two nodes can continue; if both sides of a partition are quorate, the writes of one are lost. `auto`: `majority`, except for SA Forum services on two nodes or without a nodelist. Use the same value on all nodes.", { ro: true, words: parserWords('Invalid quorum.shared_state value', 'auto', 'majority', 'follow') }),
   key('quorum.expected_votes', 'u32', '2 3', '(from nodelist)', 'live', 'honour', 'Number of votes in the whole cluster; required without a nodelist.'),
   key('quorum.votes', 'u32', '1 2 3', '1', 'live', 'honour', 'Number of votes of this node, in files without a nodelist.'),
   key('quorum.two_node', 'u8', '2 3', '0', 'live', 'honour', '1: a cluster of two nodes stays quorate when one is lost. Enables wait_for_all unless that is set.'),

@@ -30,6 +30,7 @@ import { wireAdvice } from './old-settings.js'
 import type { ReadState } from './read.js'
 import { collectRefusals, readPriority, warnAboutOldKeys } from './refusals.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
+import { checkSharedStateKey } from './shared-state.js'
 import type { Configuration, IpVersion, LoggingConfiguration, Transport } from './types.js'
 import { chooseWire } from './wire-choice.js'
 
@@ -74,7 +75,9 @@ export function validate(
   checkTransport(settings, network, crypto)
   warnAboutHeartbeat(settings, timers)
   warnAboutOldKeys(settings, state.services, environment, wire)
-  if (settings.legacy) countVotesForPacemaker(settings, state.services, network.memberAddresses[0]?.length ?? 0)
+  const memberCount = network.memberAddresses[0]?.length ?? 0
+  if (settings.legacy) countVotesForPacemaker(settings, state.services, memberCount)
+  checkSharedStateKey(settings, memberCount)
   const legacyWire =
     wire === '3' ? undefined : readLegacyWire(settings, wire, network, security, timers.tokenRetransmitMs)
 
@@ -98,7 +101,7 @@ export function validate(
     wire === '3' ? frameMtu(netMtu, transport, first.family) : legacyFrameMtu(netMtu, wire, families, security)
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
-  const availability = readAvailability(settings, options)
+  const availability = readAvailability(settings, options, memberCount)
   // Files without a nodelist have their own warning, which names the protocols.
   const advice = settings.legacy ? undefined : wireAdvice(state)
   if (advice !== undefined)

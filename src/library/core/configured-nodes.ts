@@ -1,7 +1,9 @@
 // The configured nodes, and those that vote on coordination services (`shared_state`). In: the configuration map of
-// this node, and its changes. Out: both lists, kept up to date.
+// this node, with a nodelist or an old file's member list, and its changes. Out: both lists, kept up to date.
 
+import type { SharedStateSetup } from '../../engine/config/shared-state.js'
 import type { ClusterHandle } from './handle.js'
+import { readMemberIds, SEEN_NODES } from './member-list.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 
 /** Lists stay the same objects until they change. */
@@ -9,12 +11,15 @@ export interface NodeLists {
   readonly nodes: readonly number[]
   /** The nodes that vote on coordination services. */
   readonly voters: readonly number[]
+  /** Some ids are guesses (member-list.ts), so a voter that the lists lack may still be configured. */
+  readonly isPartial?: true
 }
 
 export class ConfiguredNodes {
   readonly #cluster: ClusterHandle
   #lists: NodeLists | undefined
-  #isLoading = false
+  #source: SharedStateSetup['list'] | undefined
+  #loading: Promise<void> | undefined
   #isStale = false
   /** Deferred actions, by their purpose. */
   readonly #waiting = new Map<string, () => void>()
@@ -33,6 +38,12 @@ export class ConfiguredNodes {
     return this.#lists
   }
 
+  /** How the file lists the nodes. Undefined if the map cannot be read, or if a node has no id. */
+  async source(): Promise<SharedStateSetup['list'] | undefined> {
+    if (this.#source === undefined) await this.#load()
+    return this.#source
+  }
+
   /** Runs `act` when this node is a voter, or now if that is unknown. Only one action waits for each `purpose`. */
   whenVoting(purpose: string, act: () => void): void {
     if (this.#isVoting) act()
@@ -44,25 +55,33 @@ export class ConfiguredNodes {
   }
 
   async #start(): Promise<this> {
-    const changes = await this.#cluster.cmap.track(NODE_LIST, { prefix: true }).catch(() => undefined)
+    await this.#follow(NODE_LIST)
+    if (this.#source === 'members') await this.#follow(SEEN_NODES)
+    return this
+  }
+
+  async #follow(prefix: string): Promise<void> {
+    const changes = await this.#cluster.cmap.track(prefix, { prefix: true }).catch(() => undefined)
     await this.#load()
     const follow = async () => {
       for await (const _ of changes ?? []) this.#load()
     }
     follow().catch(() => {})
-    return this
   }
 
   /** Never rejects: after an error, the last lists remain. */
-  async #load(): Promise<void> {
+  #load(): Promise<void> {
     this.#isStale = true
-    if (this.#isLoading) return
-    this.#isLoading = true
+    this.#loading ??= this.#readWhileStale()
+    return this.#loading
+  }
+
+  async #readWhileStale(): Promise<void> {
     while (this.#isStale) {
       this.#isStale = false
       await this.#read().catch(() => {})
     }
-    this.#isLoading = false
+    this.#loading = undefined
   }
 
   /** A reload may come between two keys, so two reads must return the same. */
@@ -83,12 +102,27 @@ export class ConfiguredNodes {
     this.#waiting.clear()
   }
 
-  /** Undefined when a node has no id. */
+  /** Undefined if the file lists no nodes, or if a node has no id. */
   async #readOnce(): Promise<NodeLists | undefined> {
     const nodes = await readNodeKeys(this.#cluster.cmap)
-    if (nodes.length === 0 || !nodes.every(node => node.has('nodeid'))) return undefined
+    // During a reload the nodelist may be empty for a moment.
+    if (nodes.length === 0) return this.#source === 'nodelist' ? undefined : this.#readMembers()
+    if (!nodes.every(node => node.has('nodeid'))) return undefined
+    this.#source = 'nodelist'
     const idOf = (node: NodeKeys) => Number(node.get('nodeid'))
     const sorted = nodes.toSorted((a, b) => idOf(a) - idOf(b))
     return { nodes: sorted.map(idOf), voters: sorted.filter(node => node.get('shared_state') !== 'no').map(idOf) }
+  }
+
+  async #readMembers(): Promise<NodeLists | undefined> {
+    const { ids, isPartial } = await readMemberIds(this.#cluster)
+    if (ids.length > 0) {
+      this.#source = 'members'
+      return { nodes: ids, voters: ids, ...(isPartial ? { isPartial } : {}) }
+    }
+    // Unicast always has a list. Daemons of older releases do not publish that of an old file.
+    const transport = (await this.#cluster.cmap.get('totem.transport'))?.value ?? 'udp'
+    if (transport === 'udp') this.#source = 'none'
+    return undefined
   }
 }

@@ -10,10 +10,15 @@ export type NodeKeys = ReadonlyMap<string, unknown>
 
 /** In the order of the list. */
 export async function readNodeKeys(cmap: ClusterHandle['cmap']): Promise<readonly NodeKeys[]> {
-  const nodes = new Map<string, Map<string, unknown>>()
-  for await (const [key, { value }] of cmap.entries(NODE_LIST)) {
-    const [position = '', field = ''] = key.slice(NODE_LIST.length).split('.')
-    nodes.set(position, (nodes.get(position) ?? new Map()).set(field, value))
+  return [...(await readKeyGroups(cmap, NODE_LIST)).values()]
+}
+
+/** The keys `PREFIX.NAME.FIELD`, by name and field. `prefix` ends with a dot. */
+export async function readKeyGroups(cmap: ClusterHandle['cmap'], prefix: string): Promise<Map<string, NodeKeys>> {
+  const groups = new Map<string, Map<string, unknown>>()
+  for await (const [key, { value }] of cmap.entries(prefix)) {
+    const [name = '', field = ''] = key.slice(prefix.length).split('.')
+    groups.set(name, (groups.get(name) ?? new Map()).set(field, value))
   }
-  return [...nodes.values()]
+  return groups
 }

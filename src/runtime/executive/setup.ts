@@ -4,6 +4,7 @@
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
 import type { ConfigMap, MapValue } from '../../engine/config/map.js'
+import { memberListEntries } from '../../engine/config/shared-state.js'
 import type { TuningFacts } from '../../engine/config/tuning.js'
 import type { Configuration, LegacyWireConfiguration, SchedulingConfiguration } from '../../engine/config/types.js'
 import { KNET_LINKS_MAX } from '../../engine/knet/types.js'
@@ -54,7 +55,7 @@ export function executiveSetup(
   return {
     nodeId,
     memberNodeIds: members.map(member => member.nodeId),
-    map: mapEntries(configuration.map),
+    map: [...mapEntries(configuration.map), ...memberListEntries(configuration)],
     totem: configuration.totem,
     tuning: {
       transport,

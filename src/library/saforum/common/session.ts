@@ -29,6 +29,7 @@ import {
   type SaTimeT,
   type SaVersionT,
 } from './ais.js'
+import { warn } from './warnings.js'
 
 const NANOSECONDS_PER_MS = 1_000_000n
 const DISPATCH_FLAGS = [SA_DISPATCH_ONE, SA_DISPATCH_ALL, SA_DISPATCH_BLOCKING]
@@ -72,7 +73,11 @@ export function codeOf(error: unknown): SaAisErrorT {
   if (error instanceof ClosedError) return SA_AIS_ERR_LIBRARY
   // The same number means a message queue here.
   if (error instanceof QueueFullError) return SA_AIS_ERR_TRY_AGAIN
-  if (error instanceof ClusterError) return error.number
+  if (error instanceof ClusterError) {
+    // The code alone would blame the arguments of the call.
+    if (error.number === SA_AIS_ERR_INVALID_PARAM) warn(`SA_AIS_ERR_INVALID_PARAM: ${error.message}`)
+    return error.number
+  }
   if (error instanceof TypeError || error instanceof RangeError) return SA_AIS_ERR_INVALID_PARAM
   return SA_AIS_ERR_LIBRARY
 }

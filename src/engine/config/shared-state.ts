@@ -1,0 +1,150 @@
+// Decides whether a replicated service commits with a majority of its voters or follows the cluster's quorum, and says
+// what each set-up can lose (docs/two-nodes.md). In: how the file lists its nodes, and its quorum section. Out: rules
+// and texts. The daemon, `corosync -t` and the library all use it, so they cannot disagree.
+
+import type { MapValue } from './map.js'
+import { PARSE_ERROR, type Settings } from './settings.js'
+import type { Configuration } from './types.js'
+
+export const SHARED_STATE_KEY = 'quorum.shared_state'
+/** Followed by `N.addr`, and by `N.nodeid` if the file determines it: the member list of an old file, resolved. */
+export const MEMBER_LIST = 'runtime.config.member.'
+
+/** The smallest number of voters whose majority survives the loss of one. */
+const FAULT_TOLERANT_VOTERS = 3
+
+export interface SharedStateSetup {
+  /** `members`: the member list of an old file. `none`: an old file for multicast or broadcast. */
+  readonly list: 'nodelist' | 'members' | 'none'
+  /** Listed nodes without `shared_state: no`. */
+  readonly voters: number
+  /** Has the keys of the quorum section. */
+  readonly map: { get(key: string): MapValue | undefined }
+}
+
+/** `coordination`: locks, elections, maps, queues and channels. `sa data`: checkpoints, events and messages. */
+export type ServiceKind = 'coordination' | 'sa data' | 'sa locks' | 'availability'
+export type CommitRule = 'majority' | 'quorum'
+
+function setting({ map }: SharedStateSetup, key: string): MapValue['value'] | undefined {
+  return map.get(key)?.value
+}
+
+/** Undefined if the service cannot run with this file; `refusalText` says why. */
+export function commitRule(setup: SharedStateSetup, kind: ServiceKind): CommitRule | undefined {
+  const { list, voters } = setup
+  const majority = list === 'none' ? undefined : 'majority'
+  const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
+  if (mode === 'majority') return majority
+  if (mode !== 'auto' && mode !== 'follow') return undefined
+  if (kind === 'availability') return majority ?? 'quorum'
+  if (mode === 'follow') return 'quorum'
+  if (kind === 'coordination') return majority
+  if (list !== 'nodelist') return listsVoters(setup) ? 'majority' : 'quorum'
+  return kind === 'sa data' && voters === 2 && hasProvider(setup) ? 'quorum' : 'majority'
+}
+
+/** Whether the file names the voters of a service that follows the quorum. If not, every node with a replica votes. */
+export function listsVoters({ list, voters }: SharedStateSetup): boolean {
+  return list === 'nodelist' || voters >= FAULT_TOLERANT_VOTERS
+}
+
+export function refusalText(setup: SharedStateSetup): string {
+  const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
+  // A C daemon accepts any value.
+  if (mode !== 'auto' && mode !== 'majority') return `${SHARED_STATE_KEY} is "${mode}": use auto, majority or follow`
+  return 'it needs a configuration with a nodelist or a member list, or "shared_state: follow" in the quorum section'
+}
+
+function hasProvider(setup: SharedStateSetup): boolean {
+  return (setting(setup, 'quorum.provider') ?? '') !== ''
+}
+
+/** The setting that lets both sides of a partition be quorate, if there is one. */
+function splitCause(setup: SharedStateSetup): string | undefined {
+  if (!hasProvider(setup)) return 'Without a quorum provider'
+  if (setting(setup, 'quorum.provider') !== 'corosync_votequorum') return 'With YKD'
+  if (Number(setting(setup, 'quorum.two_node') ?? 0) !== 0) return 'With two_node'
+  if (setting(setup, 'quorum.expected_votes') === 1) return 'With expected_votes: 1'
+  return setting(setup, 'quorum.device.net.algorithm') === 'test' ? 'With the device algorithm "test"' : undefined
+}
+
+/** Whether the quorum section lets one of two nodes keep quorum. */
+function letsOneContinue(setup: SharedStateSetup): boolean {
+  const hasArbiter = setting(setup, 'quorum.device.model') || setting(setup, 'quorum.auto_tie_breaker')
+  return hasProvider(setup) && (Boolean(hasArbiter) || splitCause(setup) !== undefined)
+}
+
+/** What services of these kinds can lose if they follow the quorum. */
+export function lossText(setup: SharedStateSetup, kinds: readonly ServiceKind[]): string {
+  const cause = splitCause(setup)
+  if (cause === undefined) {
+    return 'Only one side of a partition is quorate. Writes that a node acknowledges while it is alone have no second copy.'
+  }
+  const locks = kinds.some(kind => kind === 'coordination' || kind === 'sa locks')
+    ? ' both can grant the same lock,'
+    : ''
+  const applications = kinds.includes('availability') ? ' both run the applications,' : ''
+  const both = locks + applications
+  return `${cause}, both sides of a partition can continue,${both} and the writes of one side are discarded and reported when they merge.`
+}
+
+export function sharedStateSetup({ legacy, members, legacyWire, map }: Configuration): SharedStateSetup {
+  if (legacy) {
+    const voters = legacyWire?.memberAddresses[0]?.length ?? members.length
+    return { list: voters > 0 ? 'members' : 'none', voters, map }
+  }
+  const nonVoters = map
+    .keys('nodelist.node.')
+    .filter(key => key.endsWith('.shared_state') && map.getString(key) === 'no')
+  return { list: 'nodelist', voters: members.length - nonVoters.length, map }
+}
+
+/** Which services follow the quorum, and what they can lose. Undefined if none does. */
+export function followingNotice(setup: SharedStateSetup): string | undefined {
+  const kinds = (['coordination', 'sa locks', 'sa data'] as const).filter(kind => commitRule(setup, kind) === 'quorum')
+  const [widest] = kinds
+  if (widest === undefined) return undefined
+  const subject = {
+    coordination: 'Locks, elections, maps, queues and the SA Forum data services',
+    'sa locks': 'SA Forum checkpoints, events, messages and locks',
+    'sa data': 'SA Forum checkpoints, events and messages',
+  }[widest]
+  return `${subject}, if used, follow the cluster's quorum. ${lossText(setup, kinds)}`
+}
+
+/** Suggests the key if locks and maps would survive the loss of a node with it, and do not without it. */
+export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
+  const { list, voters } = setup
+  const fits = list === 'none' || (voters === 2 && (list === 'members' || letsOneContinue(setup)))
+  if (!fits || setting(setup, SHARED_STATE_KEY) !== undefined) return undefined
+  const subject = 'Locks, elections, maps and queues of the Node.js library'
+  const key = '"shared_state: follow" in the quorum section'
+  const risk = splitCause(setup) === undefined ? '' : ` ${lossText(setup, ['coordination'])}`
+  return list === 'none'
+    ? `${subject} need a nodelist, or ${key}.${risk}`
+    : `${subject} stop while one of the two nodes is down. With ${key}, a node that has quorum continues.${risk}`
+}
+
+/** `memberCount`: the length of an old file's member list. */
+export function checkSharedStateKey(settings: Settings, memberCount: number): void {
+  if (!settings.legacy || memberCount > 0 || settings.given(SHARED_STATE_KEY) !== 'majority') return
+  settings.fail(
+    SHARED_STATE_KEY,
+    `${PARSE_ERROR}"shared_state: majority" needs a list of the nodes`,
+    'remove the key, or add a nodelist ("corosync --translate" writes one)',
+  )
+}
+
+/** The keys under MEMBER_LIST. The list in `totem.interface` may have names, and a reload deletes it. */
+export function memberListEntries(configuration: Configuration): [string, MapValue][] {
+  const { legacy, legacyWire, members, localAddress, nodeId } = configuration
+  if (!legacy) return []
+  const addresses = legacyWire?.memberAddresses[0] ?? members.map(member => member.addresses[0] ?? '')
+  return addresses.flatMap((address, i) => {
+    const id = address === localAddress ? nodeId : members.find(member => member.addresses[0] === address)?.nodeId
+    const entries: [string, MapValue][] = [[`${MEMBER_LIST}${i}.addr`, { type: 'str', value: address }]]
+    if (id !== undefined) entries.push([`${MEMBER_LIST}${i}.nodeid`, { type: 'u32', value: id }])
+    return entries
+  })
+}

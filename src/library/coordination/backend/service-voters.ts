@@ -1,0 +1,103 @@
+// Chooses the voters of a built-in service, and whether it follows the cluster's quorum (docs/two-nodes.md). In: the
+// configuration map of this node, the name of the service. Out: options for its replica, and quorum decisions for it.
+
+import { CsError } from '../../../base/cs-errors.js'
+import type { MapValue } from '../../../engine/config/map.js'
+import {
+  commitRule,
+  listsVoters,
+  lossText,
+  refusalText,
+  type ServiceKind,
+  type SharedStateSetup,
+} from '../../../engine/config/shared-state.js'
+import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'
+import { ClusterError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import { type DecisionListener, QuorumDecisions } from './quorum-decisions.js'
+
+export interface ServiceVoters {
+  readonly configured: { readonly lists: NodeLists | undefined }
+  readonly followsQuorum: boolean
+}
+
+function kindOf(service: string): ServiceKind {
+  if (service === 'amf') return 'availability'
+  if (service === 'sa locks') return service
+  return service.startsWith('sa ') ? 'sa data' : 'coordination'
+}
+
+/** Rejects with INVALID_PARAM if the configuration does not allow the service. */
+export async function serviceVoters(cluster: ClusterHandle, service: string): Promise<ServiceVoters> {
+  const configured = await configuredVoters(cluster, true)
+  const setup = await readSetup(cluster, configured)
+  if (setup === undefined) {
+    checkNodelist(cluster, `the service '${service}' needs`)
+    return { configured, followsQuorum: false }
+  }
+  const kind = kindOf(service)
+  const rule = commitRule(setup, kind)
+  if (rule === undefined) {
+    const message = `the service '${service}' cannot start: ${refusalText(setup)}`
+    logOnce(cluster, 'error', `Configuration error: ${message}.`)
+    throw new ClusterError(CsError.INVALID_PARAM, message)
+  }
+  if (rule === 'majority') return { configured, followsQuorum: false }
+  logOnce(cluster, 'notice', `The service '${service}' follows the cluster's quorum. ${lossText(setup, [kind])}`)
+  return { configured: listsVoters(setup) ? configured : new ReplicaNodes(cluster.nodeId), followsQuorum: true }
+}
+
+/** False if the configuration does not provide for the service, such as maps with an old multicast file. */
+export async function isServiceConfigured(cluster: ClusterHandle, service: string): Promise<boolean> {
+  const setup = await readSetup(cluster, await ConfiguredNodes.of(cluster))
+  return setup?.list !== 'none' || commitRule(setup, kindOf(service)) !== undefined
+}
+
+/** Call this before the driver joins, and the returned function when the replica has closed. */
+export async function followQuorum(
+  cluster: ClusterHandle,
+  driver: ReplicaDriver<unknown> & { quorumChanged?: DecisionListener },
+  { configured, followsQuorum }: ServiceVoters,
+): Promise<() => void> {
+  if (!followsQuorum) return () => {}
+  if (configured instanceof ReplicaNodes) configured.driver = driver
+  return QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) => driver.quorumChanged?.(ringSeq, isQuorate))
+}
+
+/** Undefined if the nodes could not be read from the configuration map. */
+async function readSetup(cluster: ClusterHandle, configured: ConfiguredNodes): Promise<SharedStateSetup | undefined> {
+  const list = await configured.source()
+  if (list === undefined) return undefined
+  const map = new Map<string, MapValue>()
+  for await (const [key, value] of cluster.cmap.entries('quorum.')) map.set(key, value)
+  return { list, voters: configured.lists?.voters.length ?? 0, map }
+}
+
+/** A service that cannot start is retried every second. */
+function logOnce({ context }: ClusterHandle, level: 'error' | 'notice', message: string): void {
+  const logged = context.feature('service voters log', () => new Set<string>())
+  if (!logged.has(message)) context.log(level, message)
+  logged.add(message)
+}
+
+/** The voters if the file names none: the nodes that run a replica now. A new state waits for no other node. */
+class ReplicaNodes {
+  driver: ReplicaDriver<unknown> | undefined
+  #members: unknown
+  #lists: NodeLists
+
+  constructor(nodeId: number) {
+    this.#lists = { nodes: [], voters: [nodeId] }
+  }
+
+  get lists(): NodeLists {
+    const members = this.driver?.algorithm.members
+    if (members === undefined || members === this.#members) return this.#lists
+    this.#members = members
+    const voters = [...new Set(members.map(member => member.nodeId))].sort((a, b) => a - b)
+    if (voters.length > 0 && voters.join() !== this.#lists.voters.join()) this.#lists = { nodes: [], voters }
+    return this.#lists
+  }
+}

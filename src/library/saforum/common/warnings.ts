@@ -1,0 +1,13 @@
+// The SA Forum API has only error codes and no log, so reasons and reports of lost data become process warnings.
+
+/** A client that retries a call in a loop gets one warning in this time. */
+const REPEAT_MS = 60_000
+
+const recent = new Set<string>()
+
+export function warn(message: string): void {
+  if (recent.has(message)) return
+  recent.add(message)
+  setTimeout(() => recent.delete(message), REPEAT_MS).unref()
+  process.emitWarning(message, { type: 'CorosyncWarning' })
+}

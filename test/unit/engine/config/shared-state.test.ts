@@ -1,0 +1,112 @@
+// Which services follow the cluster's quorum with each kind of file, and what `corosync -t` says about it.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { successLines } from '../../../../src/engine/config/index.js'
+import { commitRule, memberListEntries, sharedStateSetup } from '../../../../src/engine/config/shared-state.js'
+import { configured, fakeHost, firstProblem } from '../../../support/engine/config-host.js'
+
+const VOTES = 'provider: corosync_votequorum\n'
+const TWO_NODE = `${VOTES}two_node: 1\n`
+const DEVICE = `${VOTES}device {\nmodel: net\n}\n`
+const FOLLOW = 'shared_state: follow\n'
+const QUIET = 'logging {\nto_stderr: no\n}\n'
+
+const each = (count: number, text: (id: number) => string) =>
+  Array.from({ length: count }, (_, i) => text(i + 1)).join('')
+
+function nodelist(count: number, quorum = ''): string {
+  const nodes = each(count, id => `node {\nring0_addr: 127.0.0.${id}\nnodeid: ${id}\n}\n`)
+  return `totem {\nversion: 2\ntransport: udpu\n}\nnodelist {\n${nodes}}\nquorum {\n${quorum}}\n${QUIET}`
+}
+
+/** Without members it is a multicast file. */
+function oldFile(members: number, quorum = ''): string {
+  const list = each(members, id => `member {\nmemberaddr: 127.0.0.${id}\n}\n`) || 'mcastaddr: 226.94.1.1\n'
+  const totem = `version: 2\nwire: 1.4\nsecauth: off\ntransport: ${members > 0 ? 'udpu' : 'udp'}\n`
+  return `totem {\n${totem}interface {\nbindnetaddr: 127.0.0.1\n${list}}\n}\nquorum {\n${quorum}}\n${QUIET}`
+}
+
+describe('the commit rule', () => {
+  // biome-ignore format: a table
+  const CASES: readonly (readonly [string, string, string])[] = [
+    // The rules are for maps, SA Forum data, SA Forum locks and the availability manager.
+    ['three nodes', nodelist(3, VOTES), 'majority majority majority majority'],
+    ['two nodes without a provider', nodelist(2), 'majority majority majority majority'],
+    ['two nodes and a device', nodelist(2, DEVICE), 'majority quorum majority majority'],
+    ['two_node', nodelist(2, TWO_NODE), 'majority quorum majority majority'],
+    ['two_node and follow', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum majority'],
+    ['two_node and majority', nodelist(2, `${TWO_NODE}shared_state: majority\n`), 'majority majority majority majority'],
+    ['three members', oldFile(3), 'majority majority majority majority'],
+    ['two members', oldFile(2), 'majority quorum quorum majority'],
+    ['multicast', oldFile(0), 'refused quorum quorum quorum'],
+    ['multicast and follow', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
+  ]
+  for (const [name, text, rules] of CASES) {
+    it(`with ${name}`, () => {
+      const setup = sharedStateSetup(configured(text))
+      const kinds = ['coordination', 'sa data', 'sa locks', 'availability'] as const
+      assert.equal(kinds.map(kind => commitRule(setup, kind) ?? 'refused').join(' '), rules)
+    })
+  }
+})
+
+describe('corosync -t', () => {
+  const said = (text: string) =>
+    successLines(configured(text))
+      .map(line => `${line.level} ${line.text}`)
+      .join('\n')
+
+  it('says nothing where the key would not help', () => {
+    for (const text of [nodelist(1, VOTES), nodelist(2), nodelist(3, VOTES), oldFile(3)]) assert.equal(said(text), '')
+    assert.doesNotMatch(said(nodelist(2, VOTES)), /shared_state/)
+  })
+
+  it('suggests the key, without a warning, until the file has it', () => {
+    for (const text of [nodelist(2, DEVICE), nodelist(2, TWO_NODE), oldFile(0), oldFile(2)]) {
+      assert.match(said(text), /^notice .*"shared_state: follow" in the quorum section/m)
+      assert.doesNotMatch(said(text), /^warning/m)
+    }
+    assert.equal(said(nodelist(2, `${TWO_NODE}shared_state: majority\n`)), '')
+  })
+
+  it('says what each set-up can lose', () => {
+    assert.match(
+      said(nodelist(2, DEVICE + FOLLOW)),
+      /^notice Locks, .* Only one side of a partition is quorate\. [^\n]*$/,
+    )
+    const causes = {
+      [TWO_NODE]: 'With two_node',
+      'provider: corosync_ykd\n': 'With YKD',
+      '': 'Without a quorum provider',
+    }
+    for (const [quorum, cause] of Object.entries(causes)) {
+      assert.match(said(nodelist(2, quorum + FOLLOW)), new RegExp(`${cause}, both sides .* same lock, .* discarded`))
+    }
+  })
+
+  it('rejects a misspelt value, and a majority of no list', () => {
+    assert.match(firstProblem(nodelist(2, 'shared_state: folow\n')).help, /use one of: auto, majority, follow/)
+    assert.match(firstProblem(oldFile(0, 'shared_state: majority\n')).message, /needs a list of the nodes/)
+  })
+
+  it('warns of a misspelt or misplaced key', () => {
+    assert.match(said(nodelist(3, 'shared_stat: follow\n')), /^warning .* Did you mean quorum\.shared_state\?/)
+    assert.match(said(nodelist(3).replace('version: 2\n', `$&${FOLLOW}`)), /^warning .* belongs in the quorum or/)
+  })
+
+  it('warns that the availability manager may run applications twice without a list', () => {
+    assert.match(said(`${oldFile(0)}amf {\nmode: enabled\n}\n`), /^warning amf\.mode .* both run the applications/m)
+  })
+})
+
+describe('the member list in the configuration map', () => {
+  const entries = (text: string) =>
+    memberListEntries(configured(text, fakeHost({ names: { beta: ['127.0.0.2'] } }))).map(([, { value }]) => value)
+
+  it('has resolved addresses, and only the node ids that the file determines', () => {
+    const text = oldFile(2).replace('127.0.0.2', 'beta')
+    assert.deepEqual(entries(text), ['127.0.0.1', 0x0100007f, '127.0.0.2', 0x0200007f])
+    assert.deepEqual(entries(text.replace('version: 2\n', '$&nodeid: 7\n')), ['127.0.0.1', 7, '127.0.0.2'])
+  })
+})
