@@ -7,6 +7,7 @@
 // and others take over after 11.5 s.
 
 import type { ClusterHandle } from '../../core/handle.js'
+import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRingChangeMs } from '../../core/ring-change-time.js'
 
 export interface LeaseTimes {
   /** From one sign of life to the next. */
@@ -26,9 +27,6 @@ const RENEWALS = 10
 const RENEW_MAX_MS = 1000
 const CHANGES = 1.25
 const SPARE_MS = 100
-const RING_KEYS = 'runtime.config.totem.'
-/** Of a ring whose timers are not known: those of a node in a program. */
-const RING_CHANGE_MS = 2200
 
 /** `ringChangeMs`: token timeout and consensus. `commandMs`: what a command may take that cleans up a component. */
 export function leaseTimesOf(ringChangeMs: number, commandMs: number): LeaseTimes {
@@ -41,7 +39,7 @@ export function leaseTimesOf(ringChangeMs: number, commandMs: number): LeaseTime
 export class RingChangeTime {
   readonly #cluster: ClusterHandle
   /** Token timeout and consensus, as this node uses them now. */
-  ms = RING_CHANGE_MS
+  ms = DEFAULT_RING_CHANGE_MS
   #following: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
@@ -55,7 +53,7 @@ export class RingChangeTime {
   }
 
   async #follow(): Promise<void> {
-    const changes = await this.#cluster.cmap.track(RING_KEYS, { prefix: true }).catch(() => undefined)
+    const changes = await this.#cluster.cmap.track(RING_TIMER_KEYS, { prefix: true }).catch(() => undefined)
     await this.#load()
     const follow = async () => {
       for await (const _ of changes ?? []) await this.#load()
@@ -64,9 +62,6 @@ export class RingChangeTime {
   }
 
   async #load(): Promise<void> {
-    const names = ['token', 'consensus']
-    const values = await Promise.all(names.map(name => this.#cluster.cmap.get(`${RING_KEYS}${name}`))).catch(() => [])
-    const sum = values.reduce((total, value) => total + Number(value?.value), 0)
-    if (sum > 0) this.ms = sum
+    this.ms = (await readRingChangeMs(this.#cluster)) ?? this.ms
   }
 }

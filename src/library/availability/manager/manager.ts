@@ -151,6 +151,23 @@ export class AmfManager {
     this.#decided()
   }
 
+  prepareRestore(): void {
+    this.left([...(this.state?.nodes.values() ?? [])].flatMap(({ owner }) => owner ?? []))
+  }
+
+  /**
+   * After a stop of all nodes, units have the startup timeout again before work is assigned, so that it does not all go
+   * to the first node. The model, the administrative states and the plans stay.
+   */
+  restarted(): boolean {
+    const scene = this.#scene
+    if (scene === undefined) return false
+    scene.state.isStarted = false
+    scene.stopTimer(STARTUP)
+    scene.startTimer(STARTUP, scene.state.model.startupTimeoutMs)
+    return true
+  }
+
   #perform(command: AmfCommand, owner: AmfOwner): AmfAnswer {
     if (command.do === 'load') return this.#load(command.model)
     const scene = this.#scene

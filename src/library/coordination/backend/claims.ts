@@ -14,6 +14,7 @@ import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { Claim, type ClaimRequest } from './claim.js'
 import { clock } from './clock.js'
+import { grantsResumed } from './grant-keeper.js'
 import type { ServiceReplica, StateListener } from './service-replica.js'
 
 /** After a release has failed, for example in a membership change. */
@@ -32,7 +33,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   #flushing: Promise<void> | undefined
   /** Commands are committed on this node. */
   protected isActive = false
-  #last = 0
+  /** Tickets up to this number belong to an earlier process with the same id, and appear when a log is replayed. */
+  readonly #inherited = clock()
+  #last = this.#inherited
   /** The number of the last claim before the latest interruption. */
   #lastBefore = 0
 
@@ -130,6 +133,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     try {
       if (!(await this.ask(claim))) this.#refuse(claim, this.#timeoutOf(claim.request, 0))
     } catch (error) {
+      await grantsResumed(error)
       // The request may have been granted in a part of the log that this node did not see.
       const canLookUp = error instanceof ResultUnknownError && (await this.#trySync())
       const mustAskAgain = error instanceof CommandOutdatedError
@@ -159,7 +163,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const ticket = this.replica.machine.find(this.replica.self, number)
     if (claim === undefined) {
       // The request was in flight when the caller cancelled it.
-      if (ticket !== undefined) this.#abandon(number)
+      if (ticket !== undefined && number > this.#inherited) this.#abandon(number)
     } else if (claim.state === 'held') {
       if (ticket === undefined) this.#lose(claim, 'the other nodes have freed it')
     } else if (ticket === undefined) this.#request(claim)

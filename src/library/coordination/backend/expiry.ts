@@ -1,5 +1,8 @@
 // Expires items with a time to live, such as locks of clients that hang and map entries. In: added and removed items.
 // Out: expired items. The time counts on this host from when it learned of an item, so nothing expires early.
+// Only after a stop of all nodes does the time of day count, because no host has measured the downtime.
+
+import { clock } from './clock.js'
 
 export interface Expiring {
   /** 0 for an item that never expires. */
@@ -16,6 +19,8 @@ const AGAIN_MS = 5000
 const TOGETHER_MS = 50
 /** Sweeps use at most one twentieth of the time. */
 const SHARE = 20
+/** At most this many items are reported in one call, so that the command that expires them stays small. */
+const BATCH_ITEMS = 10_000
 
 interface Watched {
   readonly graceMs: number
@@ -24,7 +29,7 @@ interface Watched {
 }
 
 export class ExpiryWatch<Item extends Expiring> {
-  readonly #expired: (items: readonly Item[]) => void
+  readonly #expired: (items: readonly Item[]) => unknown
   readonly #watched = new Map<Item, Watched>()
   #timer: NodeJS.Timeout | undefined
   /** When the timer fires. */
@@ -32,7 +37,8 @@ export class ExpiryWatch<Item extends Expiring> {
   /** The earliest time of the next sweep. */
   #earliest = 0
 
-  constructor(expired: (items: readonly Item[]) => void) {
+  /** `expired` may return a promise, which must not reject. */
+  constructor(expired: (items: readonly Item[]) => unknown) {
     this.#expired = expired
   }
 
@@ -43,6 +49,23 @@ export class ExpiryWatch<Item extends Expiring> {
     const until = now + item.ttlMs + graceMs
     this.#watched.set(item, { graceMs, renewals: item.renewals, until })
     this.#sweepAt(until, now)
+  }
+
+  /**
+   * Shortens each item's time by what has passed since `sinceOf`, a time of day in microseconds, unless that is
+   * unknown. Resolves when the items whose time has passed have been handled.
+   */
+  async countDowntime(sinceOf: (item: Item) => number | undefined): Promise<void> {
+    // The state machine that reports the restart must finish its work before any command is submitted.
+    await Promise.resolve()
+    if (this.#watched.size === 0) return
+    const now = performance.now()
+    const micros = clock()
+    for (const [item, watched] of this.#watched) {
+      const since = sinceOf(item)
+      if (since !== undefined) watched.until = Math.min(watched.until, now + item.ttlMs - (micros - since) / 1000)
+    }
+    await Promise.all(this.#sweep())
   }
 
   delete(item: Item): void {
@@ -63,7 +86,8 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#timer = setTimeout(() => this.#sweep(), Math.ceil(next - now)).unref()
   }
 
-  #sweep(): void {
+  /** Returns the results of `expired`. */
+  #sweep(): readonly unknown[] {
     const now = performance.now()
     const expired: Item[] = []
     let next = Number.POSITIVE_INFINITY
@@ -81,6 +105,9 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#earliest = end + Math.max(TOGETHER_MS, SHARE * (end - now))
     this.#next = Number.POSITIVE_INFINITY
     this.#sweepAt(next, end)
-    if (expired.length > 0) this.#expired(expired)
+    const batches = Math.ceil(expired.length / BATCH_ITEMS)
+    return Array.from({ length: batches }, (_, i) =>
+      this.#expired(expired.slice(i * BATCH_ITEMS, (i + 1) * BATCH_ITEMS)),
+    )
   }
 }

@@ -18,6 +18,8 @@ import {
   variantOf,
   versioned,
 } from '../../codecs/codecs.js'
+import { FieldReader } from '../../codecs/fields.js'
+import type { GatedLocks } from '../state/grant-gate.js'
 import {
   EXPIRED_TICKETS,
   findExpired,
@@ -91,12 +93,13 @@ const LOCK_KIND = mapped(U32, {
   decode: code => (code === LockKind.ELECTION ? LockKind.ELECTION : LockKind.LOCK),
 })
 const ACQUIRE = recordOf({ number: U53, lockKind: LOCK_KIND, name: TEXT, flags: U32, pid: U32, ttlMs: U53, clock: U53 })
+const Tag = { ACQUIRE: 1, RELEASE: 2, RENEW: 3, EXPIRE: 4 } as const
 const COMMAND = variantOf(
   {
-    acquire: [1, ACQUIRE],
-    release: [2, RELEASED_TICKETS],
-    renew: [3, ONE_TICKET],
-    expire: [4, EXPIRED_TICKETS],
+    acquire: [Tag.ACQUIRE, ACQUIRE],
+    release: [Tag.RELEASE, RELEASED_TICKETS],
+    renew: [Tag.RENEW, ONE_TICKET],
+    expire: [Tag.EXPIRE, EXPIRED_TICKETS],
   },
   unknownCommand,
 )
@@ -124,7 +127,23 @@ export function expireCommand(tickets: readonly LockTicket[], clock: number): Ui
   return encodeWith(COMMAND, { kind: 'expire', clock, tickets })
 }
 
+/** Reads only the clock unless it is too late: it is the last field of a request, and the first of other commands. */
+function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
+  const fields = new FieldReader(bytes)
+  const tag = fields.u32()
+  if (tag === Tag.RENEW) return bytes
+  const clock = (tag === Tag.ACQUIRE ? new FieldReader(bytes.subarray(-U53.minBytes)) : fields).u53()
+  if (clock <= micros) return bytes
+  const command = decodeWith(COMMAND, bytes)
+  return 'clock' in command ? encodeWith(COMMAND, { ...command, clock: micros }) : bytes
+}
+
 export class LockTable {
+  readonly gated: GatedLocks = {
+    isRequest: command => new FieldReader(command).u32() === Tag.ACQUIRE,
+    recover: floor => this.prepareRestore(floor),
+    tokens: { highest: () => Math.max(this.#fence, this.#clock), clamp: clampClock },
+  }
   readonly #output: LockOutput
   readonly #locks = new Map<string, Lock>()
   readonly #tickets = new TicketBook<LockTicket>()
@@ -199,6 +218,13 @@ export class LockTable {
   left(owners: readonly Owner[]): void {
     // rule: release-locks-of-departed
     this.#free(this.#tickets.of(owners))
+  }
+
+  /** Drops all tickets without reporting it. Later tokens are above the floor. */
+  prepareRestore(floorMicros: number): void {
+    this.#locks.clear()
+    this.#tickets.clear()
+    this.#fence = Math.max(this.#fence, floorMicros)
   }
 
   #acquire(request: Decoded<typeof ACQUIRE>, owner: Owner): LockAnswer {

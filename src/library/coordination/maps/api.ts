@@ -5,11 +5,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { checkBoolean, checkFunction, checkOptions } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { includesMember } from '../../core/members.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { clock } from '../backend/clock.js'
 import { ExpiryWatch } from '../backend/expiry.js'
 import { ServiceReplica } from '../backend/service-replica.js'
+import type { Owner } from '../state/tickets.js'
 import {
   changeCommand,
   clearCommand,
@@ -66,15 +68,19 @@ export class MapService {
   readonly replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
   readonly #expiry: ExpiryWatch<SharedEntry>
   readonly #watchers = new Set<Watcher>()
+  /** Pending while the entries that expired during a stop of all nodes are deleted. */
+  #purging: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle, kind: string) {
-    this.#expiry = new ExpiryWatch(entries => {
-      this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
-    })
+    this.#expiry = new ExpiryWatch(entries => this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {}))
     this.replica = new ServiceReplica(
       cluster,
       kind,
-      () => new MapTable((before, after) => this.#changed(before, after)),
+      () =>
+        new MapTable(
+          (before, after) => this.#changed(before, after),
+          replicas => this.#restarted(replicas),
+        ),
       {
         replaced: () => {},
         activeChanged: () => {},
@@ -89,7 +95,10 @@ export class MapService {
 
   /** With `isLocal`, the result may be stale. */
   async table(isLocal = false): Promise<MapTable> {
-    return isLocal ? this.replica.open() : this.replica.sync()
+    if (isLocal) return this.replica.open()
+    const table = await this.replica.sync()
+    if (this.#purging !== undefined) await this.#purging
+    return table
   }
 
   /** False if the entry is not the expected one. */
@@ -115,6 +124,15 @@ export class MapService {
 
   unwatch(watcher: Watcher): void {
     this.#watchers.delete(watcher)
+  }
+
+  async #restarted(replicas: readonly Owner[]): Promise<void> {
+    // Otherwise the log on disk replays an earlier restart.
+    if (!includesMember(replicas, this.replica.self)) return
+    const purging = this.#expiry.countDowntime(({ version }) => version)
+    this.#purging = purging
+    await purging
+    if (this.#purging === purging) this.#purging = undefined
   }
 
   #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {

@@ -5,29 +5,28 @@
 // docs/architecture.md explains how to add an operation.
 
 import {
-  BYTES,
   type Decoded,
   decodeWith,
   encodeWith,
   listOf,
   REST,
   recordOf,
-  STRICT_FLAG,
   TEXT,
   U32,
   U53,
   unknownCommand,
   variantOf,
-  versioned,
 } from '../../codecs/codecs.js'
-import { keptBytes } from '../../codecs/pooled-bytes.js'
-import { OWNER, type Owner, type Ticket, TicketBook } from '../state/tickets.js'
+import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { keptBytes, pooledBytes } from '../../codecs/pooled-bytes.js'
+import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
+import { type Owner, type Ticket, TicketBook } from '../state/tickets.js'
 
 export interface SharedEntry extends Ticket {
   readonly map: string
   readonly key: string
   readonly value: Uint8Array
-  /** Unique, and therefore also used as the ticket number. */
+  /** At least the writer's wall-clock time in microseconds. Unique, and therefore also used as the ticket number. */
   readonly version: number
   /** True if the entry is deleted when its owner leaves. */
   readonly isEphemeral: boolean
@@ -72,16 +71,11 @@ const COMMAND = variantOf(
   unknownCommand,
 )
 
-const ENTRY = recordOf({
-  map: TEXT,
-  key: TEXT,
-  value: BYTES,
-  version: U53,
-  isEphemeral: STRICT_FLAG,
-  ttlMs: U53,
-  owner: OWNER,
-})
-const SNAPSHOT = versioned(1, 'the maps', recordOf({ lastVersion: U53, entries: listOf(ENTRY) }))
+const SNAPSHOT_VERSION = 1
+/** The version, the last version of an entry, and the number of entries. */
+const SNAPSHOT_HEADER_BYTES = 16
+/** The fields of an entry in a snapshot, without its names and its value. */
+const ENTRY_FIXED_BYTES = 40
 
 const NO_VALUE = new Uint8Array()
 
@@ -114,12 +108,15 @@ export function expireEntriesCommand(entries: readonly SharedEntry[]): Uint8Arra
 }
 
 export class MapTable {
+  readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   readonly #changed: MapOutput
-  readonly #maps = new Map<string, Map<string, SharedEntry>>()
+  readonly #onRestarted: (replicas: readonly Owner[]) => void
+  #maps = new Map<string, Map<string, SharedEntry>>()
   readonly #ephemeral = new TicketBook<SharedEntry>()
   #version = 0
 
-  constructor(changed: MapOutput) {
+  constructor(changed: MapOutput, onRestarted: (replicas: readonly Owner[]) => void = () => {}) {
+    this.#onRestarted = onRestarted
     this.#changed = changed
   }
 
@@ -155,6 +152,24 @@ export class MapTable {
     for (const entry of this.#ephemeral.of(owners)) this.#replace(entry, undefined)
   }
 
+  prepareRestore(floorMicros: number): void {
+    this.left(this.#ephemeral.owners)
+    this.#version = Math.max(this.#version, floorMicros)
+  }
+
+  restarted(replicas: readonly Owner[]): boolean {
+    this.#onRestarted(replicas)
+    return false
+  }
+
+  #growthOf(bytes: Uint8Array): number {
+    const command = decodeWith(COMMAND, bytes)
+    if (command.kind !== 'change' || (command.flags & Flag.DELETE) !== 0) return 0
+    const before = this.find(command.map, command.key)
+    if ((command.flags & Flag.EXPECTED) !== 0 && command.expected !== (before?.version ?? 0)) return 0
+    return sizeOf(command) - (before === undefined ? 0 : sizeOf(before))
+  }
+
   #change(request: Decoded<typeof CHANGE>, owner: Owner): MapAnswer {
     const { flags, map, key, expected, ttlMs, clock } = request
     const before = this.find(map, key)
@@ -185,6 +200,7 @@ export class MapTable {
   }
 
   #replace(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
+    if (before !== undefined) this.stored.bytes -= sizeOf(before)
     if (before?.isEphemeral) this.#ephemeral.delete(before)
     if (after !== undefined) this.#add(after)
     else if (before !== undefined) {
@@ -200,21 +216,37 @@ export class MapTable {
     if (entries === undefined) this.#maps.set(entry.map, new Map([[entry.key, entry]]))
     else entries.set(entry.key, entry)
     if (entry.isEphemeral) this.#ephemeral.add(entry)
+    this.stored.bytes += sizeOf(entry)
   }
 
   snapshot(): Uint8Array {
-    const entries = [...this.#maps.values()].flatMap(map => [...map.values()])
-    return encodeWith(SNAPSHOT, { lastVersion: this.#version, entries })
+    let count = 0
+    for (const { size } of this.#maps.values()) count += size
+    const fields = new FieldWriter(SNAPSHOT_HEADER_BYTES + this.stored.bytes - count * (ITEM_BYTES - ENTRY_FIXED_BYTES))
+    fields.u32(SNAPSHOT_VERSION)
+    fields.u53(this.#version)
+    fields.u32(count)
+    for (const entries of this.#maps.values()) for (const entry of entries.values()) writeEntry(fields, entry)
+    return fields.finish()
   }
 
   /** Replaces the whole state and reports every entry that differs. */
   restore(snapshot: Uint8Array): void {
-    const saved = decodeWith(SNAPSHOT, snapshot)
-    const entries = saved.entries.map(restoredEntry)
-    const before = new Map(this.#maps)
-    this.#version = saved.lastVersion
-    this.#maps.clear()
+    const fields = new FieldReader(snapshot)
+    const format = fields.u32()
+    if (format !== SNAPSHOT_VERSION) throw new RangeError(`the maps are of version ${format}, not ${SNAPSHOT_VERSION}`)
+    const lastVersion = fields.u53()
+    let previous: SharedEntry | undefined
+    const entries = fields.list(ENTRY_FIXED_BYTES, () => {
+      previous = readEntry(fields, previous)
+      return previous
+    })
+    checkRead(fields)
+    const before = this.#maps
+    this.#version = lastVersion
+    this.#maps = new Map()
     this.#ephemeral.clear()
+    this.stored.bytes = 0
     for (const entry of entries) {
       const known = before.get(entry.map)?.get(entry.key)
       this.#add(known?.version === entry.version ? known : entry)
@@ -230,6 +262,36 @@ export class MapTable {
   }
 }
 
-function restoredEntry({ map, key, value, version, owner, isEphemeral, ttlMs }: Decoded<typeof ENTRY>): SharedEntry {
+function sizeOf({ map, key, value }: Pick<SharedEntry, 'map' | 'key' | 'value'>): number {
+  return ITEM_BYTES + utf8Length(map) + utf8Length(key) + value.length
+}
+
+// Entries are encoded field by field, because their number decides how long a restart takes.
+
+function writeEntry(fields: FieldWriter, entry: SharedEntry): void {
+  fields.text(entry.map)
+  fields.text(entry.key)
+  fields.bytes(entry.value)
+  fields.u53(entry.version)
+  fields.u32(entry.isEphemeral ? 1 : 0)
+  fields.u53(entry.ttlMs)
+  fields.u32(entry.owner.nodeId)
+  fields.u32(entry.owner.pid)
+}
+
+/** Shares the map's name and the owner with the previous entry, and copies small values into shared blocks. */
+function readEntry(fields: FieldReader, previous: SharedEntry | undefined): SharedEntry {
+  const name = fields.text()
+  const map = name === previous?.map ? previous.map : name
+  const key = fields.text()
+  const view = fields.bytes()
+  const value = pooledBytes(view.length)
+  value.set(view)
+  const version = fields.u53()
+  const isEphemeral = fields.u32() === 1
+  const ttlMs = fields.u53()
+  const nodeId = fields.u32()
+  const pid = fields.u32()
+  const owner = previous?.owner.nodeId === nodeId && previous.owner.pid === pid ? previous.owner : { nodeId, pid }
   return { map, key, value, version, number: version, owner, isEphemeral, ttlMs, renewals: 0 }
 }

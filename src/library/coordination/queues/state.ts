@@ -20,6 +20,7 @@ import {
   variantOf,
   versioned,
 } from '../../codecs/codecs.js'
+import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
 import {
   EXPIRED_TICKETS,
   findExpired,
@@ -144,6 +145,7 @@ export function clearQueueCommand(queue: string): Uint8Array {
 }
 
 export class QueueTable {
+  readonly stored = { bytes: 0, growthOf }
   readonly #output: QueueOutput
   readonly #queues = new Map<string, Queue>()
   readonly #tickets = new TicketBook<JobTicket>()
@@ -210,6 +212,11 @@ export class QueueTable {
     this.#giveBack(this.#tickets.of(owners))
   }
 
+  prepareRestore(floorMicros: number): void {
+    this.left(this.#tickets.owners)
+    this.#lastId = Math.max(this.#lastId, floorMicros)
+  }
+
   #put({ clock, queue: name, value }: Decoded<typeof PUT>): QueueAnswer {
     this.#clock = clock
     // Ids follow the wall clock, so they keep increasing even after all nodes have lost their state.
@@ -218,7 +225,9 @@ export class QueueTable {
     this.#lastId = id
     const queue = this.#getOrCreate(name)
     // Copy the value: the command may be a view of a larger buffer.
-    queue.fresh.add({ id, queue: name, value: value.slice(), attempts: 0 })
+    const job = { id, queue: name, value: value.slice(), attempts: 0 }
+    queue.fresh.add(job)
+    this.stored.bytes += sizeOf(job)
     this.#settle(queue)
     return { state: 'added', id }
   }
@@ -241,6 +250,7 @@ export class QueueTable {
   #acknowledge(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
     const queue = this.#queues.get(ticket.queue)!
+    this.stored.bytes -= sizeOf(ticket.job)
     // rule: remove-acknowledged-job
     this.#end(queue, ticket)
     this.#settle(queue)
@@ -250,6 +260,7 @@ export class QueueTable {
   #clear(name: string): QueueAnswer {
     const queue = this.#queues.get(name)
     if (queue === undefined) return { state: 'done' }
+    for (const job of [...queue.returned, ...queue.fresh]) this.stored.bytes -= sizeOf(job)
     queue.returned.length = 0
     queue.fresh = new WaitQueue()
     this.#settle(queue)
@@ -317,7 +328,9 @@ export class QueueTable {
     this.#clock = clock
     this.#queues.clear()
     this.#tickets.clear()
+    this.stored.bytes = 0
     for (const job of jobs) {
+      this.stored.bytes += sizeOf(job)
       const queue = this.#getOrCreate(job.queue)
       if (job.attempts === 0) queue.fresh.add(job)
       else queue.returned.push(job)
@@ -326,9 +339,21 @@ export class QueueTable {
       const { taken, waiting } = this.#getOrCreate(ticket.queue)
       this.#tickets.add(ticket)
       if (ticket.job === undefined) waiting.add(ticket)
-      else taken.add(ticket)
+      else {
+        taken.add(ticket)
+        this.stored.bytes += sizeOf(ticket.job)
+      }
     }
   }
+}
+
+function sizeOf({ queue, value }: Pick<QueuedJob, 'queue' | 'value'>): number {
+  return ITEM_BYTES + utf8Length(queue) + value.length
+}
+
+function growthOf(bytes: Uint8Array): number {
+  const command = decodeWith(COMMAND, bytes)
+  return command.kind === 'put' ? sizeOf(command) : 0
 }
 
 function emptyQueue(name: string): Queue {

@@ -94,6 +94,12 @@ export class TicketBook<Entry extends Ticket> {
     })
   }
 
+  /** Every owner that has a ticket. Sorted, so that the order is the same after a restore. */
+  get owners(): readonly Owner[] {
+    const owners = Array.from(this.#byOwner.values(), ([first]) => first![1].owner)
+    return owners.sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
+  }
+
   clear(): void {
     this.#byOwner.clear()
   }

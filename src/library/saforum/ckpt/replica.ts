@@ -5,7 +5,9 @@
 import { clock } from '../../coordination/backend/clock.js'
 import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
+import type { Owner } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
@@ -42,6 +44,10 @@ export class CheckpointState {
       began: (deadline: CheckpointDeadline) =>
         this.#overdue.add(deadline, this.replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
+      restarted: (replicas: readonly Owner[]): void => {
+        if (!includesMember(replicas, this.replica.self)) return
+        this.#overdue.countDowntime(deadline => this.replica.machine.sinceOf(deadline))
+      },
     }
     this.replica = new ServiceReplica(cluster, SERVICE, () => new CheckpointTable(output), {
       replaced: () => {},

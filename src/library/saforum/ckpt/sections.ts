@@ -2,6 +2,7 @@
 // Out: why something cannot be; then nothing has changed. What a call costs depends on its bytes, not on the number or
 // size of the sections. Must not know: who writes, when sections expire.
 
+import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
 import type { CheckpointAttributes, SectionPiece } from './layout.js'
 
 /** All that one checkpoint may hold, whatever its attributes allow (spec: ais 2.8). */
@@ -30,17 +31,20 @@ export interface PieceFault {
 
 /** One character for each byte: this encoding has them all. */
 const KEYS = new TextDecoder('latin1')
-const GENERATED_ID_BYTES = 8
+export const GENERATED_ID_BYTES = 8
 const COUNTER_BYTES = 4
 
 export class CheckpointSections {
   readonly #limits: CheckpointAttributes
   readonly #sections = new Map<string, StoredSection>()
+  readonly #total: { bytes: number }
   #memoryUsed = 0
   /** How many ids were made up. */
   generated = 0
 
-  constructor(limits: CheckpointAttributes) {
+  /** `total` counts the sections of all checkpoints, for the size limit of the service. */
+  constructor(limits: CheckpointAttributes, total: { bytes: number }) {
+    this.#total = total
     this.#limits = limits
   }
 
@@ -86,12 +90,22 @@ export class CheckpointSections {
     const bytes = data.slice()
     const section = { id: id.slice(), expirationTime, lastUpdate, deadline: 0, size: bytes.length, bytes }
     this.#sections.set(KEYS.decode(id), section)
-    this.#memoryUsed += section.size
+    this.#count(section.size, ITEM_BYTES + id.length)
     return section
   }
 
   delete(section: StoredSection): void {
-    if (this.#sections.delete(KEYS.decode(section.id))) this.#memoryUsed -= section.size
+    if (this.#sections.delete(KEYS.decode(section.id))) this.#count(-section.size, -ITEM_BYTES - section.id.length)
+  }
+
+  /** How many bytes these pieces would add to the sections that exist. */
+  growthOf(pieces: readonly SectionPiece[]): number {
+    const sizes = new Map<StoredSection, number>()
+    for (const { section: id, offset, data } of pieces) {
+      const section = this.find(id)
+      if (section !== undefined) sizes.set(section, Math.max(sizes.get(section) ?? section.size, offset + data.length))
+    }
+    return [...sizes].reduce((sum, [section, size]) => sum + size - section.size, 0)
   }
 
   /** Writes all pieces in their order, or none. */
@@ -125,11 +139,16 @@ export class CheckpointSections {
     if (section === undefined) return 'missing'
     const growth = data.length - section.size
     if (!this.hasRoom(growth)) return 'full'
-    this.#memoryUsed += growth
+    this.#count(growth)
     section.bytes = data.slice()
     section.size = data.length
     section.lastUpdate = time
     return undefined
+  }
+
+  #count(dataBytes: number, otherBytes = 0): void {
+    this.#memoryUsed += dataBytes
+    this.#total.bytes += dataBytes + otherBytes
   }
 
   /** What is new are zeros. */
@@ -140,7 +159,7 @@ export class CheckpointSections {
       larger.set(section.bytes)
       section.bytes = larger
     }
-    this.#memoryUsed += size - section.size
+    this.#count(size - section.size)
     section.size = size
   }
 }

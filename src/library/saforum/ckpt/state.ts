@@ -3,6 +3,7 @@
 // measure. A checkpoint has a number of its own, so that a later one of its name is not taken for it. Must not know:
 // clocks of this host, error codes of the SA Forum.
 
+import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
 import {
@@ -14,7 +15,7 @@ import {
   type SavedCheckpoint,
   type SavedDeadline,
 } from './layout.js'
-import { CheckpointSections, type SectionFault, type StoredSection } from './sections.js'
+import { CheckpointSections, GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
 
 /** The last nanosecond: never. */
 export const NEVER_EXPIRES = 2n ** 63n - 1n
@@ -31,6 +32,8 @@ export interface CheckpointDeadline extends Ticket {
 export interface CheckpointDeadlineOutput {
   began(deadline: CheckpointDeadline): void
   ended(deadline: CheckpointDeadline): void
+  /** The state continues with these replicas after a stop of all nodes. */
+  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Opening extends Ticket {
@@ -86,6 +89,9 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 }
 
 export class CheckpointTable {
+  readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
+  /** By the number of the deadline. A departure has no time of day, so a retention that it began is missing. */
+  readonly retainedSince = new Map<number, number>()
   readonly #output: CheckpointDeadlineOutput
   readonly #checkpoints = new Map<number, Checkpoint>()
   /** Without those that are unlinked. */
@@ -150,6 +156,41 @@ export class CheckpointTable {
     }
   }
 
+  prepareRestore(floorMicros: number): void {
+    this.#last = Math.max(this.#last, floorMicros)
+    const active = [...this.#checkpoints.values()].flatMap(({ activeReplica }) => activeReplica ?? [])
+    this.left(this.#openings.owners)
+    this.left(active)
+  }
+
+  restarted(replicas: readonly Owner[]): boolean {
+    this.#output.restarted?.(replicas)
+    return false
+  }
+
+  /** The time of day in microseconds from which the deadline counts, if that is known. */
+  sinceOf({ number, checkpoint, section, ttlMs }: CheckpointDeadline): number | undefined {
+    if (section === undefined) return this.retainedSince.get(number)
+    const end = this.#checkpoints.get(checkpoint)?.sections.find(section)?.expirationTime
+    return end === undefined
+      ? undefined
+      : Number((end - BigInt(ttlMs) * NANOSECONDS_PER_MS) / NANOSECONDS_PER_MICROSECOND)
+  }
+
+  #growthOf(bytes: Uint8Array): number {
+    const command = decodeCheckpointCommand(bytes)
+    if (command.kind === 'open') {
+      // It may have a default section.
+      return command.attributes === undefined || this.#named.has(command.name) ? 0 : sizeOf(command) + ITEM_BYTES
+    }
+    const sections = 'checkpoint' in command ? this.#checkpoints.get(command.checkpoint)?.sections : undefined
+    if (sections === undefined) return 0
+    if (command.kind === 'write') return sections.growthOf(command.pieces)
+    if (command.kind === 'overwrite') return command.data.length - (sections.find(command.section)?.size ?? 0)
+    if (command.kind !== 'create') return 0
+    return ITEM_BYTES + (command.section.length || GENERATED_ID_BYTES) + command.data.length
+  }
+
   #change(
     checkpoint: Checkpoint,
     command: Extract<CheckpointCommand, { readonly checkpoint: number }>,
@@ -180,7 +221,7 @@ export class CheckpointTable {
     if (checkpoint === undefined) {
       if (attributes === undefined) return { refusal: 'missing' }
       if (isBeyondLimits(attributes)) return { refusal: 'limited' }
-      checkpoint = this.#add(createCheckpoint(this.#next(clock), name, attributes))
+      checkpoint = this.#add(createCheckpoint(this.#next(clock), name, attributes, this.stored))
       // It has this section, and no other one (spec: ais 4.3).
       if (attributes.maxSections === 1) checkpoint.sections.add(NO_BYTES, NO_BYTES, NEVER_EXPIRES, clock)
     } else if (attributes !== undefined && !isSameCheckpoint(attributes, checkpoint.attributes))
@@ -243,12 +284,19 @@ export class CheckpointTable {
     const { retentionDuration } = checkpoint.attributes
     this.#end(checkpoint.retention)
     if (checkpoint.isUnlinked || retentionDuration === 0n) this.#free(checkpoint)
-    else checkpoint.retention = this.#begin(checkpoint, undefined, retentionDuration, owner, clock)
+    else {
+      checkpoint.retention = this.#begin(checkpoint, undefined, retentionDuration, owner, clock)
+      if (checkpoint.retention !== 0 && clock !== 0) this.retainedSince.set(checkpoint.retention, clock)
+    }
   }
 
   #free(checkpoint: Checkpoint): void {
     this.#end(checkpoint.retention)
-    for (const { deadline } of checkpoint.sections.all()) this.#end(deadline)
+    for (const section of checkpoint.sections.all()) {
+      this.#end(section.deadline)
+      checkpoint.sections.delete(section)
+    }
+    this.stored.bytes -= sizeOf(checkpoint)
     this.#checkpoints.delete(checkpoint.id)
     if (!checkpoint.isUnlinked) this.#named.delete(checkpoint.name)
   }
@@ -301,6 +349,7 @@ export class CheckpointTable {
     const deadline = this.#deadlines.get(number)
     if (deadline === undefined) return
     this.#deadlines.delete(number)
+    this.retainedSince.delete(number)
     this.#output.ended(deadline)
   }
 
@@ -327,6 +376,7 @@ export class CheckpointTable {
 
   #add(checkpoint: Checkpoint): Checkpoint {
     this.#checkpoints.set(checkpoint.id, checkpoint)
+    this.stored.bytes += sizeOf(checkpoint)
     if (!checkpoint.isUnlinked) this.#named.set(checkpoint.name, checkpoint)
     return checkpoint
   }
@@ -352,6 +402,8 @@ export class CheckpointTable {
     const { last, checkpoints } = decodeCheckpoints(snapshot)
     const before = new Map(this.#deadlines)
     for (const kept of [this.#checkpoints, this.#named, this.#openings, this.#deadlines]) kept.clear()
+    this.retainedSince.clear()
+    this.stored.bytes = 0
     this.#last = last
     for (const saved of checkpoints) this.#restoreCheckpoint(saved, before)
     for (const [number, deadline] of before) if (!this.#deadlines.has(number)) this.#output.ended(deadline)
@@ -360,7 +412,7 @@ export class CheckpointTable {
 
   #restoreCheckpoint(saved: SavedCheckpoint, before: ReadonlyMap<number, CheckpointDeadline>): void {
     const { id, name, attributes, isUnlinked, activeReplica, generated } = saved
-    const checkpoint = this.#add({ ...createCheckpoint(id, name, attributes), isUnlinked, activeReplica })
+    const checkpoint = this.#add({ ...createCheckpoint(id, name, attributes, this.stored), isUnlinked, activeReplica })
     checkpoint.sections.generated = generated
     const restored = (deadline: SavedDeadline | undefined, section: Uint8Array | undefined) => {
       if (deadline === undefined) return 0
@@ -382,8 +434,18 @@ export class CheckpointTable {
   }
 }
 
-function createCheckpoint(id: number, name: string, attributes: CheckpointAttributes): Checkpoint {
-  const sections = new CheckpointSections(attributes)
+/** Without its sections. */
+function sizeOf({ name }: { readonly name: string }): number {
+  return ITEM_BYTES + utf8Length(name)
+}
+
+function createCheckpoint(
+  id: number,
+  name: string,
+  attributes: CheckpointAttributes,
+  total: { bytes: number },
+): Checkpoint {
+  const sections = new CheckpointSections(attributes, total)
   const state = { isUnlinked: false, activeReplica: undefined, retention: 0 }
   return { id, name, attributes, sections, ...state, openings: new Set() }
 }

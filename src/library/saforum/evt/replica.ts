@@ -8,6 +8,7 @@ import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
 import { SaError } from '../common/session.js'
 import {
@@ -37,8 +38,6 @@ const OWNER_FIRST_MS = 250
 /** How long a call waits while the nodes agree on who is there. */
 const INTERRUPTION_MS = 1000
 const RETRY_MS = 100
-/** So that a command stays small, however many events end at once. */
-const EXPIRED_AT_ONCE = 10_000
 
 export class EvtState {
   readonly replica: ServiceReplica<ChannelTable, EvtAnswer>
@@ -62,6 +61,9 @@ export class EvtState {
       new ChannelTable({
         published: event => this.#published(event),
         forgotten: event => this.#forgotten(event),
+        restarted: replicas => {
+          if (includesMember(replicas, this.replica.self)) this.#overdue.countDowntime(event => event.publishTime)
+        },
         closed: open => {
           const user = this.replica.isOwn(open) ? this.#users.get(open.number) : undefined
           if (user !== undefined) this.#doubt([user])
@@ -166,10 +168,7 @@ export class EvtState {
   }
 
   #expire(events: readonly ServiceEvent[]): void {
-    for (let at = 0; at < events.length; at += EXPIRED_AT_ONCE) {
-      const command = expireEventsCommand(events.slice(at, at + EXPIRED_AT_ONCE))
-      this.replica.submitIfOpen(command).catch(() => {})
-    }
+    this.replica.submitIfOpen(expireEventsCommand(events)).catch(() => {})
   }
 
   #leave(user: EvtChannelUser): void {

@@ -13,8 +13,17 @@ import {
   U53,
   versioned,
 } from '../../codecs/codecs.js'
+import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
 import { type Owner, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
-import { decodeEvtCommand, type EvtCommand, eventIdOf, eventOf, RETAINED_EVENT, type ServiceEvent } from './messages.js'
+import {
+  decodeEvtCommand,
+  type EventContent,
+  type EvtCommand,
+  eventIdOf,
+  eventOf,
+  RETAINED_EVENT,
+  type ServiceEvent,
+} from './messages.js'
 
 /** `channel` and `event` are the ids that the command opened or published; 0 if the channel does not exist. */
 export interface EvtAnswer {
@@ -30,6 +39,8 @@ export interface ChannelOutput {
   forgotten(event: ServiceEvent): void
   /** The owner closed the handle or left. */
   closed(open: Ticket): void
+  /** The state continues with these replicas after a stop of all nodes. */
+  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Channel {
@@ -65,6 +76,7 @@ const SNAPSHOT = versioned(
 const NOT_FOUND: EvtAnswer = { isDone: false, channel: 0, event: 0n }
 
 export class ChannelTable {
+  readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   readonly #output: ChannelOutput
   readonly #channels = new Map<number, Channel>()
   /** Channels that have not been unlinked. */
@@ -119,6 +131,22 @@ export class ChannelTable {
     for (const open of this.#opens.of(owners)) this.#close(open)
   }
 
+  prepareRestore(floorMicros: number): void {
+    this.left(this.#opens.owners)
+    this.#lastChannel = Math.max(this.#lastChannel, floorMicros)
+  }
+
+  restarted(replicas: readonly Owner[]): boolean {
+    this.#output.restarted?.(replicas)
+    return false
+  }
+
+  #growthOf(bytes: Uint8Array): number {
+    const command = decodeEvtCommand(bytes)
+    if (command.kind === 'publish') return command.content.retentionTime > 0n ? eventSizeOf(command.content) : 0
+    return command.kind === 'open' && command.canCreate && !this.#byName.has(command.name) ? channelSizeOf(command) : 0
+  }
+
   #open({ number, canCreate, clock, name }: CommandOf<'open'>, owner: Owner): EvtAnswer {
     if (this.hasOpen(owner, number)) throw new RangeError(`number ${number} is used twice`)
     const known = this.#byName.get(name)
@@ -139,6 +167,7 @@ export class ChannelTable {
   #add(id: number, name: string): Channel {
     const channel = { id, name, opens: new Set<ChannelOpen>(), retained: new Set<ServiceEvent>() }
     this.#channels.set(id, channel)
+    this.stored.bytes += channelSizeOf(channel)
     return channel
   }
 
@@ -181,6 +210,7 @@ export class ChannelTable {
   #reap(channel: Channel): void {
     if (channel.opens.size > 0 || this.#byName.get(channel.name) === channel) return
     this.#channels.delete(channel.id)
+    this.stored.bytes -= channelSizeOf(channel)
     for (const event of channel.retained) this.#forget(event)
   }
 
@@ -205,6 +235,7 @@ export class ChannelTable {
   #retain(channel: Channel, event: ServiceEvent): void {
     channel.retained.add(event)
     this.#retained.set(event.id, event)
+    this.stored.bytes += eventSizeOf(event)
   }
 
   #clear({ channel, id }: CommandOf<'clear'>): EvtAnswer {
@@ -224,6 +255,7 @@ export class ChannelTable {
 
   #forget(event: ServiceEvent): void {
     this.#retained.delete(event.id)
+    this.stored.bytes -= eventSizeOf(event)
     this.#channels.get(event.channel)?.retained.delete(event)
     this.#output.forgotten(event)
   }
@@ -247,6 +279,7 @@ export class ChannelTable {
     const { lastChannel, numbers, channels, events } = decodeWith(SNAPSHOT, snapshot)
     const before = new Map(this.#retained)
     for (const kept of [this.#channels, this.#byName, this.#opens, this.#retained, this.#numbers]) kept.clear()
+    this.stored.bytes = 0
     this.#lastChannel = lastChannel
     for (const { nodeId, number } of numbers) this.#numbers.set(nodeId, number)
     for (const { id, name, isLinked, opens } of channels) {
@@ -263,4 +296,13 @@ export class ChannelTable {
     for (const event of before.values()) if (this.#retained.get(event.id) !== event) this.#output.forgotten(event)
     for (const event of this.#retained.values()) if (before.get(event.id) !== event) this.#output.published(event)
   }
+}
+
+function channelSizeOf({ name }: { readonly name: string }): number {
+  return ITEM_BYTES + utf8Length(name)
+}
+
+function eventSizeOf({ publisherName, patterns, data }: EventContent): number {
+  const patternBytes = patterns.reduce((sum, { length }) => sum + U32.minBytes + length, 0)
+  return ITEM_BYTES + utf8Length(publisherName) + patternBytes + data.length
 }

@@ -13,6 +13,7 @@ import {
   U64,
   variantOf,
 } from '../../codecs/codecs.js'
+import { FieldReader } from '../../codecs/fields.js'
 
 const OPEN = recordOf({
   number: U53,
@@ -38,10 +39,11 @@ const LOCK = recordOf({
   signal: U64,
 })
 const NUMBERS = recordOf({ numbers: listOf(U53) })
+const LOCK_TAG = 2
 const COMMAND = variantOf({
   open: [0, OPEN],
   close: [1, NUMBERS],
-  lock: [2, LOCK],
+  lock: [LOCK_TAG, LOCK],
   unlock: [3, NUMBERS],
   purge: [4, recordOf({ open: U53 })],
 })
@@ -71,6 +73,10 @@ export function unlockLckCommand(locks: readonly number[]): Uint8Array {
 /** Sent by the owner of an open resource. Releases its orphaned locks. */
 export function purgeLckCommand(open: number): Uint8Array {
   return encodeWith(COMMAND, { kind: 'purge', open })
+}
+
+export function isLockLckCommand(bytes: Uint8Array): boolean {
+  return new FieldReader(bytes).u32() === LOCK_TAG
 }
 
 export function readLckCommand(bytes: Uint8Array): LckCommand {

@@ -4,9 +4,10 @@
 // error codes of programs.
 
 import { decodeWith, encodeWith, FLAG, listOf, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
+import type { GatedLocks } from '../../coordination/state/grant-gate.js'
 import { OWNER, type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
-import { type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
+import { isLockLckCommand, type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
 import {
   conflictsWithHolders,
   isCompatible,
@@ -46,6 +47,7 @@ const RESOURCE = recordOf({ name: TEXT, sharedOrphans: U32, exclusiveOrphans: U3
 const SNAPSHOT = versioned(1, 'the locks', recordOf({ order: U53, resources: listOf(RESOURCE) }))
 
 export class LckTable {
+  readonly gated: GatedLocks = { isRequest: isLockLckCommand, recover: () => this.#dropWaiting() }
   readonly #output: LckOutput
   readonly #limit: number
   readonly #resources = new Map<string, LckResource>()
@@ -127,6 +129,16 @@ export class LckTable {
       else open.resource.sharedOrphans++
     }
     this.#end(locks, this.#opens.of(owners))
+  }
+
+  /** A new cluster starts without locks, orphans included. */
+  prepareRestore(): void {
+    this.restore(encodeWith(SNAPSHOT, { order: this.#order, resources: [] }))
+  }
+
+  /** Holders stay until their owners leave, so that their orphans tell of the interrupted work. */
+  #dropWaiting(): void {
+    for (const lock of [...this.#contended].flatMap(({ waiting }) => [...waiting])) this.#deleteLock(lock)
   }
 
   #open(owner: Owner, { number, name, isCreating, connection, hasCallback }: LckOpenRequest): LckAnswer {

@@ -3,6 +3,7 @@
 // costs the same however many messages it has. Must not know: who asks, groups.
 
 import { FLAG, listOf, optional, recordOf, TEXT, U32, U53, U64 } from '../../codecs/codecs.js'
+import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
 import type { Owner } from '../../coordination/state/tickets.js'
 import { OWNER } from '../../coordination/state/tickets.js'
 import { MSG_MESSAGE, type MsgAttributes, type MsgMessage } from './commands.js'
@@ -85,6 +86,9 @@ export interface MsgQueue {
 
 const NANOSECONDS_PER_MS = 1_000_000n
 
+/** Counted for each message: its fixed fields, and a sender name of the greatest length. */
+export const MESSAGE_OVERHEAD_BYTES = ITEM_BYTES + 256
+
 const AREA = recordOf({
   size: U53,
   messages: listOf(MSG_MESSAGE),
@@ -124,6 +128,11 @@ export function hasMsgSpace({ areas }: MsgQueue, { priority, data }: MsgMessage)
   const { size, used, messages } = areas[priority]!
   // Empty messages take room, too: no area has more messages than bytes.
   return messages.length < size && used + data.length <= size
+}
+
+/** What its messages count against the size limit of the service. */
+export function storedBytesOf({ areas }: MsgQueue): number {
+  return areas.reduce((sum, { used, messages }) => sum + used + messages.length * MESSAGE_OVERHEAD_BYTES, 0)
 }
 
 export function putMessage({ areas }: MsgQueue, message: MsgMessage): void {

@@ -7,6 +7,7 @@ import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { includesMember } from '../../core/members.js'
 import { MsgCalls } from './calls.js'
 import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
 import type { MsgGroup } from './groups.js'
@@ -110,6 +111,10 @@ export class MsgState {
       queueChanged: queue => {
         this.#watchRetention(table, queue)
         this.#forgetCapacity(table, queue.name)
+      },
+      restarted: replicas => {
+        if (includesMember(replicas, this.replica.self))
+          this.#retained.countDowntime(({ id }) => table.retainedSince.get(id))
       },
       groupChanged: ({ name }) => {
         this.#forgetCapacity(table, name)

@@ -22,12 +22,14 @@ import {
   createMsgQueue,
   emptyQueueAreas,
   firstMessage,
+  MESSAGE_OVERHEAD_BYTES,
   MSG_QUEUE,
   type MsgQueue,
   openMsgQueue,
   restoredQueue,
   returnMessage,
   reviewCapacity,
+  storedBytesOf,
   writtenQueue,
 } from './queues.js'
 import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests } from './requests.js'
@@ -35,6 +37,8 @@ import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests }
 export interface MsgOutput extends FlowOutput, GroupOutput {
   /** It was opened, closed, or has gone. */
   queueChanged(queue: MsgQueue): void
+  /** The state continues with these replicas after a stop of all nodes. */
+  restarted?(replicas: readonly Owner[]): void
 }
 
 interface Asking {
@@ -60,6 +64,12 @@ const SNAPSHOT = versioned(
 )
 
 export class MsgTable {
+  /** Counts the messages in queues. Queues and groups have limits of their own. */
+  readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
+  /** By the id of the queue. A departure has no time of day, so a queue that it closed is missing. */
+  readonly retainedSince = new Map<number, number>()
+  /** Each queue's part of `stored`. */
+  readonly #storedBytes = new Map<MsgQueue, number>()
   readonly #output: MsgOutput
   readonly #queues = new Map<number, MsgQueue>()
   /** Without those that are unlinked. */
@@ -132,8 +142,37 @@ export class MsgTable {
   /** These owners have gone, and all that they had is closed. */
   left(owners: readonly Owner[]): void {
     const clients = owners.flatMap(owner => this.#requests.client(owner) ?? [])
-    this.#release(clients, () => true)
+    this.#release(clients, false, () => true)
     for (const client of clients) this.#requests.deleteClient(client)
+  }
+
+  prepareRestore(): void {
+    this.left(this.#requests.written().map(({ owner }) => owner))
+  }
+
+  restarted(replicas: readonly Owner[]): boolean {
+    this.#output.restarted?.(replicas)
+    return false
+  }
+
+  #growthOf(bytes: Uint8Array): number {
+    const { body } = decodeMsgCommand(bytes)
+    if (body.kind !== 'send') return 0
+    const group = this.#groups.get(body.destination)
+    if (group === undefined && !this.#names.has(body.destination)) return 0
+    const copies = group?.policy === 'broadcast' ? group.members.length : 1
+    return copies * (MESSAGE_OVERHEAD_BYTES + body.content.data.length)
+  }
+
+  /** To be called when the queue's messages have changed, or the queue has gone. */
+  #countStored(queue: MsgQueue): void {
+    this.stored.bytes -= this.#storedBytes.get(queue) ?? 0
+    if (!this.#queues.has(queue.id)) this.#storedBytes.delete(queue)
+    else {
+      const bytes = storedBytesOf(queue)
+      this.#storedBytes.set(queue, bytes)
+      this.stored.bytes += bytes
+    }
   }
 
   #act(body: MsgBody, asking: Asking): MsgOutcome | MsgAnswer {
@@ -176,7 +215,7 @@ export class MsgTable {
       case 'abandon': {
         const client = this.#requests.client(owner)!
         const [numbers, connections] = [new Set(body.requests), new Set(body.connections)]
-        this.#release([client], (number, connection) => numbers.has(number) || connections.has(connection))
+        this.#release([client], true, (number, connection) => numbers.has(number) || connections.has(connection))
         return 'done'
       }
       case 'expireQueues':
@@ -208,6 +247,7 @@ export class MsgTable {
     const queue = known ?? createMsgQueue(++this.#last, name, attributes!)
     this.#queues.set(queue.id, queue)
     this.#names.set(name, queue)
+    this.retainedSince.delete(queue.id)
     if (isEmptied) emptyQueueAreas(queue)
     openMsgQueue(queue, { owner, connection: header.connection, open: header.number })
     this.#changed(queue)
@@ -277,7 +317,11 @@ export class MsgTable {
   }
 
   /** Ends what these owners have asked for. Messages come back before anything is given: who leaves gets nothing. */
-  #release(clients: readonly MsgClient[], isMeant: (number: number, connection: number) => boolean): void {
+  #release(
+    clients: readonly MsgClient[],
+    isByCommand: boolean,
+    isMeant: (number: number, connection: number) => boolean,
+  ): void {
     const answers: MsgAnswer[] = []
     for (const request of clients.flatMap(({ requests }) => [...requests.values()])) {
       if (!isMeant(request.number, request.connection)) continue
@@ -296,12 +340,13 @@ export class MsgTable {
     for (const queue of [...this.#queues.values()]) {
       if (queue.opener === undefined) continue
       const { owner, connection, open } = queue.opener
-      if (owners.includes(ownerKey(owner)) && isMeant(open, connection)) this.#close(queue)
+      if (owners.includes(ownerKey(owner)) && isMeant(open, connection)) this.#close(queue, isByCommand)
     }
     for (const [queue, count] of returned) if (this.#queues.has(queue.id)) this.#flow.returned(queue, count)
   }
 
-  #close(queue: MsgQueue): void {
+  #close(queue: MsgQueue, isByCommand: boolean): void {
+    if (isByCommand) this.retainedSince.set(queue.id, this.#clock)
     this.#flow.interrupt(queue)
     closeMsgQueue(queue, this.#clock)
     if (queue.isUnlinked || (!queue.isPersistent && queue.ttlMs === 0)) this.#free(queue)
@@ -318,6 +363,8 @@ export class MsgTable {
 
   #free(queue: MsgQueue): void {
     this.#queues.delete(queue.id)
+    this.retainedSince.delete(queue.id)
+    this.#countStored(queue)
     this.#flow.forget(queue)
     this.#forgetName(queue)
     this.#output.queueChanged(queue)
@@ -347,6 +394,7 @@ export class MsgTable {
   }
 
   #reviewCapacity(queue: MsgQueue): void {
+    this.#countStored(queue)
     const changed = queue.isUnlinked ? [] : reviewCapacity(queue)
     for (const priority of changed) this.#output.capacityChanged(queue, priority)
     if (changed.length > 0) this.#groups.usageChanged(queue)
@@ -382,11 +430,15 @@ export class MsgTable {
     const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))
     this.#groups.restore(written.groups, queues)
     for (const map of [this.#queues, this.#names, this.#flow, this.#requests]) map.clear()
+    this.retainedSince.clear()
+    this.#storedBytes.clear()
+    this.stored.bytes = 0
     this.#last = last
     this.#requests.lastSlot = lastSlot
     this.#clock = clock
     for (const queue of queues.values()) {
       this.#queues.set(queue.id, queue)
+      this.#countStored(queue)
       if (!queue.isUnlinked) this.#names.set(queue.name, queue)
     }
     for (const { owner, epoch } of clients) this.#requests.addClient(owner, epoch)

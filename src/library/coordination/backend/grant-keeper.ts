@@ -1,0 +1,114 @@
+// Keeps the gate of a lock service (../state/grant-gate.ts) open: it renews the ceiling of fencing tokens in the
+// background, and ends the pause after a recovery. Every replica runs one; repeated commands have no effect.
+// In: the gate, the ring, the clock. Out: commands of the gate.
+
+import { ConfiguredNodes } from '../../core/configured-nodes.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { nodesInWords } from '../../core/members.js'
+import { DEFAULT_RING_CHANGE_MS, readRingChangeMs } from '../../core/ring-change-time.js'
+import { submitCommand } from '../../replication/commands.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import { gateCommand } from '../state/connections.js'
+import { type GateCommand, type GrantGate, GrantsPausedError } from '../state/grant-gate.js'
+import { clock } from './clock.js'
+
+/** How often an idle replica compares the ceiling with its clock. */
+const REVIEW_MS = 30_000
+/** After a command or a flush has failed. */
+const RETRY_MS = 100
+/** A paused request is repeated at least this often, so that it fails like any other when the quorum is lost. */
+const REPEAT_MS = 1000
+
+/** Runs until the replica closes. Does nothing for a service without locks. */
+export function keepGrants(cluster: ClusterHandle, gate: GrantGate | undefined, driver: ReplicaDriver<unknown>): void {
+  if (gate !== undefined) new GrantKeeper(cluster, gate, driver).run()
+}
+
+/** Resolves when a request that failed with this error may be repeated. */
+export async function grantsResumed(error: unknown): Promise<void> {
+  if (!(error instanceof GrantsPausedError)) return
+  const { gate } = error
+  await untilGate(gate, () => !gate.state.isPaused, REPEAT_MS)
+}
+
+/** Resolves when the condition holds after a notification of the gate or a ring change, or at the timeout. */
+function untilGate(gate: GrantGate, isMet: () => boolean, timeoutMs: number, cluster?: ClusterHandle): Promise<void> {
+  return new Promise(resolve => {
+    const end = (): void => {
+      clearTimeout(timer)
+      gate.listeners.delete(review)
+      cluster?.off('ring', review)
+      resolve()
+    }
+    const review = (): void => {
+      if (isMet()) end()
+    }
+    const timer = setTimeout(end, timeoutMs).unref()
+    gate.listeners.add(review)
+    cluster?.on('ring', review)
+    review()
+  })
+}
+
+type DurableDriver = ReplicaDriver<unknown> & { status?: { isDurable: boolean }; flush?(): Promise<boolean> }
+
+class GrantKeeper {
+  readonly #cluster: ClusterHandle
+  readonly #gate: GrantGate
+  readonly #driver: DurableDriver
+
+  constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>) {
+    this.#cluster = cluster
+    this.#gate = gate
+    this.#driver = driver
+  }
+
+  /** Never rejects. */
+  async run(): Promise<void> {
+    const gate = this.#gate
+    while (this.#driver.algorithm.state !== 'closed') {
+      try {
+        await this.#driver.active()
+        const ceiling = this.#nextCeiling()
+        if (ceiling !== undefined) await this.#renew(ceiling)
+        else if (gate.state.isPaused) await this.#resume()
+        else await untilGate(gate, () => gate.state.isPaused || this.#nextCeiling() !== undefined, REVIEW_MS)
+      } catch {
+        await untilGate(gate, () => false, RETRY_MS)
+      }
+    }
+  }
+
+  #nextCeiling(): number | undefined {
+    return this.#driver.status?.isDurable ? this.#gate.nextCeiling(clock()) : undefined
+  }
+
+  async #renew(ceiling: number): Promise<void> {
+    const { epoch } = this.#gate.state
+    await this.#submit({ kind: 'reserve', ceiling })
+    if (await this.#driver.flush?.()) await this.#submit({ kind: 'confirm', epoch, ceiling })
+    else await untilGate(this.#gate, () => false, RETRY_MS)
+  }
+
+  /** A partitioned node notices within the token and consensus timeouts. With all nodes in the ring, there is none. */
+  async #resume(): Promise<void> {
+    const cluster = this.#cluster
+    const gate = this.#gate
+    const { epoch } = gate.state
+    const configured = await ConfiguredNodes.of(cluster)
+    const absent = (): readonly number[] =>
+      (configured.lists?.nodes ?? cluster.nodes).filter(nodeId => !cluster.members.includes(nodeId))
+    const isOver = (): boolean => !gate.state.isPaused || gate.state.epoch !== epoch
+    if (absent().length > 0) {
+      const ms = (await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS
+      const reason = `a client on ${nodesInWords(absent())} may still hold one`
+      cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
+      await untilGate(gate, () => isOver() || absent().length === 0, ms, cluster)
+    }
+    if (!isOver() && this.#nextCeiling() === undefined) await this.#submit({ kind: 'resume', epoch })
+  }
+
+  async #submit(command: GateCommand): Promise<void> {
+    await submitCommand(this.#driver, gateCommand(command))
+  }
+}

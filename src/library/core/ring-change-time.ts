@@ -1,0 +1,16 @@
+// How long a ring takes to continue without a node, which is also how long that node takes to notice the partition.
+// In: the timers of the ring, from the configuration map of this node. Out: their sum.
+
+import type { ClusterHandle } from './handle.js'
+
+export const RING_TIMER_KEYS = 'runtime.config.totem.'
+/** For a ring whose timers cannot be read: the defaults of an embedded node. */
+export const DEFAULT_RING_CHANGE_MS = 2200
+
+/** The token timeout plus the consensus timeout. Undefined if they cannot be read. */
+export async function readRingChangeMs({ cmap }: ClusterHandle): Promise<number | undefined> {
+  const names = ['token', 'consensus']
+  const values = await Promise.all(names.map(name => cmap.get(`${RING_TIMER_KEYS}${name}`))).catch(() => [])
+  const sum = values.reduce((total, value) => total + Number(value?.value), 0)
+  return sum > 0 ? sum : undefined
+}
