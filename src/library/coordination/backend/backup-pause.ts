@@ -1,0 +1,72 @@
+// The pause that makes a backup consistent across services (backup-snapshots.ts). A marker in the log makes every
+// replica delay the commands behind it for some milliseconds. In: a state machine. Out: the same, with these delays.
+//
+// A marker is the command for a closed connection (../state/connections.ts) that no client has, so it changes nothing.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { FieldReader } from '../../codecs/fields.js'
+import type { GivenSnapshot, StateMachine } from '../../replication/machine/types.js'
+import { connectionCommand } from '../state/connections.js'
+
+/** Short beside the quorum timeout and the lease of the availability manager. */
+export const BACKUP_PAUSE_MAX_MS = 1000
+const MARKER_CONNECTION = 0xffffffff
+
+interface ServiceCalls {
+  featureLevelChanged?(level: number): void
+  recovered?(): void
+}
+
+export function backupMarker(pauseMs: number): Uint8Array {
+  return connectionCommand(MARKER_CONNECTION, pauseMs, new Uint8Array())
+}
+
+const MARKER_BYTES = backupMarker(0).length
+
+/** Undefined for any other command. */
+function pauseOf(command: Uint8Array): number | undefined {
+  if (command.length !== MARKER_BYTES) return undefined
+  const fields = new FieldReader(command)
+  return fields.u32() === MARKER_CONNECTION ? Math.min(fields.u53(), BACKUP_PAUSE_MAX_MS) : undefined
+}
+
+/**
+ * A replica that is not active replays a log or catches up. It delays only its own commands, which it would
+ * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
+ */
+export function withBackupPause<Result>(
+  machine: StateMachine<Result> & ServiceCalls,
+  isActive: () => boolean,
+): StateMachine<Result | Promise<Result>, GivenSnapshot> & ServiceCalls {
+  /** The end of the pause; 0 when there is none. */
+  let until = 0
+  /** This process takes the backup, so its state must stay at the marker even if the replica stops being active. */
+  let isInitiator = false
+
+  function afterPause<Value>(call: () => Value): Value | Promise<Value> {
+    const leftMs = until - performance.now()
+    if (leftMs > 0) return sleep(Math.ceil(leftMs)).then(() => afterPause(call))
+    until = 0
+    isInitiator = false
+    return call()
+  }
+
+  return {
+    apply(command, meta) {
+      const pauseMs = pauseOf(command)
+      if (pauseMs !== undefined) {
+        until = Math.max(until, performance.now() + pauseMs)
+        isInitiator ||= meta.own
+      } else if (until !== 0 && (meta.own || isInitiator || isActive())) {
+        return afterPause(() => machine.apply(command, meta))
+      }
+      return machine.apply(command, meta)
+    },
+    // The replica that receives the state does not see the marker.
+    snapshot: () => afterPause(() => machine.snapshot()),
+    restore: snapshot => afterPause(() => machine.restore(snapshot)),
+    membersChanged: change => machine.membersChanged?.(change),
+    featureLevelChanged: level => machine.featureLevelChanged?.(level),
+    recovered: () => machine.recovered?.(),
+  }
+}
