@@ -11,6 +11,7 @@ const PR_SET_NAME = 15
 const RLIMIT_MEMLOCK = 8
 const MLOCK_ONFAULT = 1
 const F_SETLK = 6
+const F_OFD_SETLK = 37
 const F_WRLCK = 1
 /** The kernel keeps fifteen bytes of a thread's name. */
 const THREAD_NAME_MAX = 15
@@ -61,9 +62,27 @@ export function lockMemory(memory: NativeMemory): SysError | undefined {
  * holds it. The lock lasts until the process closes any descriptor of that file.
  */
 export function lockFile(fd: number): boolean {
+  return setLock(fd, F_SETLK)
+}
+
+/**
+ * Like `lockFile`, and in conflict with its lock, but owned by the descriptor: it also excludes other threads of this
+ * process, and survives when the process closes another descriptor of the file.
+ */
+export function lockOpenFile(fd: number): boolean {
+  try {
+    return setLock(fd, F_OFD_SETLK)
+  } catch (error) {
+    // Some sandboxes have record locks only.
+    if ((error as NodeJS.ErrnoException).code === 'EINVAL') return lockFile(fd)
+    throw error
+  }
+}
+
+function setLock(fd: number, command: number): boolean {
   const lock = new NativeMemory(LAYOUT.flock.size)
   lock.view.setInt16(LAYOUT.flock.type, F_WRLCK, true)
-  if (native().fcntl(fd, F_SETLK, lock.pointer) === 0) return true
+  if (native().fcntl(fd, command, lock.pointer) === 0) return true
   const reason = errno()
   if (reason === Errno.EAGAIN || reason === Errno.EACCES) return false
   throw sysError(reason, 'fcntl')

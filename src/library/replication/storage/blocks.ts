@@ -6,19 +6,39 @@
 import { crc32 } from 'node:zlib'
 import { FieldWriter } from '../../codecs/fields.js'
 
-export const BlockKind = { IDENTITY: 1, PROMISE: 2, LOG: 3, ENTRIES: 4, STATE: 5, DATA: 6, COMMITTED: 7 } as const
+export const BlockKind = {
+  IDENTITY: 1,
+  PROMISE: 2,
+  LOG: 3,
+  ENTRIES: 4,
+  STATE: 5,
+  DATA: 6,
+  COMMITTED: 7,
+  MANIFEST: 8,
+  BATCH: 9,
+} as const
 export type BlockKindCode = (typeof BlockKind)[keyof typeof BlockKind]
 
-/** Of all blocks that this release writes. */
-const BLOCK_VERSION = 1
+const BLOCK_VERSION = 2
+/** Unchanged since version 1, and written as such: a directory stays readable until its migration is complete. */
+const VERSION_1_KINDS: readonly BlockKindCode[] = [
+  BlockKind.PROMISE,
+  BlockKind.ENTRIES,
+  BlockKind.STATE,
+  BlockKind.DATA,
+]
 const BLOCK_HEADER_BYTES = 16
 const MAGIC = 0x42525343
 const CHECKSUM_AT = 12
 /** A length above this is none. Contents are much smaller. */
 const MAX_CONTENT_BYTES = 2 ** 30
 
+/** The largest unit that a disk is assumed to lose at once. Redundant copies are in different pages. */
+export const PAGE_BYTES = 4096
+
 export interface Block {
   readonly kind: BlockKindCode
+  readonly version: number
   readonly content: Uint8Array
   /** Where the next block begins. */
   readonly end: number
@@ -37,25 +57,24 @@ export function encodeBlock(kind: BlockKindCode, write: (fields: FieldWriter) =>
   const view = new DataView(block.buffer, block.byteOffset, block.length)
   view.setUint32(0, MAGIC, true)
   view.setUint16(4, kind, true)
-  view.setUint16(6, BLOCK_VERSION, true)
+  view.setUint16(6, VERSION_1_KINDS.includes(kind) ? 1 : BLOCK_VERSION, true)
   view.setUint32(8, length, true)
-  view.setUint32(CHECKSUM_AT, checksumOf(block, length), true)
+  view.setUint32(CHECKSUM_AT, checksumOf(block.subarray(0, CHECKSUM_AT), block.subarray(BLOCK_HEADER_BYTES)), true)
   return block
 }
 
 /** The block at that place, with a view of its content. Undefined when there is none that is whole. */
 export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
   if (at + BLOCK_HEADER_BYTES > bytes.length) return undefined
-  const view = new DataView(bytes.buffer, bytes.byteOffset + at, bytes.length - at)
-  const length = view.getUint32(8, true)
-  if (view.getUint32(0, true) !== MAGIC || length > MAX_CONTENT_BYTES) return undefined
+  const length = u32At(bytes, at + 8)
+  if (u32At(bytes, at) !== MAGIC || length > MAX_CONTENT_BYTES) return undefined
   const end = at + BLOCK_HEADER_BYTES + length
   if (end > bytes.length) return undefined
-  if (view.getUint32(CHECKSUM_AT, true) !== checksumOf(bytes.subarray(at, end), length)) return undefined
-  const version = view.getUint16(6, true)
-  if (version > BLOCK_VERSION) throw new NewerBlockError(`version ${version}`)
   const content = bytes.subarray(at + BLOCK_HEADER_BYTES, end)
-  return { kind: view.getUint16(4, true) as BlockKindCode, content, end }
+  if (u32At(bytes, at + CHECKSUM_AT) !== checksumOf(bytes.subarray(at, at + CHECKSUM_AT), content)) return undefined
+  const version = u32At(bytes, at + 4) >>> 16
+  if (version > BLOCK_VERSION) throw new NewerBlockError(`version ${version}`)
+  return { kind: (u32At(bytes, at + 4) & 0xffff) as BlockKindCode, version, content, end }
 }
 
 /** The next block behind a place that has none. */
@@ -70,7 +89,10 @@ export function findBlock(bytes: Uint8Array, from: number): Block | undefined {
   return undefined
 }
 
-function checksumOf(block: Uint8Array, length: number): number {
-  const header = crc32(block.subarray(0, CHECKSUM_AT))
-  return crc32(block.subarray(BLOCK_HEADER_BYTES, BLOCK_HEADER_BYTES + length), header)
+function checksumOf(header: Uint8Array, content: Uint8Array): number {
+  return crc32(content, crc32(header))
+}
+
+function u32At(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0
 }

@@ -1,31 +1,20 @@
-// The directory of a replica, as its storage: entries go to a file, many at a time; when that has grown, an image of
-// the state takes its place. Writes never hold up the caller. In: what the replica's core stores. Out: how far that is
-// on disk; trouble with the disk, after which all is written again. The layout is in docs/replica-files.md.
+// The directory of a replica, as its storage: entries go to a log file in batches; when the log has grown, an image of
+// the state takes its place. Writes never block the caller. In: what the replica's core stores. Out: how far that is on
+// disk; disk errors, after which everything is written again to new files. The layout is in docs/replica-files.md.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ReplicaImage, ReplicaStorage, StoredEntry } from '../consensus/journal.js'
+import { EntryKind } from '../consensus/log.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import type { Term } from '../consensus/term.js'
-import type { StorageFile, StorageFiles } from './files.js'
-import {
-  type FoundFiles,
-  IDENTITY_FILE,
-  logFile,
-  PROMISE_FILE,
-  PROMISE_SLOTS,
-  readFiles,
-  stateFile,
-} from './read-files.js'
-import {
-  encodeCommitted,
-  encodeEntries,
-  encodeIdentity,
-  encodeImage,
-  encodeLogStart,
-  encodePromise,
-  type Identity,
-} from './records.js'
+import { fileNumber, listedFiles, logFile, stateFile } from './file-names.js'
+import { type StorageFiles, writeFile } from './files.js'
+import { LogWriter } from './log-file.js'
+import type { MirroredRecord } from './mirrored-record.js'
+import { type FoundFiles, stillUnreadable } from './read-files.js'
+import { encodeImage, type Manifest } from './records.js'
+import { type Recovered, type RecoveryOptions, recover } from './recovery.js'
 
 /** Of entries that are written at once. */
 const BATCH_BYTES = 4 << 20
@@ -33,6 +22,8 @@ const BATCH_BYTES = 4 << 20
 const MAX_WAITING_BYTES = 64 << 20
 /** Entries are worth an image when they are as large as the last one, and this large. */
 const LEAST_LOG_BYTES = 16 << 20
+/** Each start adds a log file. This many are worth an image, too. */
+const MAX_LOG_FILES = 32
 /** Of an entry, beside its command. */
 const ENTRY_BYTES = 64
 /** Until all is written again after trouble. Twice as long after each time that it fails. */
@@ -48,13 +39,9 @@ export interface StoredCore {
   storageFailed(): void
 }
 
-export interface DirectoryOptions {
-  /** Of the state. */
-  readonly name: string
-  /** The replica that starts. */
-  readonly self: ReplicaId
-  /** Waits for the disk. */
-  readonly isSynced: boolean
+export interface DirectoryOptions extends RecoveryOptions {
+  /** How long commands wait for others to join their batch (0). Entries of other kinds do not wait. */
+  readonly batchMs?: number | undefined
 }
 
 export interface DirectoryListener {
@@ -64,11 +51,25 @@ export interface DirectoryListener {
   diskTroubled(error: Error | undefined): void
 }
 
-/** A new file of entries. */
+/** A new log file, and the image with the same number. */
 interface Turn {
   readonly number: number
   readonly log: number
   readonly length: number
+  /** The core has replaced the log that it found at its start. */
+  readonly isReplaced: boolean
+}
+
+/** A state file that is on disk, and is to be listed in the manifest. */
+interface WrittenImage {
+  readonly turn: Turn
+  readonly bytes: number
+}
+
+/** Throws a ReplicaFilesError when the directory is in use. */
+export async function lockDirectory(files: StorageFiles): Promise<void> {
+  if (await files.lock()) return
+  throw new ReplicaFilesError(CsError.BUSY, `${files.path} is used by another replica that is running`)
 }
 
 export class ReplicaDirectory implements ReplicaStorage {
@@ -76,37 +77,50 @@ export class ReplicaDirectory implements ReplicaStorage {
   readonly #files: StorageFiles
   /** Waits for the disk. */
   readonly isSynced: boolean
+  readonly #batchMs: number
+  readonly #salt: number
   #found: FoundFiles | undefined
   #core: StoredCore | undefined
   /** Of the core's first log: each core counts its own. */
   #firstLog = 0
   #listener: DirectoryListener | undefined
 
-  /** Entries, and turns to other files, in order. */
-  #queue: (StoredEntry | Turn)[] = []
+  /** All work on log files and on the manifest, in order. */
+  #queue: (StoredEntry | Turn | WrittenImage)[] = []
   #waitingBytes = 0
   #committed = 0
-  #isWriting = false
-  #writing: Promise<void> = Promise.resolve()
-  #file: StorageFile | undefined
-  #fileBytes = 0
+  #writing: Promise<void> | undefined
+  /** Runs while commands wait for `batchMs`. */
+  #delay: NodeJS.Timeout | undefined
+  /** Undefined until the first write: a replica never appends to a file of an earlier start. */
+  #writer: LogWriter | undefined
+  /** The number of the first log file of this start, and the highest number in use. */
+  readonly #startNumber: number
   #lastNumber: number
-  /** How far the log has been written, and which one. */
-  #written: Turn
+  /** The log that is being written, how far that has got, and its files. */
+  #writtenLog = 0
+  #writtenLength: number
+  #logFiles: readonly number[]
   #lastLog = 0
-  /** That of the last image, which alone counts. */
+  #isReplaced = false
+  #isRewriting = false
+
+  readonly #manifestRecord: MirroredRecord<Manifest>
+  #manifest: Manifest
+  /** Files that the manifest on disk may list. After a failed write, it is either the old one or the new one. */
+  #listed: ReadonlySet<string>
+  /** The log that the manifest lists, which alone counts. */
   #goodLog = 0
-  #lastImage = 0
   /** Turns before this one were lost with the disk. */
   #firstNumber = 0
-  #imageBytes = 0
+  #imageBytes: number
   #isRenewing = false
-  #loggedBytes = 0
-
-  #promised: Term | undefined
-  #promises: number
-  #promising: Promise<void> | undefined
+  #loggedBytes: number
   #imaging: Promise<void> = Promise.resolve()
+
+  readonly #promiseRecord: MirroredRecord<Term>
+  #promised: Term | undefined
+  #promising: Promise<void> | undefined
 
   #trouble: Error | undefined
   /** After trouble, until all is written again. */
@@ -118,36 +132,37 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   /** Throws a ReplicaFilesError when it is in use, damaged, of another state or node, or of a later release. */
   static async open(files: StorageFiles, options: DirectoryOptions): Promise<ReplicaDirectory> {
-    if (!(await files.lock())) {
-      throw new ReplicaFilesError(CsError.BUSY, `${files.path} is used by another replica that is running`)
-    }
+    await lockDirectory(files)
     try {
-      const found = await readFiles(files)
-      const identity = found.identity ?? { home: options.self, name: options.name }
-      checkIdentity(files, identity, options)
-      if (found.identity === undefined) await createIdentity(files, encodeIdentity(identity))
-      await tidy(files, found, options.isSynced)
-      return new ReplicaDirectory(files, options.isSynced, found, identity.home)
+      return new ReplicaDirectory(files, options, await recover(files, options))
     } catch (error) {
       await files.unlock()
       throw error
     }
   }
 
-  private constructor(files: StorageFiles, isSynced: boolean, found: FoundFiles, home: ReplicaId) {
+  private constructor(files: StorageFiles, options: DirectoryOptions, found: Recovered) {
+    const { saved, manifest } = found
     this.#files = files
-    this.isSynced = isSynced
+    this.isSynced = options.isSynced
+    this.#batchMs = options.batchMs ?? 0
+    this.#salt = options.self.incarnation
     this.#found = found
-    this.home = home
-    this.#promises = found.promises
-    this.#lastNumber = found.lastNumber
-    this.#written = this.#nextTurn(0, found.length)
-    this.#queue.push(this.#written)
+    this.home = found.home
+    this.#promiseRecord = found.promise
+    this.#manifestRecord = manifest
+    this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
+    this.#listed = new Set(listedFiles(manifest.found))
+    this.#logFiles = manifest.found.logs
+    this.#startNumber = (this.#logFiles.at(-1) ?? manifest.found.state) + 1
+    this.#lastNumber = this.#startNumber
+    this.#writtenLength = found.length
+    this.#loggedBytes = found.logBytes
+    this.#imageBytes = saved.image?.state.length ?? 0
   }
 
-  /** Files that an earlier replica could not finish. */
-  get torn(): FoundFiles['torn'] {
-    return this.#found?.torn ?? []
+  get path(): string {
+    return this.#files.path
   }
 
   /** What an earlier replica has left. It may be large, so it is given once. */
@@ -173,26 +188,26 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #close(): Promise<void> {
     this.#isClosed = true
     clearTimeout(this.#retry)
-    await this.#writing
+    this.#write()
     await this.#promising
     await this.#imaging
-    await this.#writeCommitted().catch(() => {})
-    await this.#closeFile()
+    await this.#writing
+    // The removal of old files.
+    await this.#imaging
+    // Without the mark, the next start recovers as after a crash.
+    await this.#markClosed().catch(() => {})
+    await this.#writer?.close()
     await this.#files.unlock()
   }
 
-  /** Of use, but not needed. */
-  async #writeCommitted(): Promise<void> {
-    const { log, length } = this.#written
-    if (log !== this.#goodLog || this.#trouble !== undefined || this.#committed > length) return
-    await this.#file?.write(encodeCommitted(this.#committed), this.#fileBytes)
-  }
-
-  /** What counts was synced before. */
-  async #closeFile(): Promise<void> {
-    const file = this.#file
-    this.#file = undefined
-    await file?.close().catch(() => {})
+  async #markClosed(): Promise<void> {
+    if (!this.#isListed || this.#manifest.closed !== undefined || this.#trouble !== undefined) return
+    const length = this.#writtenLength
+    // A log that replaced this one and is not on disk has other entries.
+    const committed = this.#lastLog === this.#goodLog && this.#committed <= length ? this.#committed : 0
+    await this.#writer?.sync()
+    await this.#writeManifest({ closed: { length, committed } })
+    await this.#writer?.trim()
   }
 
   // ReplicaStorage
@@ -202,17 +217,21 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#queue.push(stored)
     this.#waitingBytes += ENTRY_BYTES + stored.entry.data.length
     if (this.#waitingBytes > MAX_WAITING_BYTES) this.#fail(new Error('it is slower than the commands'))
-    else this.#write()
+    else if (this.#batchMs === 0 || stored.entry.kind !== EntryKind.COMMAND || this.#waitingBytes > BATCH_BYTES) {
+      this.#write()
+    } else if (this.#queue.length === 1) this.#delay = setTimeout(() => this.#write(), this.#batchMs)
   }
 
   startImage(log: number, length: number): (image: ReplicaImage) => void {
+    // A rewrite after a disk error has a new number, too, but it is the same log.
+    if (this.#firstLog + log !== this.#lastLog && !this.#isRewriting) this.#isReplaced = true
     this.#lastLog = this.#firstLog + log
     if (this.#isIdle) return () => {}
-    const turn = this.#nextTurn(this.#lastLog, length)
+    const turn = { number: ++this.#lastNumber, log: this.#lastLog, length, isReplaced: this.#isReplaced }
     this.#queue.push(turn)
     this.#write()
     return image => {
-      this.#imaging = this.#imaging.then(() => this.#writeImage(turn, image))
+      if (!this.#isClosed) this.#imaging = this.#imaging.then(() => this.#writeImage(turn, image))
     }
   }
 
@@ -221,6 +240,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   promise(term: Term): void {
+    if (this.#isClosed) return
     this.#promised = term
     this.#promising ??= this.#writePromises()
   }
@@ -229,52 +249,66 @@ export class ReplicaDirectory implements ReplicaStorage {
     return this.#isClosed || this.#trouble !== undefined
   }
 
-  #nextTurn(log: number, length: number): Turn {
-    return { number: ++this.#lastNumber, log, length }
+  /** The manifest lists an image of the log that is being written. */
+  get #isListed(): boolean {
+    return this.#writtenLog === this.#goodLog && this.#manifest.state > 0
   }
 
   // Entries.
 
   #write(): void {
-    if (this.#isWriting) return
-    this.#isWriting = true
-    this.#writing = this.#writeQueue()
-      .catch(error => this.#fail(error))
-      .finally(() => {
-        this.#isWriting = false
-      })
+    clearTimeout(this.#delay)
+    this.#delay = undefined
+    this.#writing ??= this.#writeQueue()
   }
 
   async #writeQueue(): Promise<void> {
     // What the replica stores in the same turn of the event loop is written at once.
     await undefined
-    while (this.#queue.length > 0 && this.#trouble === undefined) {
-      const next = this.#queue[0]!
-      if ('entry' in next) await this.#writeEntries()
-      else {
-        this.#queue.shift()
-        await this.#turnTo(next)
+    try {
+      while (this.#queue.length > 0 && this.#delay === undefined) {
+        const next = this.#queue[0]!
+        if ('entry' in next) await this.#writeEntries()
+        else {
+          this.#queue.shift()
+          await ('turn' in next ? this.#listImage(next) : this.#turnTo(next))
+        }
+        this.#report()
       }
-      this.#report()
+    } catch (error) {
+      this.#fail(error as Error)
     }
+    this.#writing = undefined
   }
 
-  async #turnTo(turn: Turn): Promise<void> {
-    const { isSynced } = this
-    await this.#closeFile()
-    const file = await this.#files.open(logFile(turn.number))
-    this.#file = file
-    const start = encodeLogStart({ length: turn.length, isContinued: turn.log === this.#written.log, isSynced })
-    await file.write(start, 0)
-    if (isSynced) {
-      await file.sync()
-      await this.#files.syncNames()
+  async #turnTo({ number, log, length }: Omit<Turn, 'isReplaced'>): Promise<void> {
+    const isContinued = log === this.#writtenLog
+    const previous = this.#writer
+    this.#writer = undefined
+    try {
+      // Only the last file of a log may be incomplete.
+      if (isContinued) await previous?.sync()
+    } finally {
+      await previous?.close()
     }
-    this.#fileBytes = start.length
-    this.#written = turn
+    // Frees what attempts on a full disk have left.
+    if (!isContinued) await this.#removeUnlisted(number)
+    const start = { length, isSynced: this.isSynced, salt: (this.#salt ^ number) >>> 0 }
+    this.#writer = await LogWriter.create(this.#files, logFile(number), start)
+    this.#logFiles = isContinued ? [...this.#logFiles, number] : [number]
+    this.#writtenLog = log
+    this.#writtenLength = length
+    // The files of another log are listed together with its image.
+    if (!this.#isListed) return
+    await this.#files.syncNames()
+    await this.#writeManifest({ logs: this.#logFiles, closed: undefined })
   }
 
   async #writeEntries(): Promise<void> {
+    const writer = this.#writer
+    if (writer === undefined) {
+      return this.#turnTo({ number: this.#startNumber, log: this.#writtenLog, length: this.#writtenLength })
+    }
     const entries: StoredEntry[] = []
     let bytes = 0
     for (const next of this.#queue) {
@@ -284,76 +318,87 @@ export class ReplicaDirectory implements ReplicaStorage {
     }
     this.#queue.splice(0, entries.length)
     this.#waitingBytes -= bytes
-    const { isSynced } = this
-    const block = encodeEntries({ syncedBytes: isSynced ? this.#fileBytes : 0, entries })
-    await this.#file!.write(block, this.#fileBytes)
-    if (isSynced) await this.#file!.sync()
-    this.#fileBytes += block.length
-    this.#loggedBytes += block.length
-    this.#written = { ...this.#written, length: entries.at(-1)!.index }
-    if (this.#loggedBytes > Math.max(LEAST_LOG_BYTES, this.#imageBytes) && !this.#isRenewing && !this.#isClosed) {
+    this.#loggedBytes += await writer.append(entries)
+    this.#writtenLength = entries.at(-1)!.index
+    if (this.#manifest.unreadable !== undefined && this.#isListed) {
+      this.#manifest = { ...this.#manifest, unreadable: stillUnreadable(this.#manifest.unreadable, entries) }
+    }
+    const isLong = this.#loggedBytes > Math.max(LEAST_LOG_BYTES, this.#imageBytes)
+    const hasManyFiles = this.#logFiles.length > MAX_LOG_FILES && !this.#isRecovering
+    if ((isLong || hasManyFiles) && !this.#isRenewing && !this.#isIdle) {
       this.#isRenewing = true
       this.#core?.renewImage()
     }
   }
 
   #report(): void {
-    const { log, length } = this.#written
-    if (log !== this.#goodLog || this.#trouble !== undefined || this.#isClosed) return
-    this.#core?.stored(log - this.#firstLog, length)
+    if (!this.#isListed || this.#isIdle) return
+    this.#core?.stored(this.#writtenLog - this.#firstLog, this.#writtenLength)
     this.#listener?.wake()
   }
 
-  // Images.
+  // Images, and the manifest.
 
   async #writeImage(turn: Turn, image: ReplicaImage): Promise<void> {
-    // A later one is there, or this one is of a time before the trouble.
-    if (this.#trouble !== undefined || turn.number < Math.max(this.#lastImage, this.#firstNumber)) return
+    if (this.#isObsolete(turn)) return
     const name = stateFile(turn.number)
     try {
-      const bytes = await this.#writeWhole(name, encodeImage(turn.length, image))
-      this.#imageBytes = bytes
-      this.#goodLog = turn.log
-      this.#lastImage = turn.number
-      this.#report()
+      const bytes = await writeFile(this.#files, name, encodeImage(turn.length, image))
+      if (this.#isObsolete(turn)) return
+      this.#queue.push({ turn, bytes })
+      this.#write()
+    } catch (error) {
+      await this.#files.remove(name).catch(() => {})
+      if (this.#isObsolete(turn)) return
+      if (turn.log !== this.#goodLog) return this.#fail(error as Error)
+      // As long as the log is the same, all is on disk without the image.
+      this.#listener?.diskTroubled(error as Error)
+      this.#isRecovering = true
+      this.#isRenewing = false
+      this.#loggedBytes = 0
+    }
+  }
+
+  /** A later image is listed, or this one is from before a disk error. */
+  #isObsolete({ number }: Turn): boolean {
+    return this.#trouble !== undefined || number < Math.max(this.#manifest.state, this.#firstNumber)
+  }
+
+  async #listImage({ turn, bytes }: WrittenImage): Promise<void> {
+    if (turn.log !== this.#writtenLog || this.#isObsolete(turn)) return
+    const logs = this.#logFiles.filter(number => number >= turn.number)
+    await this.#files.syncNames()
+    const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
+    await this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved })
+    this.#logFiles = logs
+    this.#goodLog = turn.log
+    this.#imageBytes = bytes
+    this.#loggedBytes = 0
+    this.#isRenewing = false
+    if (!this.#isObsolete(turn)) {
       if (this.#isRecovering) this.#listener?.diskTroubled(undefined)
       this.#isRecovering = false
       this.#retryMs = RETRY_MS
-    } catch (error) {
-      // As long as the log is the same, all is on disk without it.
-      if (turn.log !== this.#goodLog) this.#fail(error as Error)
-      else this.#listener?.diskTroubled(error as Error)
-      await this.#files.remove(`${name}.new`).catch(() => {})
     }
-    this.#loggedBytes = 0
-    this.#isRenewing = false
-    // What cannot be removed now is removed with the next one.
-    await this.#removeBefore(this.#lastImage).catch(() => {})
+    // Removing large files takes time, and entries do not wait for it.
+    this.#imaging = this.#imaging.then(() => this.#removeUnlisted(turn.number))
   }
 
-  /** The file gets its name when all of it is on disk. */
-  async #writeWhole(name: string, blocks: Iterable<Uint8Array>): Promise<number> {
-    const file = await this.#files.open(`${name}.new`)
-    let bytes = 0
+  async #writeManifest(changes: Partial<Manifest>): Promise<void> {
+    const manifest = { ...this.#manifest, ...changes }
+    this.#listed = new Set([...this.#listed, ...listedFiles(manifest)])
+    await this.#manifestRecord.write(manifest)
+    this.#manifest = manifest
+    this.#listed = new Set(listedFiles(manifest))
+  }
+
+  async #removeUnlisted(before: number): Promise<void> {
     try {
-      for (const block of blocks) {
-        await file.write(block, bytes)
-        bytes += block.length
+      for (const name of await this.#files.list()) {
+        if ((fileNumber(name) ?? before) < before && !this.#listed.has(name)) await this.#files.remove(name)
       }
-      await file.truncate(bytes)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
-    await this.#files.rename(`${name}.new`, name)
-    await this.#files.syncNames()
-    return bytes
-  }
-
-  async #removeBefore(number: number): Promise<void> {
-    for (const name of await this.#files.list()) {
-      const [, other] = /^(?:state|log)-(\d+)$/.exec(name) ?? []
-      if (other !== undefined && Number(other) < number) await this.#files.remove(name)
+    } catch {
+      // The next image or the next start removes the rest.
     }
   }
 
@@ -364,15 +409,7 @@ export class ReplicaDirectory implements ReplicaStorage {
       const term = this.#promised
       this.#promised = undefined
       try {
-        const file = await this.#files.open(PROMISE_FILE)
-        try {
-          const slot = PROMISE_SLOTS[this.#promises % 2]!
-          await file.write(encodePromise(++this.#promises, term), slot)
-          await file.sync()
-        } finally {
-          await file.close()
-        }
-        if (this.#promises === 1) await this.#files.syncNames()
+        await this.#promiseRecord.write(term)
         this.#core?.promiseStored(term)
         this.#listener?.wake()
       } catch (error) {
@@ -404,53 +441,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#trouble = undefined
     this.#isRecovering = true
     this.#firstNumber = this.#lastNumber + 1
+    this.#isRewriting = true
     this.#core?.rewrite()
+    this.#isRewriting = false
     if (this.#promised !== undefined) this.#promising ??= this.#writePromises()
-  }
-}
-
-function checkIdentity(files: StorageFiles, { home, name }: Identity, { self, name: own }: DirectoryOptions): void {
-  if (name !== own) {
-    throw new ReplicaFilesError(CsError.INVALID_PARAM, `${files.path} belongs to the state '${name}', not '${own}'`)
-  }
-  if (home.nodeId !== self.nodeId) {
-    throw new ReplicaFilesError(
-      CsError.INVALID_PARAM,
-      `${files.path} belongs to node ${home.nodeId}, and this is node ${self.nodeId}. Each node needs a directory of ` +
-        'its own, and must not get a copy.',
-    )
-  }
-}
-
-async function createIdentity(files: StorageFiles, bytes: Uint8Array): Promise<void> {
-  const name = `${IDENTITY_FILE}.new`
-  const file = await files.open(name)
-  try {
-    await file.write(bytes, 0)
-    await file.truncate(bytes.length)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await files.rename(name, IDENTITY_FILE)
-  await files.syncNames()
-}
-
-/** Cuts off what was not finished. What is left may not have been on disk yet. */
-async function tidy(files: StorageFiles, { names, torn }: FoundFiles, isSynced: boolean): Promise<void> {
-  for (const name of await files.list()) {
-    const isOwn = /^(?:(?:state|log)-\d+|(?:state-\d+|replica)\.new)$/.test(name)
-    if (isOwn && !names.has(name)) await files.remove(name)
-  }
-  for (const name of names) {
-    const end = torn.find(each => each.name === name)
-    if (!name.startsWith('log-')) continue
-    const file = await files.open(name)
-    try {
-      if (end !== undefined) await file.truncate(end.length)
-      if (isSynced || end !== undefined) await file.sync()
-    } finally {
-      await file.close()
-    }
   }
 }

@@ -4,7 +4,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, realpath, rename, rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { lockFile } from '../../../base/sys/thread.js'
+import { lockOpenFile } from '../../../base/sys/thread.js'
 
 export interface StorageFile {
   /** All of it, at that place. */
@@ -20,13 +20,13 @@ export interface StorageFiles {
   readonly path: string
   list(): Promise<readonly string[]>
   read(name: string): Promise<Uint8Array>
-  /** Creates the file if it is not there. */
-  open(name: string): Promise<StorageFile>
+  /** Creates the file if it is not there. With `isSynced`, each write is on disk when it resolves. */
+  open(name: string, isSynced?: boolean): Promise<StorageFile>
   rename(from: string, to: string): Promise<void>
   remove(name: string): Promise<void>
   /** Files that were created, renamed or removed are so on disk. */
   syncNames(): Promise<void>
-  /** False when another process has the directory. */
+  /** False when another replica has the directory. */
   lock(): Promise<boolean>
   unlock(): Promise<void>
 }
@@ -34,7 +34,9 @@ export interface StorageFiles {
 const LOCK = 'lock'
 /** The system reads no more at a time. */
 const READ_BYTES = 1 << 30
-/** Directories that replicas of this process have; the system's lock does not tell these apart. */
+/** Linux writes and flushes in one call. On macOS, only libuv's `fdatasync` flushes the cache of the disk. */
+const HAS_SYNCED_WRITES = process.platform === 'linux'
+/** Directories that replicas of this thread have, for systems without a lock per descriptor. */
 const taken = new Set<string>()
 
 export class DirectoryFiles implements StorageFiles {
@@ -95,14 +97,16 @@ export class DirectoryFiles implements StorageFiles {
     }
   }
 
-  async open(name: string): Promise<StorageFile> {
-    const handle = await open(this.#at(name), constants.O_RDWR | constants.O_CREAT, 0o600)
+  async open(name: string, isSynced = false): Promise<StorageFile> {
+    const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && HAS_SYNCED_WRITES ? constants.O_DSYNC : 0)
+    const handle = await open(this.#at(name), flags, 0o600)
     return {
       write: async (bytes, at) => {
         for (let done = 0; done < bytes.length; ) {
           const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, at + done)
           done += bytesWritten
         }
+        if (isSynced && !HAS_SYNCED_WRITES) await handle.datasync()
       },
       sync: () => handle.datasync(),
       truncate: length => handle.truncate(length),
@@ -123,6 +127,23 @@ export class DirectoryFiles implements StorageFiles {
   }
 }
 
+/** Creates or replaces a file, and syncs its content but not its name. Returns its size. */
+export async function writeFile(files: StorageFiles, name: string, parts: Iterable<Uint8Array>): Promise<number> {
+  const file = await files.open(name)
+  try {
+    let bytes = 0
+    for (const part of parts) {
+      await file.write(part, bytes)
+      bytes += part.length
+    }
+    await file.truncate(bytes)
+    await file.sync()
+    return bytes
+  } finally {
+    await file.close()
+  }
+}
+
 async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r')
   try {
@@ -134,5 +155,5 @@ async function syncDirectory(path: string): Promise<void> {
 
 /** Systems for which there are no native calls have no lock. */
 function isLocked(fd: number): boolean {
-  return process.platform !== 'linux' || lockFile(fd)
+  return process.platform !== 'linux' || lockOpenFile(fd)
 }

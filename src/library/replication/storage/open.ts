@@ -1,11 +1,15 @@
-// The directory of a replica, as a program names it: opened before the replica joins.
+// Opens the directory of a replica by its path, before the replica joins: for `replicate()`, for the built-in services,
+// and for a restore.
 
 import { randomInt } from 'node:crypto'
 import { CsError, csErrorOfErrno } from '../../../base/cs-errors.js'
 import { ClusterError, ReplicaFilesError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { ReplicaDirectory } from './directory.js'
+import type { ReplicaImage } from '../consensus/journal.js'
+import { FIRST_WITNESS, type ReplicaId } from '../consensus/replica-id.js'
+import { type DirectoryOptions, lockDirectory, ReplicaDirectory } from './directory.js'
 import { DirectoryFiles } from './files.js'
+import { createWithImage } from './recovery.js'
 
 export interface DiskOptions {
   /**
@@ -34,15 +38,59 @@ export async function openReplicaDirectory(
       CsError.INVALID_PARAM,
       "directory needs quorum 'majority', and a configuration with a nodelist",
     )
-  const self = { nodeId: cluster.nodeId, pid: process.pid, incarnation: randomInt(2 ** 31) }
-  const options = { name, self, isSynced: fsync }
-  const opened = await ReplicaDirectory.open(new DirectoryFiles(directory), options).catch((error: unknown) => {
+  return openDirectory(cluster, directory, { name, isSynced: fsync })
+}
+
+/**
+ * The directory of a built-in service, which always waits for the disk. Damaged files are set aside with an error in the
+ * log, and the directory then reports `isDamaged`. `batchMs` delays the batches of commands.
+ */
+export function openServiceDirectory(
+  cluster: ClusterHandle,
+  name: string,
+  path: string,
+  { batchMs }: { readonly batchMs?: number | undefined } = {},
+): Promise<ReplicaDirectory> {
+  return openDirectory(cluster, path, { name, isSynced: true, replacesDamaged: true, batchMs })
+}
+
+/** Writes a state into a directory that is empty or does not exist. Throws a ReplicaFilesError for any other. */
+export function writeRestoredDirectory(
+  path: string,
+  { name, nodeId }: { readonly name: string; readonly nodeId: number },
+  state: { readonly length: number; readonly image: ReplicaImage },
+): Promise<void> {
+  return withFiles(path, async files => {
+    await lockDirectory(files)
+    try {
+      await createWithImage(files, { name, home: newHome(nodeId) }, state)
+    } finally {
+      await files.unlock()
+    }
+  })
+}
+
+function openDirectory(
+  cluster: ClusterHandle,
+  path: string,
+  options: Omit<DirectoryOptions, 'self' | 'log'>,
+): Promise<ReplicaDirectory> {
+  const self = newHome(cluster.nodeId)
+  const log: DirectoryOptions['log'] = (level, message) => cluster.context.log(level, message)
+  return withFiles(path, files => ReplicaDirectory.open(files, { ...options, self, log }))
+}
+
+function newHome(nodeId: number): ReplicaId {
+  return { nodeId, pid: process.pid, incarnation: randomInt(FIRST_WITNESS) }
+}
+
+/** Turns errors of the file system into a ReplicaFilesError. */
+async function withFiles<T>(path: string, use: (files: DirectoryFiles) => Promise<T>): Promise<T> {
+  try {
+    return await use(new DirectoryFiles(path))
+  } catch (error) {
     if (error instanceof ClusterError) throw error
     const { errno = 0, message } = error as NodeJS.ErrnoException
-    throw new ReplicaFilesError(csErrorOfErrno(-errno), `${directory} cannot be used: ${message}`, { cause: error })
-  })
-  for (const { name: file, bytes } of opened.torn) {
-    cluster.context.log('notice', `The last ${bytes} bytes of ${directory}/${file} were not finished, and are cut off.`)
+    throw new ReplicaFilesError(csErrorOfErrno(-errno), `${path} cannot be used: ${message}`, { cause: error })
   }
-  return opened
 }

@@ -1,182 +1,78 @@
-// What an earlier replica has left in its directory. In: the files. Out: its memory, and which files hold it. What was
-// being written when the replica died is cut off; where something is missing that was there before, the files are
-// refused.
+// Reads what an earlier replica has left in a directory of the current version, and writes nothing. In: the files. Out:
+// the replica's memory, and the state of its last log file. Throws Damage if anything is missing that was on disk.
 
-import { CsError } from '../../../base/cs-errors.js'
-import { ReplicaFilesError } from '../../core/errors.js'
 import type { ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
-import { NO_TERM, type Term } from '../consensus/term.js'
-import { BlockKind, decodeBlock, findBlock, NewerBlockError } from './blocks.js'
+import type { Term } from '../consensus/term.js'
+import { Damage, parseFile } from './damage.js'
+import { listedFiles, logFile, MANIFEST_FILE, PROMISE_FILE, stateFile } from './file-names.js'
 import type { StorageFiles } from './files.js'
-import {
-  decodeCommitted,
-  decodeEntries,
-  decodeIdentity,
-  decodeImage,
-  decodeLogStart,
-  decodePromise,
-  type Identity,
-  type LogStart,
-} from './records.js'
-
-export const IDENTITY_FILE = 'replica'
-export const PROMISE_FILE = 'promise'
-/** Promises are written here in turn, so that one of them is always whole. Two sectors of a disk. */
-export const PROMISE_SLOTS = [0, 4096] as const
-
-const NUMBERED = /^(state|log)-(\d+)$/
-
-export function stateFile(number: number): string {
-  return `state-${number}`
-}
-
-export function logFile(number: number): string {
-  return `log-${number}`
-}
+import { examineTail, type LogContent, type LogTail, parseLog } from './log-file.js'
+import { MirroredRecord } from './mirrored-record.js'
+import { decodeImage, type LogBound, MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
 
 export interface FoundFiles {
-  /** Undefined in a new directory. */
-  readonly identity: Identity | undefined
-  readonly saved: SavedReplica
-  readonly promises: number
+  readonly saved: SavedReplica & { readonly unreadable?: LogBound | undefined; readonly isDamaged?: boolean }
   /** Of the log. */
   readonly length: number
-  readonly lastNumber: number
-  /** Those that are needed. */
-  readonly names: ReadonlySet<string>
-  /** The end of a file that was being written, and is to be cut off there. */
-  readonly torn: readonly { readonly name: string; readonly length: number; readonly bytes: number }[]
+  readonly promise: MirroredRecord<Term>
+  readonly manifest: MirroredRecord<Manifest>
+  /** The total size of the log files. */
+  readonly logBytes: number
+  /** The last log file, unless it was closed cleanly. */
+  readonly unclosed: { readonly log: LogContent; readonly tail: LogTail } | undefined
 }
 
 export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
-  const reader = new FilesReader(files)
-  try {
-    return await reader.read()
-  } catch (error) {
-    if (!(error instanceof NewerBlockError)) throw error
-    throw new ReplicaFilesError(
-      CsError.VERSION,
-      `${files.path}/${reader.name} was written by a later release of this program (${error.message}). Use that one.`,
-    )
+  const names = new Set(await files.list())
+  const checkPresent = (needed: readonly string[]): void => {
+    for (const name of needed) if (!names.has(name)) throw Damage.missing(name)
   }
+  checkPresent([PROMISE_FILE, MANIFEST_FILE])
+  const promise = await MirroredRecord.read(files, PROMISE_FILE, PROMISE)
+  const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
+  checkPresent(listedFiles(manifest.found))
+  const { state, logs, closed, isDamaged } = manifest.found
+  const image = state === 0 ? undefined : await readImage(files, state)
+  const imageLength = image?.length ?? 0
+
+  const entries: StoredEntry[] = []
+  let logBytes = 0
+  let last: LogContent | undefined
+  /** The next file or the manifest says where a file ends. Entries behind that were given up at an earlier start. */
+  const endAt = (length: number): void => {
+    if (length < imageLength || length > imageLength + entries.length) {
+      throw Damage.at(last?.name ?? stateFile(state), last?.end ?? 0)
+    }
+    entries.length = length - imageLength
+  }
+  for (const name of logs.map(logFile)) {
+    const log = await parseFile(files, name, bytes => parseLog(name, bytes))
+    endAt(log.start.length)
+    for (const entry of log.entries) entries.push(entry)
+    logBytes += log.bytes.length
+    last = log
+  }
+  if (closed !== undefined) endAt(closed.length)
+  const unclosed = closed === undefined && last !== undefined ? { log: last, tail: examineTail(last) } : undefined
+
+  let unreadable = stillUnreadable(manifest.found.unreadable, entries)
+  if (unclosed?.tail.kind === 'unreadable') {
+    const { term, length } = unclosed.tail.id
+    if (unreadable === undefined || reaches({ term, length }, unreadable)) unreadable = { term, length }
+  }
+  const saved = { promised: promise.found, image, entries, committed: closed?.committed ?? 0, unreadable, isDamaged }
+  return { saved, length: imageLength + entries.length, promise, manifest, logBytes, unclosed }
 }
 
-class FilesReader {
-  readonly #files: StorageFiles
-  /** Of the file that is being read. */
-  name = ''
-  readonly #entries: StoredEntry[] = []
-  #length = 0
-  #committed = 0
-  readonly #names = new Set<string>([IDENTITY_FILE, PROMISE_FILE])
-  readonly #torn: { name: string; length: number; bytes: number }[] = []
+/** A bound is void once the log on disk has reached it. */
+export function stillUnreadable(bound: LogBound | undefined, entries: readonly StoredEntry[]): LogBound | undefined {
+  const last = entries.at(-1)
+  if (bound === undefined || last === undefined) return bound
+  return reaches({ term: last.entry.term, length: last.index }, bound) ? undefined : bound
+}
 
-  constructor(files: StorageFiles) {
-    this.#files = files
-  }
-
-  async read(): Promise<FoundFiles> {
-    const names = await this.#files.list()
-    const numbers = (kind: string) =>
-      names
-        .map(name => NUMBERED.exec(name))
-        .flatMap(match => (match?.[1] === kind ? [Number(match[2])] : []))
-        .sort((a, b) => a - b)
-    const states = numbers('state')
-    const logs = numbers('log')
-    const identity = names.includes(IDENTITY_FILE) ? decodeIdentity(await this.#read(IDENTITY_FILE)) : undefined
-    if (identity === undefined && (names.includes(IDENTITY_FILE) || states.length > 0)) {
-      this.name = IDENTITY_FILE
-      throw this.#damaged(0)
-    }
-    const { count, term } = names.includes(PROMISE_FILE) ? await this.#readPromise() : { count: 0, term: NO_TERM }
-    const last = states.at(-1)
-    const image = last === undefined ? undefined : await this.#readImage(last)
-    if (last !== undefined) await this.#readLogs(logs.filter(number => number >= last))
-    return {
-      identity,
-      saved: { promised: term, image, entries: this.#entries, committed: this.#committed },
-      promises: count,
-      length: this.#length,
-      lastNumber: Math.max(0, ...states, ...logs),
-      names: this.#names,
-      torn: this.#torn,
-    }
-  }
-
-  #read(name: string): Promise<Uint8Array> {
-    this.name = name
-    return this.#files.read(name)
-  }
-
-  async #readPromise(): Promise<{ readonly count: number; readonly term: Term }> {
-    const bytes = await this.#read(PROMISE_FILE)
-    const found = PROMISE_SLOTS.map(at => decodePromise(bytes, at)).filter(promise => promise !== undefined)
-    const [latest] = found.sort((a, b) => b.count - a.count)
-    if (latest !== undefined) return latest
-    // Nobody has waited for the first one if it is not whole.
-    if (bytes.length <= PROMISE_SLOTS[1]) return { count: 0, term: NO_TERM }
-    throw this.#damaged(0)
-  }
-
-  async #readImage(number: number): Promise<ReplicaImage> {
-    // It got its name when all of it was on disk.
-    const image = decodeImage(await this.#read(stateFile(number)))
-    if (image === undefined) throw this.#damaged(0)
-    this.#names.add(this.name)
-    this.#length = image.length
-    return image
-  }
-
-  async #readLogs(numbers: readonly number[]): Promise<void> {
-    for (const [i, number] of numbers.entries()) {
-      const bytes = await this.#read(logFile(number))
-      const first = decodeBlock(bytes, 0)
-      const start = first?.kind === BlockKind.LOG ? decodeLogStart(first.content) : undefined
-      // Nothing else was written there, or what follows needs an image that is not there.
-      if (first === undefined || start === undefined || (i > 0 && !start.isContinued)) return
-      if (start.length !== this.#length) {
-        if (start.isSynced) throw this.#damaged(0)
-        // The end of the file before is missing, for nobody waited for the disk.
-        this.#torn.push({ name: this.name, length: 0, bytes: bytes.length })
-        return
-      }
-      this.#names.add(this.name)
-      this.#readEntries(bytes, first.end, start)
-    }
-  }
-
-  #readEntries(bytes: Uint8Array, from: number, { isSynced }: LogStart): void {
-    let at = from
-    while (at < bytes.length) {
-      const block = decodeBlock(bytes, at)
-      if (block === undefined) {
-        const next = isSynced ? findBlock(bytes, at) : undefined
-        const later = next && decodeEntries(next.content)
-        if (later !== undefined && later.syncedBytes > at) throw this.#damaged(at)
-        this.#torn.push({ name: this.name, length: at, bytes: bytes.length - at })
-        return
-      }
-      const committed = block.kind === BlockKind.COMMITTED ? decodeCommitted(block.content) : undefined
-      if (committed !== undefined && committed <= this.#length) {
-        this.#committed = committed
-        at = block.end
-        continue
-      }
-      const found = block.kind === BlockKind.ENTRIES ? decodeEntries(block.content) : undefined
-      if (found === undefined || found.entries[0]?.index !== this.#length + 1) throw this.#damaged(at)
-      for (const entry of found.entries) this.#entries.push(entry)
-      this.#length += found.entries.length
-      at = block.end
-    }
-  }
-
-  #damaged(at: number): ReplicaFilesError {
-    const { path } = this.#files
-    return new ReplicaFilesError(
-      CsError.FAILED_OPERATION,
-      `${path}/${this.name} is damaged at byte ${at}. Move ${path} away, and start the replica again: it gets the ` +
-        'state from the others.',
-    )
-  }
+export async function readImage(files: StorageFiles, number: number): Promise<ReplicaImage & { length: number }> {
+  const image = await parseFile(files, stateFile(number), decodeImage)
+  if (image === undefined) throw new Damage(`${stateFile(number)} is damaged`)
+  return image
 }

@@ -1,17 +1,20 @@
-// What the files of a replica say: its identity, its promise, the entries of its log, and images of its state. Bytes to
-// objects and back, without files.
+// The records in the files of a replica: its identity, promise and manifest, the entries of its log, and images of its
+// state. Bytes to objects and back, without files.
 
 import { FieldReader, type FieldWriter } from '../../codecs/fields.js'
 import type { ReplicaImage, StoredEntry } from '../consensus/journal.js'
 import { readEntry, writeEntry } from '../consensus/log.js'
 import { type ReplicaId, readReplicaId, writeReplicaId } from '../consensus/replica-id.js'
-import { readTerm, type Term, writeTerm } from '../consensus/term.js'
-import { BlockKind, decodeBlock, encodeBlock } from './blocks.js'
+import { compareTerms, NO_TERM, readTerm, type Term, writeTerm } from '../consensus/term.js'
+import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PAGE_BYTES } from './blocks.js'
 
 /** Least bytes of an entry: those of its fixed fields. */
 const ENTRY_LEAST_BYTES = 64
 /** Of the state, in one block. */
 const DATA_BYTES = 1 << 20
+
+/** A batch identifier with its block header. */
+export const BATCH_ID_BYTES = 64
 
 export interface Identity {
   /** The replica that made the directory. */
@@ -20,11 +23,47 @@ export interface Identity {
   readonly name: string
 }
 
+/** The end of a log, or an upper bound of it. */
+export interface LogBound {
+  readonly term: Term
+  readonly length: number
+}
+
+/** True if a log that ends at `end` is at least as good as one that ends at `bound`. */
+export function reaches(end: LogBound, bound: LogBound): boolean {
+  return (compareTerms(end.term, bound.term) || end.length - bound.length) >= 0
+}
+
+/** The files that a directory must have. A file is listed only when it is on disk. */
+export interface Manifest {
+  /** The number of the state file; 0 if there is none. */
+  readonly state: number
+  readonly logs: readonly number[]
+  /** Set if no write to the last log file can be unfinished. */
+  readonly closed: { readonly length: number; readonly committed: number } | undefined
+  /** The bound of a batch that an earlier start could not read. */
+  readonly unreadable: LogBound | undefined
+  /** The directory replaced a damaged one, and has not received a state yet. */
+  readonly isDamaged: boolean
+}
+
+/** Describes a batch: its place in the file, and its last entry. */
+export interface BatchId extends LogBound {
+  readonly salt: number
+  readonly start: number
+  readonly end: number
+  /** The preallocated size of the file when the batch was written. */
+  readonly fileBytes: number
+}
+
 /** The beginning of a file with entries. */
 export interface LogStart {
+  readonly version: number
+  /** Repeated in each batch identifier, so that the bytes of a command are not mistaken for one. */
+  readonly salt: number
   /** Place of the entry before the first. */
   readonly length: number
-  /** The log continues that of the file before. Otherwise it needs an image. */
+  /** Version 1 only: the log continues that of the file before. Otherwise it needs an image. */
   readonly isContinued: boolean
   /** Each block was on disk before the next one was written. */
   readonly isSynced: boolean
@@ -44,7 +83,7 @@ export interface StateStart {
 }
 
 /** Undefined when the content contradicts itself. */
-function decode<T>(content: Uint8Array, read: (fields: FieldReader) => T): T | undefined {
+export function decode<T>(content: Uint8Array, read: (fields: FieldReader) => T): T | undefined {
   const fields = new FieldReader(content)
   const value = read(fields)
   return fields.isWhole ? value : undefined
@@ -57,43 +96,102 @@ export function encodeIdentity({ home, name }: Identity): Uint8Array {
   })
 }
 
-export function decodeIdentity(bytes: Uint8Array): Identity | undefined {
+export function decodeIdentity(bytes: Uint8Array): (Identity & { readonly version: number }) | undefined {
   const block = decodeBlock(bytes, 0)
   if (block?.kind !== BlockKind.IDENTITY) return undefined
   return decode(block.content, fields => {
-    return { home: readReplicaId(fields), name: new TextDecoder().decode(fields.rest()) }
+    return { home: readReplicaId(fields), name: new TextDecoder().decode(fields.rest()), version: block.version }
   })
 }
 
-/** `count` rises with each promise. */
-export function encodePromise(count: number, term: Term): Uint8Array {
-  return encodeBlock(BlockKind.PROMISE, fields => {
-    fields.u53(count)
-    writeTerm(fields, term)
-  })
+/** The layout of a value that is stored twice (mirrored-record.ts). */
+export interface RecordCodec<T> {
+  readonly kind: BlockKindCode
+  write(fields: FieldWriter, value: T): void
+  read(fields: FieldReader): T
 }
 
-export function decodePromise(
-  bytes: Uint8Array,
-  at: number,
-): { readonly count: number; readonly term: Term } | undefined {
-  const block = decodeBlock(bytes, at)
-  if (block?.kind !== BlockKind.PROMISE) return undefined
-  return decode(block.content, fields => ({ count: fields.u53(), term: readTerm(fields) }))
+export const PROMISE: RecordCodec<Term> = { kind: BlockKind.PROMISE, write: writeTerm, read: readTerm }
+
+export const MANIFEST: RecordCodec<Manifest> = {
+  kind: BlockKind.MANIFEST,
+  write(fields, { state, logs, closed, unreadable, isDamaged }) {
+    fields.u32((closed ? 1 : 0) | (unreadable ? 2 : 0) | (isDamaged ? 4 : 0))
+    fields.u53(state)
+    fields.u53(closed?.length ?? 0)
+    fields.u53(closed?.committed ?? 0)
+    writeTerm(fields, unreadable?.term ?? NO_TERM)
+    fields.u53(unreadable?.length ?? 0)
+    fields.list(runsOf(logs), ({ first, count }) => {
+      fields.u53(first)
+      fields.u32(count)
+    })
+  },
+  read(fields) {
+    const flags = fields.u32()
+    const state = fields.u53()
+    const closed = { length: fields.u53(), committed: fields.u53() }
+    const unreadable = { term: readTerm(fields), length: fields.u53() }
+    const runs = fields.list(12, () => ({ first: fields.u53(), count: fields.u32() }))
+    return {
+      state,
+      logs: runs.flatMap(({ first, count }) => Array.from({ length: count }, (_, i) => first + i)),
+      closed: flags & 1 ? closed : undefined,
+      unreadable: flags & 2 ? unreadable : undefined,
+      isDamaged: (flags & 4) !== 0,
+    }
+  },
 }
 
-export function encodeLogStart({ length, isContinued, isSynced }: LogStart): Uint8Array {
+/** Consecutive numbers take constant space, so the manifest fits its page after any number of restarts. */
+function runsOf(numbers: readonly number[]): { first: number; count: number }[] {
+  const runs: { first: number; count: number }[] = []
+  for (const number of numbers) {
+    const run = runs.at(-1)
+    if (run !== undefined && run.first + run.count === number) run.count++
+    else runs.push({ first: number, count: 1 })
+  }
+  return runs
+}
+
+export function encodeLogStart({ length, isSynced, salt }: Omit<LogStart, 'version' | 'isContinued'>): Uint8Array {
   return encodeBlock(BlockKind.LOG, fields => {
     fields.u53(length)
-    fields.u32((isContinued ? 1 : 0) | (isSynced ? 2 : 0))
+    fields.u32(isSynced ? 2 : 0)
+    fields.u32(salt)
   })
 }
 
-export function decodeLogStart(content: Uint8Array): LogStart | undefined {
+export function decodeLogStart({ kind, version, content }: Block): LogStart | undefined {
+  if (kind !== BlockKind.LOG) return undefined
   return decode(content, fields => {
     const length = fields.u53()
     const flags = fields.u32()
-    return { length, isContinued: (flags & 1) !== 0, isSynced: (flags & 2) !== 0 }
+    const salt = version === 1 ? 0 : fields.u32()
+    return { version, length, isContinued: (flags & 1) !== 0, isSynced: (flags & 2) !== 0, salt }
+  })
+}
+
+export function encodeBatchId({ salt, start, end, fileBytes, term, length }: BatchId): Uint8Array {
+  const write = (fields: FieldWriter): void => {
+    fields.u32(salt)
+    fields.u53(start)
+    fields.u32(end - start)
+    fields.u32(fileBytes / PAGE_BYTES)
+    writeTerm(fields, term)
+    fields.u53(length)
+  }
+  return encodeBlock(BlockKind.BATCH, write, BATCH_ID_BYTES)
+}
+
+export function decodeBatchId(bytes: Uint8Array, at: number): BatchId | undefined {
+  const block = decodeBlock(bytes, at)
+  if (block?.kind !== BlockKind.BATCH) return undefined
+  return decode(block.content, fields => {
+    const salt = fields.u32()
+    const start = fields.u53()
+    const end = start + fields.u32()
+    return { salt, start, end, fileBytes: fields.u32() * PAGE_BYTES, term: readTerm(fields), length: fields.u53() }
   })
 }
 
@@ -122,10 +220,7 @@ export function decodeEntries(content: Uint8Array): EntryBlock | undefined {
   })
 }
 
-export function encodeCommitted(length: number): Uint8Array {
-  return encodeBlock(BlockKind.COMMITTED, fields => fields.u53(length))
-}
-
+/** Version 1 only. */
 export function decodeCommitted(content: Uint8Array): number | undefined {
   return decode(content, fields => fields.u53())
 }

@@ -7,126 +7,16 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { crc32 } from 'node:zlib'
-import { FieldReader, FieldWriter } from '../../../../../src/library/codecs/fields.js'
-import { EntryKind, ReplicaLog } from '../../../../../src/library/replication/consensus/log.js'
-import { NO_TERM, type Term } from '../../../../../src/library/replication/consensus/term.js'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
-import {
-  type DirectoryOptions,
-  ReplicaDirectory,
-  type StoredCore,
-} from '../../../../../src/library/replication/storage/directory.js'
 import { DirectoryFiles, type StorageFiles } from '../../../../../src/library/replication/storage/files.js'
-import type { FoundFiles } from '../../../../../src/library/replication/storage/read-files.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { Diary } from '../../../../support/replication/diary.js'
 import { MemoryFiles } from '../../../../support/replication/memory-files.js'
+import { open, SELF, STATE_BYTES, settle, TERM, Writer } from '../../../../support/replication/stored-writer.js'
 
 /** Written by the release that had these files first. */
 const SAMPLE = fileURLToPath(new URL('../../../../../../test/data/replica-files/', import.meta.url))
-const SELF = { nodeId: 1, pid: 2, incarnation: 3 }
-const STATE_BYTES = 10
-const TERM = { ...NO_TERM, seq: 4, nodeId: 1 }
-
-/** A replica, as far as its files see it: its state is the list of its commands. */
-class Writer implements StoredCore {
-  directory!: ReplicaDirectory
-  log = new ReplicaLog()
-  #number = 0
-  /** Length of the log that is on disk for certain, and what was promised. */
-  storedLength = 0
-  promised: Term = NO_TERM
-  /** As they were told; 'none' when the disk works again. */
-  readonly troubles: string[] = []
-  #logNumber = 0
-
-  begin(): this {
-    this.log.begin({ stateId: [1, 2], voters: [1], homes: [SELF] })
-    this.#number = 0
-    this.rewrite()
-    return this
-  }
-
-  append(...texts: readonly string[]): this {
-    for (const text of texts) {
-      const data = new TextEncoder().encode(text)
-      const { committed } = this.log
-      const entry = {
-        kind: EntryKind.COMMAND,
-        term: TERM,
-        from: SELF,
-        number: ++this.#number,
-        data,
-        voters: [],
-        members: [],
-      }
-      this.log.append(entry)
-      this.directory.append({ entry, index: this.log.point.length, committed })
-    }
-    return this
-  }
-
-  read({ saved }: FoundFiles): ReplicaLog {
-    const log = ReplicaLog.read(new FieldReader(saved.image!.history))
-    for (const { entry } of saved.entries) log.append(entry)
-    this.#number = log.lastNumber(SELF)
-    return log
-  }
-
-  rewrite(): void {
-    this.storedLength = 0
-    this.#save(++this.#logNumber)
-  }
-
-  renewImage(): void {
-    this.#save(this.#logNumber)
-  }
-
-  #save(log: number): void {
-    const finish = this.directory.startImage(log, this.log.point.length)
-    const fields = new FieldWriter()
-    this.log.write(fields)
-    finish({ history: fields.finish(), state: new Uint8Array(STATE_BYTES) })
-  }
-
-  storageFailed(): void {
-    this.#logNumber++
-  }
-
-  stored(log: number, length: number): void {
-    if (log === this.#logNumber) this.storedLength = Math.max(this.storedLength, length)
-  }
-
-  promiseStored(term: Term): void {
-    this.promised = term
-  }
-}
-
-interface Reopened {
-  readonly writer: Writer
-  /** The texts of the commands that came after the image. */
-  readonly commands: readonly string[]
-  readonly found: FoundFiles
-}
-
-async function open(files: StorageFiles, options: Partial<DirectoryOptions> = {}): Promise<Reopened> {
-  const writer = new Writer()
-  const directory = await ReplicaDirectory.open(files, { name: 'state', self: SELF, isSynced: true, ...options })
-  const found = directory.takeFound()!
-  directory.attach(writer, {
-    wake: () => {},
-    diskTroubled: error => writer.troubles.push(error?.message ?? 'none'),
-  })
-  writer.directory = directory
-  const commands = found.saved.entries.map(({ entry }) => new TextDecoder().decode(entry.data))
-  return { writer, commands, found }
-}
-
-/** Of files in memory: all that can be done is done. */
-async function settle(): Promise<void> {
-  for (let i = 0; i < 20; i++) await new Promise(resolve => setImmediate(resolve))
-}
 
 /** A state that begins, gets on, is written anew, and gives way to another one. */
 async function live(writer: Writer): Promise<void> {
@@ -194,28 +84,6 @@ describe('the files of a replica', () => {
     assert.deepEqual((await open(new MemoryFiles(files.contents))).commands, ['c'])
   })
 
-  it('are whole wherever the last of them ends', async () => {
-    const files = new MemoryFiles()
-    const { writer } = await open(files)
-    writer.begin()
-    for (const text of ['a', 'b']) {
-      writer.append(text)
-      await settle()
-    }
-    const { contents } = files
-    const name = [...contents.keys()].find(each => each.startsWith('log-'))!
-    const log = contents.get(name)!
-    const counts = new Set<number>()
-    for (let length = 0; length <= log.length; length++) {
-      const { commands, found } = await open(new MemoryFiles(new Map(contents).set(name, log.subarray(0, length))))
-      assert.deepEqual(commands, ['a', 'b'].slice(0, commands.length))
-      const [torn] = found.torn
-      if (torn !== undefined) assert.equal(torn.length + torn.bytes, length)
-      counts.add(commands.length)
-    }
-    assert.deepEqual([...counts], [0, 1, 2])
-  })
-
   it('have all that was said to be on disk, whenever the power fails', async () => {
     for (let call = 1, isDone = false; !isDone; call++) {
       const files = new MemoryFiles()
@@ -225,7 +93,7 @@ describe('the files of a replica', () => {
       const { writer } = opened
       await live(writer)
       isDone = files.calls < call
-      await checkLeft(files.left, writer, `power cut at call ${call}`)
+      for (const left of files.powerCuts()) await checkLeft(left, writer, `power cut at call ${call}`)
       await checkLeft(new MemoryFiles(files.contents), writer, `end at call ${call}`)
       writer.directory.close()
     }
@@ -249,7 +117,7 @@ describe('the files of a replica', () => {
       assert.equal(writer.storedLength, writer.log.point.length, `call ${call}: ${writer.troubles}`)
       const [trouble = ''] = writer.troubles
       if (!isDone && trouble.startsWith('no space')) failures++
-      await checkLeft(files.left, writer, `after a failure of call ${call}`)
+      for (const left of files.powerCuts()) await checkLeft(left, writer, `after a failure of call ${call}`)
       await writer.directory.close()
     }
     assert.ok(failures > 20, `${failures} failures`)
@@ -267,31 +135,10 @@ describe('the files of a replica', () => {
       writer.log.commit()
     }
     await writer.directory.close()
-    assert.deepEqual(readdirSync(path).sort(), ['lock', 'log-3', 'replica', 'state-3'])
+    assert.deepEqual(readdirSync(path).sort(), ['lock', 'log-3', 'manifest', 'promise', 'replica', 'state-3'])
     const { commands, found, writer: next } = await open(new DirectoryFiles(path))
     assert.ok(commands.length <= 1 && found.length === 5, `${commands.length} of ${found.length} commands`)
     await next.directory.close()
-  })
-
-  it('are refused when something is missing that was on disk', async () => {
-    const files = new MemoryFiles()
-    const { writer } = await open(files)
-    writer.begin()
-    for (const text of ['a', 'b', 'c']) {
-      writer.append(text)
-      await settle()
-    }
-    const { contents } = files
-    for (const [name, at] of [
-      ['replica', 20],
-      ['state-2', 40],
-      ['log-2', 60],
-    ] as const) {
-      const bytes = contents.get(name)!.slice()
-      bytes[at]! ^= 1
-      const words = new RegExp(`/memory/${name} is damaged at byte \\d+. Move /memory away`)
-      await assert.rejects(open(new MemoryFiles(new Map(contents).set(name, bytes))), words)
-    }
   })
 
   it('are refused when they belong to something else', async () => {
@@ -301,7 +148,7 @@ describe('the files of a replica', () => {
     await assert.rejects(open(again(), { name: 'other' }), /belongs to the state 'state', not 'other'/)
     await assert.rejects(open(again(), { self: { ...SELF, nodeId: 2 } }), /belongs to node 1, and this is node 2/)
     const newer = files.contents.get('replica')!.slice()
-    newer[6] = 2
+    newer[6] = 3
     new DataView(newer.buffer).setUint32(12, crc32(newer.subarray(16), crc32(newer.subarray(0, 12))), true)
     const later = new MemoryFiles(new Map([['replica', newer]]))
     await assert.rejects(open(later), /replica was written by a later release/)

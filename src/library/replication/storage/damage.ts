@@ -1,0 +1,35 @@
+// Damage: a file of a replica lacks something that was on disk. The readers throw it; recovery.ts decides what follows.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ReplicaFilesError } from '../../core/errors.js'
+import { NewerBlockError } from './blocks.js'
+import type { StorageFiles } from './files.js'
+
+/** The message starts with the name of the file. */
+export class Damage extends Error {
+  static at(name: string, offset: number): Damage {
+    return new Damage(`${name} is damaged at byte ${offset}`)
+  }
+
+  static missing(name: string): Damage {
+    return new Damage(`${name} is missing`)
+  }
+
+  static short(name: string, bytes: number, expected: number): Damage {
+    return new Damage(`${name} is truncated: it has ${bytes} of ${expected} bytes`)
+  }
+}
+
+/** Reads and parses a file. An unreadable sector is damage; a file of a later release is not. */
+export async function parseFile<T>(files: StorageFiles, name: string, parse: (bytes: Uint8Array) => T): Promise<T> {
+  try {
+    return parse(await files.read(name))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EIO') throw new Damage(`${name} cannot be read (EIO)`)
+    if (!(error instanceof NewerBlockError)) throw error
+    throw new ReplicaFilesError(
+      CsError.VERSION,
+      `${files.path}/${name} was written by a later release of this program (${error.message}). Use that one.`,
+    )
+  }
+}

@@ -1,0 +1,37 @@
+// The names of the files in a replica's directory (docs/replica-files.md).
+
+export const IDENTITY_FILE = 'replica'
+export const PROMISE_FILE = 'promise'
+export const MANIFEST_FILE = 'manifest'
+/** Exists while damaged files are being set aside. */
+export const REPLACING_FILE = 'replacing'
+/** Of files that were set aside. */
+export const DAMAGED_PREFIX = 'damaged-'
+
+export function stateFile(number: number): string {
+  return `state-${number}`
+}
+
+export function logFile(number: number): string {
+  return `log-${number}`
+}
+
+/** The files that a manifest lists. */
+export function listedFiles({ state, logs }: { readonly state: number; readonly logs: readonly number[] }): string[] {
+  return state === 0 ? [] : [stateFile(state), ...logs.map(logFile)]
+}
+
+/** The number of a state or log file; undefined for other files. */
+export function fileNumber(name: string): number | undefined {
+  const match = /^(?:state|log)-(\d+)$/.exec(name)
+  return match === null ? undefined : Number(match[1])
+}
+
+export function isTemporary(name: string): boolean {
+  return /^(?:state-\d+|replica|promise)\.new$/.test(name)
+}
+
+/** True for the files that hold the replica's data. Other files in the directory are left alone. */
+export function isDataFile(name: string): boolean {
+  return [IDENTITY_FILE, PROMISE_FILE, MANIFEST_FILE].includes(name) || fileNumber(name) !== undefined
+}

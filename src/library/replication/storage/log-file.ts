@@ -1,0 +1,222 @@
+// One log file: its writer, and the reader that tells an unfinished write from damage.
+//
+//   | start | id entries | id entries | filler ... | id | filler ...
+//                        '-- last batch            '-- its identifier again, at the start of the next page
+//
+// A synced file is preallocated with filler, which is not zero, so a zeroed sector never looks unwritten. A batch and
+// the second copy of its identifier are one contiguous write, which also overwrites the second copy of the batch before.
+// That copy therefore marks the last batch, and no single page holds both it and the batch. This follows
+// "Protocol-Aware Recovery for Consensus-Based Storage" (Alagappan et al., 2018).
+
+import type { StoredEntry } from '../consensus/journal.js'
+import { NO_TERM } from '../consensus/term.js'
+import { BlockKind, decodeBlock, PAGE_BYTES } from './blocks.js'
+import { Damage } from './damage.js'
+import type { StorageFile, StorageFiles } from './files.js'
+import {
+  BATCH_ID_BYTES,
+  type BatchId,
+  decodeBatchId,
+  decodeEntries,
+  decodeLogStart,
+  encodeBatchId,
+  encodeEntries,
+  encodeLogStart,
+  type LogStart,
+} from './records.js'
+
+const FILLER = 0xa5
+/** Small, because most logs stay almost empty. */
+const FIRST_FILE_BYTES = 32 << 10
+/** A file doubles, but grows by at most this much beyond its need: the batch waits for that write. */
+const MAX_GROWTH_BYTES = 1 << 20
+
+function roundUp(bytes: number, unit: number): number {
+  return Math.ceil(bytes / unit) * unit
+}
+
+/** The offset of the second identifier of a batch that ends at `end`. */
+function trailerAt(end: number): number {
+  return roundUp(end + 1, PAGE_BYTES)
+}
+
+/** The bytes from the start of a batch to the end of its second identifier. */
+function withTrailer(batch: Uint8Array, id: Uint8Array, end: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(batch.length + trailerAt(end) - end + BATCH_ID_BYTES)
+  bytes.set(batch)
+  bytes.fill(FILLER, batch.length)
+  bytes.set(id, bytes.length - BATCH_ID_BYTES)
+  return bytes
+}
+
+export class LogWriter {
+  readonly #file: StorageFile
+  readonly #isSynced: boolean
+  readonly #salt: number
+  #end = BATCH_ID_BYTES
+  #fileBytes = FIRST_FILE_BYTES
+
+  /** The file is on disk afterwards, but its name is not. */
+  static async create(
+    files: StorageFiles,
+    name: string,
+    start: Pick<LogStart, 'length' | 'isSynced' | 'salt'>,
+  ): Promise<LogWriter> {
+    const { length, isSynced, salt } = start
+    const end = BATCH_ID_BYTES
+    const bytes = new Uint8Array(isSynced ? FIRST_FILE_BYTES : end).fill(FILLER, end)
+    bytes.set(encodeLogStart(start))
+    if (isSynced) {
+      bytes.set(encodeBatchId({ salt, start: 0, end, fileBytes: bytes.length, term: NO_TERM, length }), trailerAt(end))
+    }
+    const writer = new LogWriter(await files.open(name, isSynced), isSynced, salt)
+    try {
+      await writer.#file.write(bytes, 0)
+      await writer.sync()
+      return writer
+    } catch (error) {
+      await writer.close()
+      throw error
+    }
+  }
+
+  private constructor(file: StorageFile, isSynced: boolean, salt: number) {
+    this.#file = file
+    this.#isSynced = isSynced
+    this.#salt = salt
+  }
+
+  /** Writes one batch, and returns its size. After an error the file must not be written again. */
+  async append(entries: readonly StoredEntry[]): Promise<number> {
+    const start = this.#end
+    const block = encodeEntries({ syncedBytes: this.#isSynced ? start : 0, entries })
+    // Aligned, so that an identifier is never split between sectors.
+    const batch = Buffer.allocUnsafe(BATCH_ID_BYTES + roundUp(block.length, BATCH_ID_BYTES))
+    batch.set(block, BATCH_ID_BYTES)
+    batch.fill(0, BATCH_ID_BYTES + block.length)
+    const end = start + batch.length
+    if (this.#isSynced && trailerAt(end) >= this.#fileBytes) await this.#grow(trailerAt(end) + PAGE_BYTES)
+    const { entry, index } = entries.at(-1)!
+    const fileBytes = this.#isSynced ? this.#fileBytes : 0
+    const id = encodeBatchId({ salt: this.#salt, start, end, fileBytes, term: entry.term, length: index })
+    batch.set(id)
+    await this.#file.write(this.#isSynced ? withTrailer(batch, id, end) : batch, start)
+    this.#end = end
+    return batch.length
+  }
+
+  async #grow(neededBytes: number): Promise<void> {
+    const fileBytes = neededBytes + Math.min(this.#fileBytes, MAX_GROWTH_BYTES)
+    await this.#file.write(Buffer.alloc(fileBytes - this.#fileBytes, FILLER), this.#fileBytes)
+    this.#fileBytes = fileBytes
+  }
+
+  /** Afterwards every batch is on disk. */
+  async sync(): Promise<void> {
+    if (!this.#isSynced) await this.#file.sync()
+  }
+
+  /** Frees the preallocated space. Only for a file that the manifest lists as closed. */
+  trim(): Promise<void> {
+    return this.#file.truncate(this.#end)
+  }
+
+  /** Never rejects: all that matters was synced before. */
+  close(): Promise<void> {
+    return this.#file.close().catch(() => {})
+  }
+}
+
+/** The intact part of a log file of either version. */
+export interface LogContent {
+  readonly name: string
+  readonly bytes: Uint8Array
+  readonly start: LogStart
+  readonly entries: readonly StoredEntry[]
+  /** The offsets of the last intact batch, or of the first block if there is no batch. */
+  readonly lastAt: number
+  readonly end: number
+}
+
+/** Throws Damage if the first block is not intact. */
+export function parseLog(name: string, bytes: Uint8Array): LogContent {
+  const first = decodeBlock(bytes, 0)
+  const start = first && decodeLogStart(first)
+  if (first === undefined || start === undefined) throw Damage.at(name, 0)
+  const idBytes = start.version === 1 ? 0 : BATCH_ID_BYTES
+  const entries: StoredEntry[] = []
+  let lastAt = 0
+  let end = idBytes || first.end
+  if (end > bytes.length || !isAll(0, bytes, first.end, end)) throw Damage.at(name, first.end)
+  for (;;) {
+    const block = decodeBlock(bytes, end + idBytes)
+    if (block?.kind !== BlockKind.ENTRIES) break
+    const next = idBytes === 0 ? block.end : ownId(bytes, start, end)?.end
+    if (next === undefined || !isAll(0, bytes, block.end, next)) break
+    const batch = decodeEntries(block.content)?.entries
+    if (batch?.[0]?.index !== start.length + entries.length + 1) throw Damage.at(name, end)
+    for (const entry of batch) entries.push(entry)
+    lastAt = end
+    end = next
+  }
+  return { name, bytes, start, entries, lastAt, end }
+}
+
+/** The identifier at the start of a batch. */
+function ownId(bytes: Uint8Array, { salt }: LogStart, at: number): BatchId | undefined {
+  const id = decodeBatchId(bytes, at)
+  return id?.salt === salt && id.start === at ? id : undefined
+}
+
+function isAll(value: number, bytes: Uint8Array, from: number, to: number): boolean {
+  for (let at = from; at < to; at++) if (bytes[at] !== value) return false
+  return true
+}
+
+/**
+ * What follows the intact batches. `unfinished`: a write that certainly never completed, so it was not acknowledged.
+ * `unreadable`: the last batch, which was either torn by a power cut or damaged after it was acknowledged.
+ */
+export type LogTail = { readonly kind: 'none' | 'unfinished' } | { readonly kind: 'unreadable'; readonly id: BatchId }
+
+/** For the last log file after a crash. Throws Damage if the file lacks more than its last batch. */
+export function examineTail({ name, bytes, start, lastAt, end }: LogContent): LogTail {
+  if (!start.isSynced) return { kind: end < bytes.length ? 'unfinished' : 'none' }
+  const trailers: BatchId[] = []
+  for (let at = trailerAt(end); at < bytes.length; at += PAGE_BYTES) {
+    const id = decodeBatchId(bytes, at)
+    if (id?.salt === start.salt) trailers.push(id)
+  }
+  const next = ownId(bytes, start, end)
+  const ids = [ownId(bytes, start, lastAt), next, ...trailers]
+  const fileBytes = ids.reduce((most, id) => Math.max(most, id?.fileBytes ?? 0), FIRST_FILE_BYTES)
+  if (bytes.length < fileBytes) throw Damage.short(name, bytes.length, fileBytes)
+  // A later batch was started, so the one at `end` had been on disk.
+  if (trailers.some(id => id.start > end)) throw Damage.at(name, end)
+  const id = trailers.find(each => each.start === end)
+  if (id !== undefined) return { kind: 'unreadable', id }
+  // A completed write would have replaced each of these three.
+  const isFiller = (at: number): boolean => isAll(FILLER, bytes, at, at + BATCH_ID_BYTES)
+  if (isFiller(end)) return { kind: 'none' }
+  if (trailers.some(each => each.end === end)) return { kind: 'unfinished' }
+  if (next !== undefined && isFiller(trailerAt(next.end))) return { kind: 'unfinished' }
+  throw Damage.at(name, end)
+}
+
+/**
+ * Makes sure that what was read is on disk. A sync alone does not: after a failed one, Linux keeps the pages in its cache
+ * and marks them clean. So the part that may never have been synced is written again.
+ */
+export async function persistLog(files: StorageFiles, log: LogContent): Promise<void> {
+  const { name, bytes, start, lastAt, end } = log
+  if (start.isSynced && start.version > 1 && lastAt === 0) return
+  const from = start.isSynced ? lastAt : 0
+  const part = bytes.subarray(from, end)
+  const hasTrailer = start.isSynced && start.version > 1
+  const file = await files.open(name, true)
+  try {
+    await file.write(hasTrailer ? withTrailer(part, part.subarray(0, BATCH_ID_BYTES), end) : part, from)
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,119 @@
+// Migrates a directory of version 1, which has no manifest. Its state and log files stay as they are, and a manifest lists
+// them as closed. The caller then replaces the identity, which completes the migration; until then the directory is
+// still one of version 1. Version 1 cannot always tell a crash from damage: such a log is recorded as unreadable, with
+// an unknown bound.
+
+import { NO_TERM } from '../consensus/term.js'
+import { BlockKind, decodeBlock, findBlock, PAGE_BYTES } from './blocks.js'
+import { Damage, parseFile } from './damage.js'
+import { fileNumber, logFile, MANIFEST_FILE, PROMISE_FILE } from './file-names.js'
+import type { StorageFiles } from './files.js'
+import { type LogContent, parseLog, persistLog } from './log-file.js'
+import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
+import { readImage } from './read-files.js'
+import { decodeCommitted, decodeEntries, MANIFEST, PROMISE } from './records.js'
+
+/** The size of the first block of a log file. */
+const LOG_START_BYTES = 28
+
+interface OldLogs {
+  readonly logs: LogContent[]
+  length: number
+  committed: number
+  /** Entries that were acknowledged may be missing at the end. */
+  isDoubtful: boolean
+}
+
+/** Throws Damage before it writes anything. `isSynced`: the replica that starts waits for its disk. */
+export async function migrate(files: StorageFiles, isSynced: boolean): Promise<void> {
+  const names = await files.list()
+  const numbers = (kind: string): number[] =>
+    names.flatMap(name => (name.startsWith(kind) ? (fileNumber(name) ?? []) : [])).sort((a, b) => a - b)
+  const state = numbers('state').at(-1) ?? 0
+  const [firstLog] = numbers('log')
+  if (state === 0 && firstLog !== undefined) await checkNeedsNoState(files, logFile(firstLog))
+  const imageLength = state === 0 ? 0 : (await readImage(files, state)).length
+  const candidates = numbers('log').filter(number => state > 0 && number >= state)
+  const { logs, length, committed, isDoubtful } = await readLogs(files, candidates, imageLength)
+
+  const bytes = names.includes(PROMISE_FILE) ? await parseFile(files, PROMISE_FILE, read => read) : undefined
+  const copies = bytes === undefined ? [] : decodeCopies(bytes, PROMISE)
+  const latest = latestCopy(copies)
+  // Version 1 writes the two copies in turn, so the file has the second one from the second promise on.
+  const hasBoth = bytes !== undefined && bytes.length > PAGE_BYTES
+  if (latest === undefined && (hasBoth || logs.some(log => log.start.isSynced && log.entries.length > 0))) {
+    throw bytes === undefined ? Damage.missing(PROMISE_FILE) : Damage.at(PROMISE_FILE, 0)
+  }
+  const promised = latest?.value ?? NO_TERM
+  const mayLackPromise = copies.includes(undefined) && (hasBoth || (latest?.count ?? 0) > 1)
+  const mayLackLog = firstLog === undefined
+  const isUnreadable = isSynced && state > 0 && (isDoubtful || mayLackPromise || mayLackLog)
+
+  for (const log of logs) await persistLog(files, log)
+  await MirroredRecord.create(files, MANIFEST_FILE, MANIFEST, {
+    state,
+    logs: logs.map(({ name }) => fileNumber(name)!),
+    closed: { length, committed },
+    unreadable: isUnreadable ? { term: promised, length: Number.MAX_SAFE_INTEGER } : undefined,
+    isDamaged: false,
+  })
+  // A bad copy stays, as evidence for a migration that has to start again. The first regular start repairs it.
+  if (mayLackPromise) return padPromise(files)
+  await MirroredRecord.create(files, `${PROMISE_FILE}.new`, PROMISE, promised)
+  await files.rename(`${PROMISE_FILE}.new`, PROMISE_FILE)
+}
+
+async function padPromise(files: StorageFiles): Promise<void> {
+  const file = await files.open(PROMISE_FILE)
+  try {
+    await file.truncate(2 * PAGE_BYTES)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}
+
+/** Each start creates an empty log file, which is removed only when a state file is on disk. */
+async function checkNeedsNoState(files: StorageFiles, name: string): Promise<void> {
+  const start = (await readLog(files, name))?.start
+  if (start !== undefined && (!start.isContinued || start.length > 0)) throw Damage.missing('state-N')
+}
+
+/** Undefined if a crash interrupted the creation of the file. */
+function readLog(files: StorageFiles, name: string): Promise<LogContent | undefined> {
+  return parseFile(files, name, bytes => {
+    if (decodeBlock(bytes, 0) !== undefined) return parseLog(name, bytes)
+    if (bytes.length > LOG_START_BYTES && wasOnDisk(bytes, 0)) throw Damage.at(name, 0)
+    return undefined
+  })
+}
+
+async function readLogs(files: StorageFiles, numbers: readonly number[], imageLength: number): Promise<OldLogs> {
+  const found: OldLogs = { logs: [], length: imageLength, committed: 0, isDoubtful: false }
+  for (const name of numbers.map(logFile)) {
+    const log = await readLog(files, name)
+    // The file of a log whose state never reached the disk.
+    if (log === undefined || (found.logs.length > 0 && !log.start.isContinued)) break
+    const { bytes, start, entries, end } = log
+    if (start.length !== found.length) {
+      if (start.isSynced) throw Damage.at(found.logs.at(-1)?.name ?? name, found.logs.at(-1)?.end ?? 0)
+      break
+    }
+    found.logs.push(log)
+    found.length += entries.length
+    const last = decodeBlock(bytes, end)
+    const committed = last?.kind === BlockKind.COMMITTED ? decodeCommitted(last.content) : undefined
+    if (committed !== undefined && committed <= found.length) found.committed = committed
+    const isTorn = committed === undefined && end < bytes.length && start.isSynced
+    if (isTorn && wasOnDisk(bytes, end)) throw Damage.at(name, end)
+    found.isDoubtful = isTorn
+  }
+  return found
+}
+
+/** True if a later block shows that the bytes at that offset had been written completely. */
+function wasOnDisk(bytes: Uint8Array, at: number): boolean {
+  const next = findBlock(bytes, at)
+  if (next?.kind === BlockKind.COMMITTED) return true
+  return next?.kind === BlockKind.ENTRIES && (decodeEntries(next.content)?.syncedBytes ?? 0) > at
+}

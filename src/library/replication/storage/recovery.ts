@@ -1,0 +1,209 @@
+// Brings a locked directory into a state in which a replica can write: creates, migrates or replaces it, and makes sure
+// that all it reports is on disk. Every step may be interrupted by a crash, and is then repeated at the next start.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ReplicaFilesError } from '../../core/errors.js'
+import type { ReplicaImage } from '../consensus/journal.js'
+import type { ReplicaId } from '../consensus/replica-id.js'
+import { compareTerms, NO_TERM } from '../consensus/term.js'
+import { Damage, parseFile } from './damage.js'
+import {
+  DAMAGED_PREFIX,
+  fileNumber,
+  IDENTITY_FILE,
+  isDataFile,
+  isTemporary,
+  listedFiles,
+  MANIFEST_FILE,
+  PROMISE_FILE,
+  REPLACING_FILE,
+  stateFile,
+} from './file-names.js'
+import { type StorageFiles, writeFile } from './files.js'
+import { persistLog } from './log-file.js'
+import { migrate } from './migration.js'
+import { decodeCopies, latestCopy, MirroredRecord } from './mirrored-record.js'
+import { type FoundFiles, readFiles } from './read-files.js'
+import {
+  decodeIdentity,
+  encodeIdentity,
+  encodeImage,
+  type Identity,
+  MANIFEST,
+  type Manifest,
+  PROMISE,
+  type RecordCodec,
+} from './records.js'
+
+export interface RecoveryOptions {
+  /** Of the state. */
+  readonly name: string
+  /** The replica that starts. */
+  readonly self: ReplicaId
+  /** Waits for the disk. */
+  readonly isSynced: boolean
+  /** Sets damaged files aside and starts without a state, instead of refusing the directory. */
+  readonly replacesDamaged?: boolean
+  readonly log?: (level: 'error' | 'warning' | 'notice', message: string) => void
+}
+
+export interface Recovered extends FoundFiles {
+  readonly home: ReplicaId
+}
+
+const EMPTY: Manifest = { state: 0, logs: [], closed: undefined, unreadable: undefined, isDamaged: false }
+
+/** Throws a ReplicaFilesError if the directory is damaged, of another state or node, or of a later release. */
+export async function recover(files: StorageFiles, options: RecoveryOptions): Promise<Recovered> {
+  const { path } = files
+  try {
+    return await recoverIntact(files, options)
+  } catch (error) {
+    if (!(error instanceof Damage)) throw error
+    if (!options.replacesDamaged) {
+      throw new ReplicaFilesError(
+        CsError.FAILED_OPERATION,
+        `${path}/${error.message}. Move ${path} away, and start the replica again: it gets the state from the others.`,
+      )
+    }
+    options.log?.(
+      'error',
+      `${path}/${error.message}. The replica '${options.name}' keeps its files as ${path}/${DAMAGED_PREFIX}*, and ` +
+        'does not vote until it has received the state from the other nodes.',
+    )
+    await replaceDamaged(files, { home: options.self, name: options.name })
+    return recover(files, { ...options, replacesDamaged: false })
+  }
+}
+
+async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Promise<Recovered> {
+  const names = await files.list()
+  if (names.includes(REPLACING_FILE)) throw new Damage(`${REPLACING_FILE} shows that damage was found before`)
+  let identity: Identity = { home: options.self, name: options.name }
+  if (names.includes(IDENTITY_FILE)) {
+    const stored = await parseFile(files, IDENTITY_FILE, decodeIdentity)
+    if (stored === undefined) throw Damage.at(IDENTITY_FILE, 0)
+    checkIdentity(files, stored, options)
+    identity = stored
+    if (stored.version === 1) {
+      await migrate(files, options.isSynced)
+      await writeIdentity(files, identity)
+      options.log?.('notice', `${files.path} was migrated to version 2 of the format. Older releases cannot read it.`)
+    }
+  } else if (await isUnused(files, names)) await create(files, identity, EMPTY)
+  else throw Damage.missing(IDENTITY_FILE)
+
+  const found = await readFiles(files)
+  const { promise, manifest, unclosed } = found
+  // A process that was killed may have left the identity's name unsynced.
+  if (names.includes(IDENTITY_FILE)) await files.syncNames()
+  await promise.repair()
+  await manifest.repair()
+  // The batch before an unreadable one is on disk, and the evidence must stay until the manifest has the bound.
+  if (unclosed !== undefined && unclosed.tail.kind !== 'unreadable') await persistLog(files, unclosed.log)
+  const listed = new Set(listedFiles(manifest.found))
+  for (const name of names) {
+    if (isTemporary(name) || (fileNumber(name) !== undefined && !listed.has(name))) await files.remove(name)
+  }
+  report(files, found, options)
+  return { ...found, home: identity.home }
+}
+
+function report(
+  { path }: StorageFiles,
+  { saved, promise, manifest, unclosed }: FoundFiles,
+  { log }: RecoveryOptions,
+): void {
+  for (const { name, hadBadCopy } of [promise, manifest]) {
+    if (hadBadCopy) log?.('warning', `One of the two copies in ${path}/${name} was torn or damaged, and is repaired.`)
+  }
+  if (unclosed?.tail.kind === 'unfinished') {
+    log?.('notice', `The last write to ${path}/${unclosed.log.name} was not finished, and is ignored.`)
+  }
+  if (saved.unreadable !== undefined) {
+    log?.(
+      'warning',
+      `The last write to ${path} is unreadable: it was torn by a crash, or damaged later. The replica takes these ` +
+        'entries from another node, or drops them once it is certain that they were not committed.',
+    )
+  }
+}
+
+function checkIdentity(files: StorageFiles, { home, name }: Identity, { self, name: own }: RecoveryOptions): void {
+  if (name !== own) {
+    throw new ReplicaFilesError(CsError.INVALID_PARAM, `${files.path} belongs to the state '${name}', not '${own}'`)
+  }
+  if (home.nodeId !== self.nodeId) {
+    throw new ReplicaFilesError(
+      CsError.INVALID_PARAM,
+      `${files.path} belongs to node ${home.nodeId}, and this is node ${self.nodeId}. Each node needs a directory of ` +
+        'its own, and must not get a copy.',
+    )
+  }
+}
+
+/** True if a directory without an identity holds at most what an interrupted `create` leaves. */
+async function isUnused(files: StorageFiles, names: readonly string[]): Promise<boolean> {
+  if (names.some(name => fileNumber(name) !== undefined)) return false
+  const read = async <T>(name: string, codec: RecordCodec<T>): Promise<T | undefined> =>
+    names.includes(name) ? parseFile(files, name, bytes => latestCopy(decodeCopies(bytes, codec))?.value) : undefined
+  const { state, isDamaged } = (await read(MANIFEST_FILE, MANIFEST)) ?? EMPTY
+  return state === 0 && !isDamaged && compareTerms((await read(PROMISE_FILE, PROMISE)) ?? NO_TERM, NO_TERM) === 0
+}
+
+async function create(files: StorageFiles, identity: Identity, manifest: Manifest): Promise<void> {
+  await MirroredRecord.create(files, PROMISE_FILE, PROMISE, NO_TERM)
+  await MirroredRecord.create(files, MANIFEST_FILE, MANIFEST, manifest)
+  await writeIdentity(files, identity)
+}
+
+/** Completes a creation or a migration. All other files reach the disk before the identity does. */
+async function writeIdentity(files: StorageFiles, identity: Identity): Promise<void> {
+  await writeFile(files, `${IDENTITY_FILE}.new`, [encodeIdentity(identity)])
+  await files.syncNames()
+  await files.rename(`${IDENTITY_FILE}.new`, IDENTITY_FILE)
+  await files.syncNames()
+}
+
+/** Keeps one set of damaged files: the latest that had a state. */
+async function replaceDamaged(files: StorageFiles, identity: Identity): Promise<void> {
+  const before = await files.list()
+  if (!before.includes(REPLACING_FILE)) {
+    if (before.some(name => fileNumber(name) !== undefined)) {
+      for (const name of before) {
+        if (name.startsWith(DAMAGED_PREFIX) && isDataFile(name.slice(DAMAGED_PREFIX.length))) await files.remove(name)
+      }
+      await files.syncNames()
+    }
+    await writeFile(files, REPLACING_FILE, [])
+  }
+  await files.syncNames()
+  const names = await files.list()
+  for (const name of names.filter(isDataFile)) {
+    if (names.includes(DAMAGED_PREFIX + name)) await files.remove(name)
+    else await files.rename(name, DAMAGED_PREFIX + name)
+  }
+  await files.syncNames()
+  await create(files, identity, { ...EMPTY, isDamaged: true })
+  await files.remove(REPLACING_FILE)
+}
+
+/** Fills an empty directory with a state. If a crash interrupts this, the directory counts as damaged. */
+export async function createWithImage(
+  files: StorageFiles,
+  identity: Identity,
+  { length, image }: { readonly length: number; readonly image: ReplicaImage },
+): Promise<void> {
+  const [other] = await files.list()
+  if (other !== undefined) {
+    throw new ReplicaFilesError(CsError.EXIST, `${files.path} is not empty: it contains '${other}'`)
+  }
+  try {
+    await writeFile(files, stateFile(1), encodeImage(length, image))
+    await create(files, identity, { ...EMPTY, state: 1, closed: { length, committed: 0 } })
+  } catch (error) {
+    // The caller can try again.
+    for (const name of await files.list()) if (isDataFile(name) || isTemporary(name)) await files.remove(name)
+    throw error
+  }
+}
