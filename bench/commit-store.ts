@@ -28,7 +28,7 @@ export interface StoreOptions {
   readonly system: StoreSystem
   readonly nodeId: number
   readonly port: number
-  /** Of `replicate`. */
+  /** Of `replicate`. For `shared`, the directory is the `stateDir`. */
   readonly replica: { readonly quorum?: 'majority'; readonly directory?: string; readonly fsync?: boolean }
   /** `host:port` of the servers that the program uses. */
   readonly endpoints: readonly string[]
@@ -114,11 +114,13 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     }
   },
 
-  async shared({ nodeId, port }) {
-    const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error' })
+  async shared({ nodeId, port, replica: { directory } }) {
+    const disk = directory === undefined ? {} : { stateDir: directory }
+    const cluster = await startNode({ config: { nodeId, port, nodes: NODES }, logLevel: 'error', ...disk })
     while (cluster.members.length < NODES.length) await sleep(20)
     const map = cluster.map('bench', { bytes: true })
-    await map.entries()
+    // A read waits until this node has the current state.
+    await map.has('k0')
     await cluster.locks()
     let group: Awaited<ReturnType<typeof cluster.cpg.join>> | undefined
     return {

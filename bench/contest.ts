@@ -1,24 +1,28 @@
-// Systems with three nodes each, measured in turns within one run, for bench/commit.ts and bench/services.ts. In: who
+// Systems with three nodes each, measured in turns within one run, for commit.ts, services.ts and durable.ts. In: who
 // takes part, and the loads. Out: a table of medians. A system that is not installed is named and left out.
 //
 //   npm install --prefix DIR etcd3 nats node-zookeeper-client     their clients; COROSYNC_BENCH_CLIENTS=DIR
 
 import { type ChildProcess, fork } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
+import { refuse, wholeNumber } from './command-line.js'
 import { missingServer, type Servers, startEtcd, startNats, startZookeeper } from './commit-servers.js'
 import type { StoreLoad, StoreOptions, StoreReading, StoreRequest, StoreSystem } from './commit-store.js'
 import { readOptions } from './options.js'
 import { markdownTable } from './page.js'
 import { expectQuiet } from './quiet.js'
-import { median } from './readings.js'
+import { loopbackBytes, median } from './readings.js'
 import { machine, recordTable } from './record.js'
 
 const clients = process.env.COROSYNC_BENCH_CLIENTS ?? ''
 const STORE = fileURLToPath(new URL('./commit-store.js', import.meta.url))
 /** Memory, where there is such a directory. */
 const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
+/** Unlike /tmp, this is on a disk on most systems. */
+const DISK = '/var/tmp'
+const TMPFS_MAGIC = 0x01021994
 
 export interface Contestant {
   readonly name: string
@@ -46,9 +50,11 @@ export interface ContestLoad extends Omit<StoreLoad, 'seconds' | 'kind'> {
   /**
    * `watch`: from a write in one program to the new value in another one, at another node. `publish`: messages to three
    * programs, each at another node. `newcomer`: from the start of a node to the moment when it has `entries` entries.
+   * `restart`: the same from the start of its process, after `missed` more writes, with the network traffic meanwhile.
    */
-  readonly kind?: 'write' | 'lock' | 'watch' | 'publish' | 'newcomer'
+  readonly kind?: 'write' | 'lock' | 'watch' | 'publish' | 'newcomer' | 'restart'
   readonly entries?: number
+  readonly missed?: number
   /** Those that have such a thing; all if left out. */
   readonly systems?: readonly StoreSystem[]
   /** How many times as long as others it runs before it counts. */
@@ -56,6 +62,11 @@ export interface ContestLoad extends Omit<StoreLoad, 'seconds' | 'kind'> {
   readonly title: string
   /** In the table: milliseconds of one, or how many per second. */
   readonly figure: 'ms' | 'rate'
+}
+
+interface ContestReading extends StoreReading {
+  /** Between all nodes together, so more than any node has fetched. */
+  readonly networkBytes?: number
 }
 
 let port = 21_000 + Math.floor(Math.random() * 4000)
@@ -91,7 +102,7 @@ class Programs {
     await Promise.all([1, 2, 3].map(node => this.#begin(node)))
   }
 
-  async measure({ kind, entries = 0, ...load }: ContestLoad, seconds: number): Promise<StoreReading> {
+  async measure({ kind, entries = 0, missed = 0, ...load }: ContestLoad, seconds: number): Promise<ContestReading> {
     const [writer, watcher] = this.#stores as [Store, Store]
     if (kind === 'watch') {
       await watcher.call({ watch: 'begin' })
@@ -105,11 +116,17 @@ class Programs {
       const readings = await all('end')
       return readings.reduce((slowest, each) => (each.perSecond < slowest.perSecond ? each : slowest))
     }
-    if (kind !== 'newcomer') return writer.call({ ...load, ...(kind === undefined ? {} : { kind }), seconds })
+    if (kind !== 'newcomer' && kind !== 'restart') {
+      return writer.call({ ...load, ...(kind === undefined ? {} : { kind }), seconds })
+    }
     await writer.call({ entries, bytes: load.bytes })
     // Its node leaves the ring first.
     await end(this.#stores[2]!.process, 'SIGTERM')
-    return this.#begin(3)
+    if (kind === 'newcomer') return this.#begin(3)
+    await writer.call({ entries: missed, bytes: load.bytes })
+    const [began, bytesBefore] = [performance.now(), loopbackBytes()]
+    await this.#begin(3)
+    return { medianMs: performance.now() - began, perSecond: 0, networkBytes: loopbackBytes() - bytesBefore }
   }
 
   /** Resolves with the time that it took to connect. */
@@ -131,10 +148,10 @@ class Programs {
 async function run(
   { system, replica = {}, start }: Contestant,
   loads: readonly ContestLoad[],
-  { seconds, warmup }: { readonly seconds: number; readonly warmup: number },
-): Promise<(StoreReading | undefined)[]> {
+  { seconds, warmup, scratch }: { readonly seconds: number; readonly warmup: number; readonly scratch: string },
+): Promise<(ContestReading | undefined)[]> {
   port += 100
-  const [nodes, directory] = [port, mkdtempSync(`${SCRATCH}/corosync-commit-`)]
+  const [nodes, directory] = [port, mkdtempSync(`${scratch}/corosync-commit-`)]
   const servers = start?.(directory, nodes)
   let endpoints: readonly string[] = []
   const programs = new Programs(nodeId => {
@@ -150,10 +167,10 @@ async function run(
       endpoints = [leader, ...servers.addresses.filter(address => address !== leader)]
     }
     await programs.start()
-    const readings: (StoreReading | undefined)[] = []
+    const readings: (ContestReading | undefined)[] = []
     const isThere = ({ systems }: ContestLoad) => systems?.includes(system) ?? true
     for (const load of loads)
-      if (load.kind !== 'newcomer' && isThere(load)) await programs.measure(load, warmup * (load.warmups ?? 1))
+      if (load.entries === undefined && isThere(load)) await programs.measure(load, warmup * (load.warmups ?? 1))
     for (const load of loads) readings.push(isThere(load) ? await programs.measure(load, seconds) : undefined)
     return readings
   } finally {
@@ -172,12 +189,13 @@ async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL
 
 /**
  * Its options are those of the command line. `mark` names the place in docs/performance.md for `--write`, which needs
- * all contestants.
+ * all contestants. `needsDisk` refuses a directory in memory.
  */
 export async function contest(
   contestants: readonly Contestant[],
-  loads: readonly ContestLoad[],
+  standardLoads: readonly ContestLoad[],
   mark: string,
+  { needsDisk = false }: { readonly needsDisk?: boolean } = {},
 ): Promise<void> {
   const options = readOptions({
     rounds: { type: 'string', default: '3' },
@@ -185,9 +203,19 @@ export async function contest(
     /** Seconds of each load before it counts. */
     warmup: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
+    /** Where all systems keep their data. */
+    directory: { type: 'string', default: needsDisk ? DISK : SCRATCH },
+    /** Replaces the size of the state that a node starts with. */
+    entries: { type: 'string', default: '' },
     write: { type: 'boolean', default: false },
   })
   const rounds = Number(options.rounds)
+  const entries = options.entries === '' ? {} : { entries: wholeNumber('entries', options.entries, 1) }
+  const loads = standardLoads.map(load => (load.entries === undefined ? load : { ...load, ...entries }))
+  if (!existsSync(options.directory)) refuse(`--directory: ${options.directory} does not exist`)
+  if (needsDisk && statfsSync(options.directory).type === TMPFS_MAGIC) {
+    refuse(`--directory: ${options.directory} is in memory, where a sync costs nothing`)
+  }
   const obstacles = new Map(contestants.map(contestant => [contestant, obstacleOf(contestant)]))
   const present = contestants.filter(contestant => obstacles.get(contestant) === undefined)
   const missing = contestants.flatMap(({ name }, i) => {
@@ -197,7 +225,7 @@ export async function contest(
   if (options.write && missing.length > 0) throw new Error(missing.join('; '))
   for (const line of missing) console.error(`left out: ${line}`)
   await expectQuiet(options.write)
-  const readings = new Map<Contestant, (StoreReading | undefined)[][]>()
+  const readings = new Map<Contestant, (ContestReading | undefined)[][]>()
   for (let round = 0; round < rounds; round++) {
     for (const contestant of present) {
       const { name } = contestant
@@ -205,6 +233,7 @@ export async function contest(
       const reading = await run(contestant, loads, {
         seconds: Number(options.seconds),
         warmup: Number(options.warmup),
+        scratch: options.directory,
       })
       const figures = reading.map(
         each => `${each?.medianMs.toFixed(3) ?? '-'} ms ${each?.perSecond.toFixed(0) ?? '-'}/s`,
@@ -221,11 +250,13 @@ export async function contest(
   console.log(`\n${how}; ${machine()}\n\n${table}`)
   if (options.write) recordTable(mark, how, table)
 
-  function figureOf(lives: readonly (readonly (StoreReading | undefined)[])[], load: number): string {
+  function figureOf(lives: readonly (readonly (ContestReading | undefined)[])[], load: number): string {
     const isTime = loads[load]!.figure === 'ms'
     const all = lives.flatMap(life => life[load] ?? [])
     if (all.length === 0) return '-'
     const middle = median(all.map(({ medianMs, perSecond }) => (isTime ? medianMs : perSecond)))
+    const traffic = all.flatMap(({ networkBytes }) => networkBytes ?? [])
+    if (traffic.length > 0) return `${Math.round(middle)} (${(median(traffic) / 1e6).toFixed(1)} MB sent)`
     return isTime ? middle.toFixed(2) : String(middle < 1000 ? Math.round(middle) : Math.round(middle / 100) * 100)
   }
 }

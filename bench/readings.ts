@@ -23,6 +23,11 @@ export function processorSeconds(pid: number): number {
   return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e9
 }
 
+/** Bytes that all processes have sent over the loopback interface so far. */
+export function loopbackBytes(): number {
+  return Number(/^\s*lo:\s*(\d+)/m.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1])
+}
+
 /** Milliseconds. All programs of this machine have the same clock. */
 export function clockMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000

@@ -79,6 +79,13 @@ export const TABLES: readonly BenchTable[] = [
     places: ['services'],
   },
   {
+    name: 'durable',
+    what: 'maps and locks on a real disk beside etcd, and the restart of a node',
+    program: 'durable',
+    quick: [...QUICK_CONTEST, '--entries', '1000'],
+    places: ['durable'],
+  },
+  {
     name: 'scale',
     what: 'an operation beside 100 000 others',
     program: 'scale',

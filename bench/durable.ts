@@ -1,0 +1,30 @@
+// The durable default beside etcd: three nodes each, all syncing to the same disk (`--directory`), in turns within one
+// run (contest.ts has what they need). `--write` records the table in docs/performance.md.
+
+import { type Contestant, type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
+
+const LOADS: readonly ContestLoad[] = [
+  { title: '100 B, one at a time, ms', figure: 'ms', bytes: 100, inFlight: 1 },
+  { title: '100 B, 64 in flight, writes/s', figure: 'rate', bytes: 100, inFlight: 64 },
+  // V8 compiles locks late.
+  { title: 'locks taken and released, per second', figure: 'rate', kind: 'lock', bytes: 0, inFlight: 1, warmups: 5 },
+  {
+    title: 'restart of a node that missed 1000 writes, ms',
+    figure: 'ms',
+    kind: 'restart',
+    systems: ['shared'],
+    entries: 1_000_000,
+    missed: 1000,
+    bytes: 100,
+    inFlight: 1,
+  },
+]
+
+const OURS: readonly Contestant[] = [
+  { name: 'corosync-ts, on disk', system: 'shared', replica: { directory: '' } },
+  { name: 'corosync-ts, memory only', system: 'shared' },
+]
+
+const ETCD = OTHER_SYSTEMS.filter(({ system }) => system === 'etcd')
+
+await contest([...OURS, ...ETCD], LOADS, 'durable', { needsDisk: true })
