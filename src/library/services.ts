@@ -38,6 +38,8 @@ const SERVICES = new Map<string, ServiceRow>([
   ['sa messages', { load: async cluster => (await import('./saforum/msg/replica.js')).msgStateOf(cluster) }],
 ])
 
+export const SERVICE_NAMES: readonly string[] = [...SERVICES.keys()]
+
 export const EAGER_SERVICES: readonly string[] = [...SERVICES].flatMap(([name, row]) => (row.isEager ? [name] : []))
 
 /** The replica of a service, which may not have started yet. Undefined for an unknown name. */

@@ -206,7 +206,7 @@ function setupOf(configuration: Configuration, options: StartOptions): Executive
   )
 }
 
-async function configurationOf(options: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
+export async function configurationOf(options: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
   const { config } = options
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config

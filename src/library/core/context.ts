@@ -3,6 +3,7 @@
 
 import type { LogLevel } from '../../base/log-types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
+import { Departure } from './departure.js'
 
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
@@ -16,6 +17,7 @@ export class ClusterContext {
   serverSocket: string | undefined
   /** Controls whether the connections to a daemon keep the process running, as they do at first. */
   loopHold: { hold(isHeld: boolean): void } | undefined
+  readonly departure = new Departure()
   readonly #features = new Map<string, unknown>()
 
   log(level: LogLevel, message: string): void {

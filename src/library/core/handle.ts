@@ -95,8 +95,11 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   /** `error` is undefined if the application has closed the cluster. */
   #closeServices(error: Error | undefined): void {
     const reason = error === undefined || error instanceof ClusterError ? error : new ConnectionLostError(error.message)
-    const { cmap, stats, cfg, quorum, votequorum } = this
-    for (const service of [cmap, stats, cfg, quorum, votequorum, this.#directory]) service.close(reason)
+    for (const service of [...this.#clientsBesideQuorum, this.quorum]) service.close(reason)
+  }
+
+  get #clientsBesideQuorum(): readonly { close(error?: ClusterError): void }[] {
+    return [this.cmap, this.stats, this.cfg, this.votequorum, this.#directory]
   }
 
   /**
@@ -131,11 +134,18 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   /**
-   * Leaves every group. An embedded node leaves the ring and stops; a daemon keeps running. Queued messages are not
-   * sent.
+   * Hands replicated state over to the nodes that lack it, for at most `handOverMs`, and leaves every group. An embedded
+   * node leaves the ring and stops; a daemon keeps running. Queued messages are not sent. Later calls fail at once.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
+    if (this.#closing === undefined) {
+      // Listeners that run during `#close` may call this again.
+      let close = (_: Promise<void>): void => {}
+      this.#closing = new Promise(resolve => {
+        close = resolve
+      })
+      close(this.#close())
+    }
     return this.#closing
   }
 
@@ -144,10 +154,27 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   async #close(): Promise<void> {
+    const { departure } = this.#context
+    const release = departure.refuse()
+    const needed = this.#end === undefined ? departure.groupNames : []
+    if (needed.length > 0) {
+      for (const client of this.#clientsBesideQuorum) client.close()
+      this.quorum.refuse()
+      this.#closeGroups(needed)
+      await departure.handOver()
+    }
     this.#closeServices(undefined)
-    for (const group of this.#groups) group.close()
-    this.#groups.clear()
+    this.#closeGroups([])
     if (this.#end === undefined) await this.#engine.stop()
+    await release()
+  }
+
+  #closeGroups(except: readonly string[]): void {
+    for (const group of this.#groups) {
+      if (except.includes(group.name)) continue
+      group.close()
+      this.#groups.delete(group)
+    }
   }
 
   async #join(name: string, options: JoinOptions | SafeJoinOptions): Promise<Group<SafeGroupEvent>> {

@@ -94,6 +94,15 @@ export class Quorum {
   }
 
   /**
+   * Calls fail from now on. Trackings continue until `close`, because replicas that hand over may follow the quorum.
+   * @internal
+   * @deprecated Use `close` of the cluster.
+   */
+  refuse(): void {
+    this.#client.close()
+  }
+
+  /**
    * Closes this client for all users of the cluster handle.
    * @internal
    * @deprecated Use `close` of the cluster.

@@ -82,6 +82,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     return this.#isActive
   }
 
+  /** Undefined unless this process runs a replica. */
+  get driver(): ReplicaDriver<unknown> | undefined {
+    return this.clients.driver
+  }
+
   isOwn({ owner: { nodeId, pid } }: Ticket): boolean {
     return nodeId === this.#self.nodeId && pid === this.#self.pid
   }

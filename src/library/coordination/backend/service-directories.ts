@@ -1,0 +1,32 @@
+// Where the coordination services of a node keep their state: STATE_DIR/services-CLUSTER-NODEID/SERVICE. Several nodes
+// and clusters may share a state directory. In: names. Out: paths.
+
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import { textBytes } from '../../../base/wire/text.js'
+
+const DEFAULT_PORT = 5405
+/** Leaves room in a file name of 255 bytes. */
+const NAME_MAX = 200
+
+/** The name of a cluster in paths. Clusters without a name differ in their port. */
+export function storageNameOf(clusterName: string | undefined, port: number | undefined): string {
+  return clusterName || `port-${port ?? DEFAULT_PORT}`
+}
+
+/** Holds the directories of the node's services. `clusterName` is the result of `storageNameOf`. */
+export function nodeDirectoryPath(stateDir: string, clusterName: string, nodeId: number): string {
+  const escaped = clusterName.replace(/[^\w.-]+/g, text =>
+    Buffer.from(textBytes(text)).toString('hex').replace(/../g, '%$&'),
+  )
+  const name = escaped.length <= NAME_MAX ? escaped : createHash('sha256').update(escaped).digest('hex')
+  return join(stateDir, `services-${name}-${nodeId}`)
+}
+
+export function serviceDirectoryPath(stateDir: string, clusterName: string, nodeId: number, service: string): string {
+  return join(nodeDirectoryPath(stateDir, clusterName, nodeId), serviceFolderName(service))
+}
+
+export function serviceFolderName(service: string): string {
+  return service.replaceAll(' ', '-')
+}

@@ -1,0 +1,80 @@
+// The orderly end of the replicas of one cluster handle, at `close` or at a signal. Each replica first hands over what
+// the others lack. In: the replicas, and a time limit. Out: calls of the replicas. It knows no replication algorithm.
+
+/** Below the 10 s after which Docker kills a container. */
+export const HAND_OVER_MS = 8000
+
+/**
+ * A node is alone on its first ring when `startNode` resolves. The last replica of a state in memory waits this long
+ * for such a node to appear.
+ */
+const ABSENT_MS = 1000
+
+export interface Leaver {
+  /** The process groups that it needs until it has handed over. */
+  readonly groupNames: readonly string[]
+  /** The application relies on exclusive ownership in this state, such as a lock, for as long as it runs. */
+  readonly isExclusive?: boolean
+  /** The application has closed the cluster: its calls fail from now on. */
+  refuse(): void
+  /** Never rejects. `absentMs`: how long the last holder of the state waits for voters that are absent. */
+  handOver(timeoutMs: number, absentMs: number): Promise<void>
+  /** Closes its files. May be called more than once. */
+  release(): Promise<void>
+}
+
+export class Departure {
+  /** With 0, replicas leave at once. */
+  handOverMs = 0
+  absentMs = ABSENT_MS
+  readonly #leavers = new Set<Leaver>()
+  #handingOver: Promise<void> | undefined
+
+  add(leaver: Leaver): void {
+    this.#leavers.add(leaver)
+  }
+
+  delete(leaver: Leaver): void {
+    this.#leavers.delete(leaver)
+  }
+
+  /** The groups that must stay joined for a handover. Empty if there will be none. */
+  get groupNames(): readonly string[] {
+    return this.handOverMs === 0 ? [] : [...this.#leavers].flatMap(leaver => leaver.groupNames)
+  }
+
+  /** Makes the application's calls fail. Returns the function that closes the files of these replicas. */
+  refuse(): () => Promise<unknown> {
+    const leavers = [...this.#leavers]
+    for (const leaver of leavers) leaver.refuse()
+    return () => Promise.allSettled(leavers.map(leaver => leaver.release()))
+  }
+
+  /** All replicas hand over in parallel. */
+  handOver(): Promise<void> {
+    this.#handingOver ??= this.#handOver([...this.#leavers], this.handOverMs)
+    return this.#handingOver
+  }
+
+  /** For a process that ends while the application still runs. Its locks stay valid until the last moment. */
+  async handOverAtSignal(): Promise<void> {
+    const leavers = [...this.#leavers]
+    if (this.handOverMs > 0) {
+      this.#handingOver ??= this.#handOverExclusiveLast(leavers)
+      await this.#handingOver
+    }
+    await Promise.allSettled(leavers.map(leaver => leaver.release()))
+  }
+
+  async #handOverExclusiveLast(leavers: readonly Leaver[]): Promise<void> {
+    const start = performance.now()
+    const [first, last] = [leavers.filter(each => !each.isExclusive), leavers.filter(each => each.isExclusive)]
+    await this.#handOver(first, this.handOverMs)
+    await this.#handOver(last, this.handOverMs, performance.now() - start)
+  }
+
+  async #handOver(leavers: readonly Leaver[], timeoutMs: number, spentMs = 0): Promise<void> {
+    const left = (ms: number): number => Math.max(0, Math.round(ms - spentMs))
+    await Promise.all(leavers.map(leaver => leaver.handOver(left(timeoutMs), left(this.absentMs))))
+  }
+}
