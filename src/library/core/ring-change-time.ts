@@ -10,7 +10,7 @@ export const DEFAULT_RING_CHANGE_MS = 2200
 /** The token timeout plus the consensus timeout. Undefined if they cannot be read. */
 export async function readRingChangeMs({ cmap }: ClusterHandle): Promise<number | undefined> {
   const names = ['token', 'consensus']
-  const values = await Promise.all(names.map(name => cmap.get(`${RING_TIMER_KEYS}${name}`))).catch(() => [])
+  const values = await Promise.all(names.map(async name => cmap.get(`${RING_TIMER_KEYS}${name}`))).catch(() => [])
   const sum = values.reduce((total, value) => total + Number(value?.value), 0)
   return sum > 0 ? sum : undefined
 }

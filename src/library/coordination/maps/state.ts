@@ -17,23 +17,12 @@ import {
   unknownCommand,
   variantOf,
 } from '../../codecs/codecs.js'
-import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
-import { keptBytes, pooledBytes } from '../../codecs/pooled-bytes.js'
+import { keptBytes } from '../../codecs/pooled-bytes.js'
 import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
-import { type Owner, type Ticket, TicketBook } from '../state/tickets.js'
+import { type Owner, TicketBook } from '../state/tickets.js'
+import { decodeMaps, encodeMaps, type SharedEntry } from './snapshot.js'
 
-export interface SharedEntry extends Ticket {
-  readonly map: string
-  readonly key: string
-  readonly value: Uint8Array
-  /** At least the writer's wall-clock time in microseconds. Unique, and therefore also used as the ticket number. */
-  readonly version: number
-  /** True if the entry is deleted when its owner leaves. */
-  readonly isEphemeral: boolean
-  /** 0 means no expiry. */
-  readonly ttlMs: number
-  readonly renewals: 0
-}
+export type { SharedEntry }
 
 /** The precondition of a change: the entry's current version, 0 if it must be absent, or 'any' for none. */
 export type Expected = number | 'any'
@@ -70,12 +59,6 @@ const COMMAND = variantOf(
   },
   unknownCommand,
 )
-
-const SNAPSHOT_VERSION = 1
-/** The version, the last version of an entry, and the number of entries. */
-const SNAPSHOT_HEADER_BYTES = 16
-/** The fields of an entry in a snapshot, without its names and its value. */
-const ENTRY_FIXED_BYTES = 40
 
 const NO_VALUE = new Uint8Array()
 
@@ -222,76 +205,34 @@ export class MapTable {
   snapshot(): Uint8Array {
     let count = 0
     for (const { size } of this.#maps.values()) count += size
-    const fields = new FieldWriter(SNAPSHOT_HEADER_BYTES + this.stored.bytes - count * (ITEM_BYTES - ENTRY_FIXED_BYTES))
-    fields.u32(SNAPSHOT_VERSION)
-    fields.u53(this.#version)
-    fields.u32(count)
-    for (const entries of this.#maps.values()) for (const entry of entries.values()) writeEntry(fields, entry)
-    return fields.finish()
+    return encodeMaps(this.#version, this.#maps, count, this.stored.bytes - count * ITEM_BYTES)
   }
 
   /** Replaces the whole state and reports every entry that differs. */
   restore(snapshot: Uint8Array): void {
-    const fields = new FieldReader(snapshot)
-    const format = fields.u32()
-    if (format !== SNAPSHOT_VERSION) throw new RangeError(`the maps are of version ${format}, not ${SNAPSHOT_VERSION}`)
-    const lastVersion = fields.u53()
-    let previous: SharedEntry | undefined
-    const entries = fields.list(ENTRY_FIXED_BYTES, () => {
-      previous = readEntry(fields, previous)
-      return previous
-    })
-    checkRead(fields)
+    const { lastVersion, entries } = decodeMaps(snapshot)
     const before = this.#maps
     this.#version = lastVersion
     this.#maps = new Map()
     this.#ephemeral.clear()
     this.stored.bytes = 0
+    const added: SharedEntry[] = []
     for (const entry of entries) {
       const known = before.get(entry.map)?.get(entry.key)
-      this.#add(known?.version === entry.version ? known : entry)
+      if (known?.version === entry.version) this.#add(known)
+      else {
+        this.#add(entry)
+        added.push(entry)
+      }
     }
     for (const map of before.values()) {
       for (const entry of map.values())
         if (this.find(entry.map, entry.key) === undefined) this.#changed(entry, undefined)
     }
-    for (const entry of entries) {
-      const known = before.get(entry.map)?.get(entry.key)
-      if (known?.version !== entry.version) this.#changed(known, entry)
-    }
+    for (const entry of added) this.#changed(before.get(entry.map)?.get(entry.key), entry)
   }
 }
 
 function sizeOf({ map, key, value }: Pick<SharedEntry, 'map' | 'key' | 'value'>): number {
   return ITEM_BYTES + utf8Length(map) + utf8Length(key) + value.length
-}
-
-// Entries are encoded field by field, because their number decides how long a restart takes.
-
-function writeEntry(fields: FieldWriter, entry: SharedEntry): void {
-  fields.text(entry.map)
-  fields.text(entry.key)
-  fields.bytes(entry.value)
-  fields.u53(entry.version)
-  fields.u32(entry.isEphemeral ? 1 : 0)
-  fields.u53(entry.ttlMs)
-  fields.u32(entry.owner.nodeId)
-  fields.u32(entry.owner.pid)
-}
-
-/** Shares the map's name and the owner with the previous entry, and copies small values into shared blocks. */
-function readEntry(fields: FieldReader, previous: SharedEntry | undefined): SharedEntry {
-  const name = fields.text()
-  const map = name === previous?.map ? previous.map : name
-  const key = fields.text()
-  const view = fields.bytes()
-  const value = pooledBytes(view.length)
-  value.set(view)
-  const version = fields.u53()
-  const isEphemeral = fields.u32() === 1
-  const ttlMs = fields.u53()
-  const nodeId = fields.u32()
-  const pid = fields.u32()
-  const owner = previous?.owner.nodeId === nodeId && previous.owner.pid === pid ? previous.owner : { nodeId, pid }
-  return { map, key, value, version, number: version, owner, isEphemeral, ttlMs, renewals: 0 }
 }

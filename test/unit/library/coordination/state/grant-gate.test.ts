@@ -1,0 +1,146 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  acquireCommand,
+  LockKind,
+  LockTable,
+  releaseCommand,
+} from '../../../../../src/library/coordination/locks/state.js'
+import { GrantsPausedError } from '../../../../../src/library/coordination/state/grant-gate.js'
+import { lockLckCommand, openLckCommand, purgeLckCommand } from '../../../../../src/library/saforum/lck/commands.js'
+import { LckTable } from '../../../../../src/library/saforum/lck/state.js'
+import { IGNORED, ServedMachine } from '../../../../support/coordination/served-machine.js'
+
+const NOW = 1_800_000_000_000_000
+const HOUR = 3_600_000_000
+
+class Locks extends ServedMachine<LockTable> {
+  #number = 0
+
+  constructor(level = 2) {
+    super(() => new LockTable(IGNORED), { level })
+  }
+
+  /** Returns the token, or 0 if the request waits. */
+  acquire(name: string, clock: number, nodeId = 1): number {
+    const request = { kind: LockKind.LOCK, name, isShared: false, mayWait: true, pid: 1, ttlMs: 0, clock }
+    const answer = this.apply(acquireCommand({ ...request, number: ++this.#number }), nodeId)
+    return answer.state === 'held' ? answer.fence : 0
+  }
+
+  /** Does the keeper's work, and returns the ceiling. */
+  open(clock: number): number {
+    const { epoch } = this.connected.gate!.state
+    const ceiling = this.connected.gate!.nextCeiling(clock)!
+    this.gate({ kind: 'reserve', ceiling })
+    this.gate({ kind: 'confirm', epoch, ceiling })
+    this.gate({ kind: 'resume', epoch })
+    return ceiling
+  }
+}
+
+describe('fencing tokens below a ceiling', () => {
+  it('follow the clock, and rise by one when it jumps back', () => {
+    const locks = new Locks()
+    locks.open(NOW)
+    assert.deepEqual([locks.acquire('a', NOW + 5), locks.acquire('b', NOW - HOUR)], [NOW + 5, NOW + 6])
+    assert.equal(locks.connected.gate!.nextCeiling(NOW + 5), undefined)
+  })
+
+  it('stay below it when the clock of a request or a release jumps ahead, until it is renewed', () => {
+    const locks = new Locks()
+    const ceiling = locks.open(NOW)
+    let notified = 0
+    locks.connected.gate!.listeners.add(() => notified++)
+    const first = locks.acquire('a', NOW + HOUR)
+    assert.ok(first < ceiling)
+    assert.equal(notified, 1)
+    locks.acquire('a', NOW, 2)
+    locks.apply(releaseCommand([1], NOW + HOUR))
+    assert.equal(locks.table.holder(LockKind.LOCK, 'a')?.fence, first + 1)
+    locks.gate({ kind: 'reserve', ceiling: NOW + 2 * HOUR })
+    assert.equal(locks.acquire('b', NOW + HOUR), first + 2, 'a reserved ceiling may not be on disk')
+    locks.gate({ kind: 'confirm', epoch: 0, ceiling: NOW + 2 * HOUR })
+    assert.equal(locks.acquire('c', NOW + HOUR), NOW + HOUR)
+  })
+
+  it('are refused when the margin is used up, while releases still work', () => {
+    const locks = new Locks()
+    const ceiling = locks.open(NOW)
+    locks.table.gated.recover(ceiling - 1000)
+    locks.connected.restore(locks.connected.snapshot().slice())
+    assert.throws(() => locks.acquire('a', NOW), { code: 'CS_ERR_TRY_AGAIN', applied: 'no', message: /used up/ })
+    assert.equal(locks.apply(releaseCommand([1], NOW)).state, 'freed')
+  })
+
+  it('ignore a ceiling that they passed before it was confirmed', () => {
+    const locks = new Locks()
+    locks.gate({ kind: 'reserve', ceiling: NOW })
+    locks.acquire('a', NOW + HOUR)
+    locks.gate({ kind: 'confirm', epoch: 0, ceiling: NOW })
+    assert.equal(locks.connected.gate!.state.ceiling, 0)
+  })
+
+  it('continue above it after a power cut that lost grants, whatever the clock says', () => {
+    const locks = new Locks()
+    locks.open(NOW)
+    const onDisk = locks.connected.snapshot().slice()
+    const lost = locks.acquire('a', NOW + HOUR)
+    locks.connected.restore(onDisk)
+    locks.connected.recovered()
+    locks.open(NOW - HOUR)
+    assert.ok(locks.acquire('a', NOW - HOUR) > lost)
+  })
+
+  it('continue above the backup and the clock after a restore, without holders', () => {
+    const locks = new Locks()
+    const ceiling = locks.open(NOW)
+    locks.acquire('a', NOW)
+    for (const floor of [0, NOW + HOUR]) {
+      const { table } = locks.restored(floor)
+      assert.deepEqual([table.size, table.gated.tokens!.highest()], [0, Math.max(ceiling, floor)])
+    }
+  })
+})
+
+describe('the pause after a recovery', () => {
+  it('grants nothing to old waiters or new requests until the resume of that recovery', () => {
+    const locks = new Locks()
+    locks.acquire('a', NOW)
+    locks.acquire('a', NOW, 2)
+    locks.restartAll()
+    assert.equal(locks.table.size, 0)
+    locks.gate({ kind: 'resume', epoch: 0 })
+    locks.connected.restore(locks.connected.snapshot().slice())
+    assert.throws(() => locks.acquire('a', NOW), GrantsPausedError)
+    locks.gate({ kind: 'resume', epoch: 1 })
+    assert.ok(locks.acquire('a', NOW) > NOW)
+  })
+
+  it('does not follow an ordinary departure, or a restart at feature level 1', () => {
+    const locks = new Locks()
+    locks.leave(3)
+    assert.equal(locks.acquire('a', NOW), NOW)
+    const old = new Locks(1)
+    old.restartAll()
+    assert.equal(old.acquire('a', NOW), NOW)
+    assert.deepEqual(old.connected.snapshot(), Uint8Array.of(0, 0, 0, 0, ...old.table.snapshot()))
+  })
+
+  it('applies to SA Forum locks, whose orphans outlast a restart but not a restore', () => {
+    const locks = new ServedMachine(() => new LckTable(IGNORED))
+    const open = openLckCommand({ number: 1, connection: 1, name: 'tape', isCreating: true, hasCallback: false })
+    const wish = { isExclusive: true, isOrphanable: true, isQueued: true, mayWait: true, signal: 0n }
+    const lock = lockLckCommand({ ...wish, number: 2, open: 1 })
+    for (const nodeId of [1, 2]) locks.apply(open, nodeId)
+    assert.deepEqual([locks.apply(lock, 1), locks.apply(lock, 2)], ['granted', 'waiting'])
+    locks.restartAll()
+    assert.equal(locks.restored(0).table.size, 0)
+    locks.apply(open)
+    assert.throws(() => locks.apply(lock), GrantsPausedError)
+    locks.gate({ kind: 'resume', epoch: 1 })
+    assert.equal(locks.apply(lock), 'orphaned')
+    locks.apply(purgeLckCommand(1))
+    assert.equal(locks.apply(lock), 'granted')
+  })
+})
