@@ -96,8 +96,10 @@ class GrantKeeper {
     const gate = this.#gate
     const { epoch } = gate.state
     const configured = await ConfiguredNodes.of(cluster)
-    const absent = (): readonly number[] =>
-      (configured.lists?.nodes ?? cluster.nodes).filter(nodeId => !cluster.members.includes(nodeId))
+    // The replica may learn of a new ring before the cluster handle does.
+    const isPresent = (id: number): boolean =>
+      this.#driver.algorithm.members.some(({ nodeId }) => nodeId === id) || cluster.members.includes(id)
+    const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
     const isOver = (): boolean => !gate.state.isPaused || gate.state.epoch !== epoch
     if (absent().length > 0) {
       const ms = (await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS
