@@ -121,6 +121,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   readonly #promiseRecord: MirroredRecord<Term>
   #promised: Term | undefined
   #promising: Promise<void> | undefined
+  #areNamesSynced = false
 
   #trouble: Error | undefined
   /** After trouble, until all is written again. */
@@ -409,6 +410,9 @@ export class ReplicaDirectory implements ReplicaStorage {
       const term = this.#promised
       this.#promised = undefined
       try {
+        // The last process may have been killed before the name of the identity was on disk.
+        if (!this.#areNamesSynced) await this.#files.syncNames()
+        this.#areNamesSynced = true
         await this.#promiseRecord.write(term)
         this.#core?.promiseStored(term)
         this.#listener?.wake()

@@ -3,7 +3,7 @@
 // still one of version 1. Version 1 cannot always tell a crash from damage: such a log is recorded as unreadable, with
 // an unknown bound.
 
-import { NO_TERM } from '../consensus/term.js'
+import { compareTerms, NO_TERM } from '../consensus/term.js'
 import { BlockKind, decodeBlock, findBlock, PAGE_BYTES } from './blocks.js'
 import { Damage, parseFile } from './damage.js'
 import { fileNumber, logFile, MANIFEST_FILE, PROMISE_FILE } from './file-names.js'
@@ -46,6 +46,8 @@ export async function migrate(files: StorageFiles, isSynced: boolean): Promise<v
   }
   const promised = latest?.value ?? NO_TERM
   const mayLackPromise = copies.includes(undefined) && (hasBoth || (latest?.count ?? 0) > 1)
+  const lastTerm = logs.findLast(log => log.entries.length > 0)?.entries.at(-1)?.entry.term ?? NO_TERM
+  const term = compareTerms(lastTerm, promised) > 0 ? lastTerm : promised
   const mayLackLog = firstLog === undefined
   const isUnreadable = isSynced && state > 0 && (isDoubtful || mayLackPromise || mayLackLog)
 
@@ -54,7 +56,7 @@ export async function migrate(files: StorageFiles, isSynced: boolean): Promise<v
     state,
     logs: logs.map(({ name }) => fileNumber(name)!),
     closed: { length, committed },
-    unreadable: isUnreadable ? { term: promised, length: Number.MAX_SAFE_INTEGER } : undefined,
+    unreadable: isUnreadable ? { term, length: Number.MAX_SAFE_INTEGER } : undefined,
     isDamaged: false,
   })
   // A bad copy stays, as evidence for a migration that has to start again. The first regular start repairs it.

@@ -95,8 +95,6 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
 
   const found = await readFiles(files)
   const { promise, manifest, unclosed } = found
-  // A process that was killed may have left the identity's name unsynced.
-  if (names.includes(IDENTITY_FILE)) await files.syncNames()
   await promise.repair()
   await manifest.repair()
   // The batch before an unreadable one is on disk, and the evidence must stay until the manifest has the bound.

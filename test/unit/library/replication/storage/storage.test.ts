@@ -1,14 +1,17 @@
 // The files of a replica: what is in them after any end, and what they say when they cannot be used.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { Worker } from 'node:worker_threads'
 import { crc32 } from 'node:zlib'
 import { type Replica, type ReplicaOptions, replicate } from '../../../../../src/library/replication/replicate.js'
 import { DirectoryFiles, type StorageFiles } from '../../../../../src/library/replication/storage/files.js'
+import { openServiceDirectory, writeRestoredDirectory } from '../../../../../src/library/replication/storage/open.js'
 import { fakeCluster, quiesce, settled } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 import { Diary } from '../../../../support/replication/diary.js'
@@ -25,6 +28,8 @@ async function live(writer: Writer): Promise<void> {
   await settle()
   writer.append('b', 'c').renewImage()
   writer.append('d')
+  await settle()
+  writer.append('x'.repeat(30_000))
   await settle()
   writer.begin().append('e')
   writer.directory.promise({ ...TERM, seq: 8 })
@@ -45,11 +50,21 @@ describe('the files of a replica', () => {
     const { writer } = await open(new DirectoryFiles(path))
     writer.begin().append('a', 'b').directory.promise(TERM)
     await assert.rejects(open(new DirectoryFiles(path)), /used by another replica/)
-    // The lock of the system is for other processes.
-    const script = `import { DirectoryFiles } from ${JSON.stringify(import.meta.resolve('../../../../../src/library/replication/storage/files.js'))}
-      console.log(await new DirectoryFiles(process.argv[1]).lock())`
+    // A copy opens and closes the lock file, which would release a POSIX record lock.
+    readFileSync(join(path, 'lock'))
+    const source = (file: string) => JSON.stringify(import.meta.resolve(`../../../../../src/${file}.js`))
+    const script = `import { openSync } from 'node:fs'
+      import { lockFile } from ${source('base/sys/thread')}
+      import { DirectoryFiles } from ${source('library/replication/storage/files')}
+      const path = process.argv[1]
+      console.log(await new DirectoryFiles(path).lock(), lockFile(openSync(path + '/lock', 'a')))`
     const other = spawnSync(process.execPath, ['--input-type=module', '-e', script, path], { encoding: 'utf8' })
-    assert.equal(other.stdout, 'false\n', other.stderr)
+    assert.equal(other.stdout, 'false false\n', `a process of this release, and of an older one: ${other.stderr}`)
+    const thread = `const { parentPort, workerData } = require('node:worker_threads')
+      import(${source('library/replication/storage/files')})
+        .then(({ DirectoryFiles }) => new DirectoryFiles(workerData).lock())
+        .then(isLocked => parentPort.postMessage(isLocked))`
+    assert.deepEqual(await once(new Worker(thread, { eval: true, workerData: path }), 'message'), [false])
     await writer.directory.close()
     const next = await open(new DirectoryFiles(path))
     assert.deepEqual([next.commands, next.found.saved.promised], [['a', 'b'], TERM])
@@ -89,13 +104,16 @@ describe('the files of a replica', () => {
       const files = new MemoryFiles()
       files.failsAt = { call, isForEver: true }
       const opened = await open(files).catch(() => undefined)
-      if (opened === undefined) continue
+      if (opened === undefined) {
+        for (const left of files.powerCuts()) await checkLeft(left, new Writer(), `creation, call ${call}`)
+        continue
+      }
       const { writer } = opened
       await live(writer)
+      await writer.directory.close()
       isDone = files.calls < call
       for (const left of files.powerCuts()) await checkLeft(left, writer, `power cut at call ${call}`)
       await checkLeft(new MemoryFiles(files.contents), writer, `end at call ${call}`)
-      writer.directory.close()
     }
   })
 
@@ -139,6 +157,90 @@ describe('the files of a replica', () => {
     const { commands, found, writer: next } = await open(new DirectoryFiles(path))
     assert.ok(commands.length <= 1 && found.length === 5, `${commands.length} of ${found.length} commands`)
     await next.directory.close()
+  })
+
+  it('take one sync for a batch, and none for a start after a clean close', async () => {
+    const files = new MemoryFiles()
+    const { writer } = await open(files)
+    writer.begin()
+    await settle()
+    const { syncs, calls } = files
+    writer.append('a', 'b')
+    await settle()
+    assert.deepEqual([files.syncs - syncs, files.calls - calls, writer.storedLength], [1, 2, 2])
+    await writer.directory.close()
+    const next = files.restarted()
+    await (await open(next)).writer.directory.close()
+    assert.equal(next.syncs, 0)
+  })
+
+  it('stay few, however often the replica starts', async () => {
+    const files = new MemoryFiles()
+    for (let start = 0; start < 40; start++) {
+      const { writer, found } = await open(files)
+      if (start === 0) writer.begin()
+      else writer.log = writer.read(found)
+      assert.equal(found.length, start)
+      writer.append('a')
+      await settle()
+      await writer.directory.close()
+    }
+    assert.ok(files.contents.size < 20, `${files.contents.size} files`)
+  })
+
+  it('collect commands for batchMs, but not at a close', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const files = new MemoryFiles()
+    const { writer } = await open(files, { batchMs: 50 })
+    writer.begin()
+    await settle()
+    writer.append('a')
+    t.mock.timers.tick(49)
+    writer.append('b')
+    await settle()
+    assert.equal(writer.storedLength, 0)
+    t.mock.timers.tick(1)
+    await settle()
+    assert.equal(writer.storedLength, 2)
+    await writer.append('c').directory.close()
+    assert.deepEqual((await open(files)).commands, ['a', 'b', 'c'])
+  })
+
+  it('open and store promises on a full disk, and do not fill it with failed attempts', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const before = new MemoryFiles()
+    ;(await open(before)).writer.begin().append('a')
+    await settle()
+    const files = before.restarted()
+    files.isFull = true
+    const { writer, found } = await open(files)
+    writer.log = writer.read(found)
+    writer.append('b')
+    for (let seq = 1; seq <= 5; seq++) {
+      await settle()
+      writer.directory.promise({ ...TERM, seq })
+      await settle()
+      assert.deepEqual([writer.promised.seq, writer.storedLength], [seq, 0])
+      assert.ok(files.contents.size <= before.contents.size + 1, [...files.contents.keys()].join())
+      t.mock.timers.tick(60_000)
+    }
+    files.isFull = false
+    await settle()
+    assert.deepEqual([writer.storedLength, writer.troubles.at(-1)], [2, 'none'])
+  })
+
+  it('can be restored into an empty directory only', async t => {
+    const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(path, { recursive: true }))
+    const image = { history: Uint8Array.of(1), state: Uint8Array.of(2, 3) }
+    const restore = () => writeRestoredDirectory(join(path, 'maps'), { name: 'maps', nodeId: 1 }, { length: 7, image })
+    await restore()
+    await assert.rejects(restore(), { name: 'ReplicaFilesError', message: /maps is not empty/ })
+    const directory = await openServiceDirectory(fakeCluster(new FakeCpg(), 1).cluster, 'maps', join(path, 'maps'))
+    const { saved } = directory.takeFound()!
+    assert.deepEqual([saved.image, saved.isDamaged], [{ length: 7, ...image }, false])
+    await assert.rejects(restore(), /used by another replica/)
+    await directory.close()
   })
 
   it('are refused when they belong to something else', async () => {

@@ -1,0 +1,342 @@
+// Damage and crashes: a directory has the same state, or reports damage, or reports the bound of its unreadable last
+// batch. It never loses anything silently, and a crash is never reported as damage.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import type { FoundFiles } from '../../../../../src/library/replication/storage/read-files.js'
+import { MemoryFiles, SECTOR_BYTES } from '../../../../support/replication/memory-files.js'
+import { open, type Reopened, SELF, settle, TERM } from '../../../../support/replication/stored-writer.js'
+
+/** Written by real processes of the last release with version 1, each in two starts. */
+const VERSION_1 = new URL('../../../../../../test/data/replica-directories/', import.meta.url)
+const LATER = { ...TERM, seq: 8 }
+const LONG = 'x'.repeat(9000)
+
+type Contents = ReadonlyMap<string, Uint8Array>
+
+/** Two log files; the last batch has these commands, in a later term. */
+async function written(last: readonly string[]): Promise<Reopened & { readonly files: MemoryFiles }> {
+  const files = new MemoryFiles()
+  const first = await open(files)
+  first.writer.begin().append('a').directory.promise(TERM)
+  await settle()
+  await first.writer.directory.close()
+  const next = await resume(files)
+  next.writer.append('b').directory.promise(LATER)
+  await settle()
+  next.writer.term = LATER
+  next.writer.append(...last)
+  await settle()
+  return { ...next, files }
+}
+
+async function resume(files: MemoryFiles): Promise<Reopened> {
+  const opened = await open(files)
+  opened.writer.log = opened.writer.read(opened.found)
+  return opened
+}
+
+/** Undefined if the directory is refused as damaged. */
+async function savedOf(contents: Contents): Promise<FoundFiles['saved'] | undefined> {
+  try {
+    return (await open(new MemoryFiles(contents))).found.saved
+  } catch (error) {
+    assert.match(String(error), /^ReplicaFilesError: \/memory\/\S+ is (damaged|missing|truncated).*Move \/memory away/)
+    return undefined
+  }
+}
+
+function changed(contents: Contents, name: string, change: (bytes: Uint8Array) => unknown): Contents {
+  const bytes = new Uint8Array(contents.get(name)!)
+  change(bytes)
+  return new Map(contents).set(name, bytes)
+}
+
+function without(contents: Contents, name: string): Contents {
+  return new Map([...contents].filter(([other]) => other !== name))
+}
+
+interface Fault {
+  readonly kind: 'missing' | 'short' | 'flipped' | 'zeroed' | 'zeroed to the end'
+  readonly what: string
+  readonly contents: Contents
+}
+
+/** Every byte, but only a sample of long runs of one value. */
+function* faultsOf(contents: Contents): Generator<Fault> {
+  for (const [name, bytes] of contents) {
+    const fault = (kind: Fault['kind'], at: number, damaged: Contents): Fault => {
+      return { kind, what: `${name} ${kind} at ${at}`, contents: damaged }
+    }
+    yield fault('missing', 0, without(contents, name))
+    for (let at = 0; at < bytes.length; at++) {
+      const isInRun = at >= 32 && bytes.subarray(at - 32, at + 1).every(byte => byte === bytes[at])
+      if (isInRun && at % 509 !== 0 && at < bytes.length - 1) continue
+      yield fault(
+        'flipped',
+        at,
+        changed(contents, name, copy => (copy[at]! ^= 1 << (at % 8))),
+      )
+      if (at % 8 !== 0 && !isInRun) continue
+      yield fault('short', at, new Map(contents).set(name, bytes.subarray(0, at)))
+      yield fault(
+        'zeroed to the end',
+        at,
+        changed(contents, name, copy => copy.fill(0, at)),
+      )
+    }
+    for (const size of [SECTOR_BYTES, 4096]) {
+      for (let at = 0; at < bytes.length; at += size) {
+        yield fault(
+          'zeroed',
+          at,
+          changed(contents, name, copy => copy.fill(0, at, at + size)),
+        )
+      }
+    }
+  }
+}
+
+/** Runs `act` until each of its calls in turn has been the last one of the process. Yields what the next start finds. */
+async function* crashes(
+  start: MemoryFiles,
+  act: (files: MemoryFiles) => Promise<unknown>,
+): AsyncGenerator<MemoryFiles> {
+  for (let call = 1, isDone = false; !isDone; call++) {
+    const files = start.restarted()
+    files.failsAt = { call, isForEver: true }
+    await act(files).catch(error => assert.match(String(error), /no space left/))
+    isDone = files.calls < call
+    yield files.restarted()
+    yield* files.powerCuts()
+  }
+}
+
+describe('a damaged directory', () => {
+  for (const [how, last] of [
+    ['closed', ['c', LONG]],
+    ['killed after a short batch', ['c', 'd']],
+    ['killed after a long batch', ['c', LONG]],
+  ] as const) {
+    it(`never loses anything silently: ${how}`, async () => {
+      const { files, writer } = await written(last)
+      if (how === 'closed') await writer.directory.close()
+      const intact = (await savedOf(files.contents))!
+      assert.deepEqual([intact.entries.length, intact.promised, intact.unreadable], [4, LATER, undefined])
+      const unreadable = { ...intact, entries: intact.entries.slice(0, 2), unreadable: { term: LATER, length: 4 } }
+      const outcomes = new Set<string>()
+      for (const { kind, what, contents } of faultsOf(files.contents)) {
+        const saved = await savedOf(contents)
+        outcomes.add(saved === undefined ? 'damage' : saved.unreadable === undefined ? 'same' : 'unreadable')
+        if (saved === undefined) continue
+        assert.ok(kind !== 'missing' && kind !== 'short', what)
+        assert.ok(how !== 'closed' || !what.startsWith('log-') || kind !== 'flipped', what)
+        assert.deepEqual(saved, saved.unreadable === undefined ? intact : unreadable, what)
+      }
+      assert.deepEqual([...outcomes].sort(), ['damage', 'same', ...(how === 'closed' ? [] : ['unreadable'])])
+    })
+  }
+
+  it('knows the bound of its last batch after any one sector or page of it is zeroed', async () => {
+    const { files, writer } = await written([LONG])
+    writer.append(LONG, LONG)
+    await settle()
+    const log = Buffer.from(files.contents.get('log-3')!)
+    const start = log.indexOf('CSRB', log.indexOf(LONG))
+    const end = log.lastIndexOf(LONG) + LONG.length
+    for (const size of [64, SECTOR_BYTES, 4096]) {
+      for (let at = start - (start % size); at < end; at += size) {
+        const saved = await savedOf(
+          changed(files.contents, 'log-3', copy => copy.fill(0, Math.max(at, start), at + size)),
+        )
+        assert.deepEqual(
+          [saved?.entries.length, saved?.unreadable],
+          [3, { term: LATER, length: 5 }],
+          `${size} at ${at}`,
+        )
+      }
+    }
+  })
+
+  it('repairs one bad copy of the promise, and logs that', async () => {
+    let { contents }: { contents: Contents } = (await written(['c'])).files
+    for (const at of [20, 4096 + 20, 20]) {
+      const files = new MemoryFiles(changed(contents, 'promise', copy => copy[at]!++))
+      const lines: string[] = []
+      const { found } = await open(files, { log: (_, line) => lines.push(line) })
+      assert.deepEqual(found.saved.promised, LATER)
+      assert.match(lines.join(), /copies in \/memory\/promise was torn or damaged/)
+      contents = files.contents
+    }
+  })
+
+  it('is set aside by a service, wherever that crashes, and reports it until it has a state', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const { contents } = (await written(['c'])).files
+    const options = { replacesDamaged: true, self: { ...SELF, incarnation: 4 } }
+    for (const name of ['replica', 'log-3']) {
+      const damaged = without(contents, name)
+      for await (const files of crashes(new MemoryFiles(damaged), each => open(each, options))) {
+        const { found, writer } = await open(files, options)
+        assert.deepEqual(
+          [found.saved.isDamaged, found.saved.image, writer.directory.home],
+          [true, undefined, options.self],
+        )
+        for (const [kept, bytes] of damaged) assert.deepEqual(files.contents.get(`damaged-${kept}`), bytes)
+      }
+    }
+    let files = new MemoryFiles(without(contents, 'state-2'))
+    for (let round = 0; round < 3; round++) {
+      const lines: string[] = []
+      const { writer } = await open(files, { ...options, log: (level, line) => lines.push(`${level} ${line}`) })
+      assert.match(lines.join(), /^error \/memory\/state-\d is missing/)
+      // The image that follows a disk error is not a state from the others.
+      files.failsAt = { call: files.calls + 1, isForEver: false }
+      writer.directory.promise(TERM)
+      await settle()
+      t.mock.timers.tick(2000)
+      await settle()
+      assert.equal((await savedOf(files.contents))?.isDamaged, true)
+      writer.begin()
+      await settle()
+      assert.equal((await savedOf(files.contents))?.isDamaged, false)
+      assert.ok(files.contents.size <= 10, 'one set of damaged files is kept')
+      files = new MemoryFiles(without(files.contents, 'state-3'))
+    }
+  })
+})
+
+describe('an unreadable last batch', () => {
+  async function unreadable(): Promise<MemoryFiles> {
+    const { contents } = (await written(['c', 'd', LONG])).files
+    return new MemoryFiles(changed(contents, 'log-3', copy => copy[5000]!++))
+  }
+  const bound = { term: LATER, length: 5 }
+
+  it('is reported after every restart, until the log has reached its bound', async () => {
+    const act = async (files: MemoryFiles): Promise<void> => {
+      const { writer } = await resume(files)
+      writer.term = LATER
+      writer.append('c', 'd').renewImage()
+      await writer.directory.close()
+    }
+    for await (const left of crashes(await unreadable(), act)) {
+      assert.deepEqual((await open(left)).found.saved.unreadable, bound)
+    }
+    const files = await unreadable()
+    await act(files)
+    const { writer } = await resume(files)
+    writer.term = LATER
+    writer.append('e')
+    await settle()
+    assert.equal((await savedOf(files.contents))!.unreadable, undefined)
+    writer.renewImage()
+    await settle()
+    assert.equal((await savedOf(files.contents))!.unreadable, undefined)
+  })
+
+  it('is reported until the image of another log is on disk', async () => {
+    const files = await unreadable()
+    const { writer } = await resume(files)
+    const finish = writer.directory.startImage(1, 0)
+    await settle()
+    assert.deepEqual((await savedOf(files.contents))!.unreadable, bound)
+    finish({ history: new Uint8Array(), state: new Uint8Array() })
+    await settle()
+    assert.equal((await savedOf(files.contents))!.unreadable, undefined)
+  })
+
+  it('is not reported when a killed process has written only the first pages of a batch', async () => {
+    const { files, writer } = await written([LONG])
+    const before = files.contents.get('log-3')!
+    writer.append(LONG)
+    await settle()
+    const trailer = Buffer.from(files.contents.get('log-3')!).lastIndexOf('CSRB')
+    for (let end = 0; end <= trailer; end += 4096) {
+      const saved = await savedOf(changed(files.contents, 'log-3', copy => copy.set(before.subarray(end), end)))
+      assert.deepEqual([saved?.entries.length, saved?.unreadable], [end === trailer ? 4 : 3, undefined], `at ${end}`)
+    }
+  })
+})
+
+describe('a failed sync', () => {
+  it('is not trusted by the next process, which reads the page cache', async () => {
+    const { files: start } = await written(['c'])
+    for (let call = 1, isDone = false; !isDone; call++) {
+      const files = start.restarted()
+      const { writer } = await resume(files)
+      files.failsAt = { call: files.calls + call, isForEver: false }
+      writer.append(LONG).directory.promise({ ...TERM, seq: 12 })
+      await settle()
+      isDone = files.calls < files.failsAt.call
+      const next = files.restarted()
+      const { saved } = (await open(next)).found
+      for (const left of next.powerCuts()) {
+        const after = (await open(left)).found.saved
+        assert.deepEqual([after.entries, after.promised], [saved.entries, saved.promised], `call ${call}`)
+      }
+      await writer.directory.close()
+    }
+  })
+
+  it('of a promise is repeated in the same copy', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    for (const failing of [1, 2]) {
+      const { files, writer } = await written(['c'])
+      const offsets: number[] = []
+      const openFile = files.open.bind(files)
+      t.mock.method(files, 'open', async (name: string, isSynced?: boolean) => {
+        const file = await openFile(name, isSynced)
+        const write = (bytes: Uint8Array, at: number) =>
+          offsets.push(at) === failing ? Promise.reject(new Error('EIO')) : file.write(bytes, at)
+        return name === 'promise' ? { ...file, write } : file
+      })
+      writer.directory.promise({ ...TERM, seq: 12 })
+      await settle()
+      assert.equal(writer.promised.seq, LATER.seq)
+      t.mock.timers.tick(2000)
+      await settle()
+      assert.deepEqual([offsets, writer.promised.seq], [failing === 1 ? [0, 0, 4096] : [0, 4096, 4096, 0], 12])
+    }
+  })
+})
+
+describe('a directory of version 1', () => {
+  function sample(name: string): Contents {
+    const directory = new URL(`${name}/`, VERSION_1)
+    return new Map(readdirSync(directory).map(file => [file, new Uint8Array(readFileSync(new URL(file, directory)))]))
+  }
+
+  for (const [name, commands] of [
+    ['closed', 'abcd'],
+    ['killed', 'abcd'],
+    ['unsynced', 'cd'],
+  ] as const) {
+    it(`is migrated, wherever that crashes: ${name}`, async () => {
+      const files = new MemoryFiles(sample(name))
+      const first = await resume(files)
+      assert.equal(first.commands.join('').replace(/[^a-d]/g, ''), commands)
+      assert.deepEqual([first.found.saved.unreadable, first.found.saved.promised.seq > 0], [undefined, true])
+      assert.notDeepEqual(first.writer.directory.home, SELF)
+      for await (const left of crashes(new MemoryFiles(sample(name)), open)) {
+        const { found, writer } = await open(left)
+        assert.deepEqual([found.saved, writer.directory.home], [first.found.saved, first.writer.directory.home])
+      }
+      first.writer.append('e')
+      await settle()
+      assert.deepEqual((await open(files.restarted())).commands, [...first.commands, 'e'])
+    })
+  }
+
+  it('reports damage, or an unknown bound, for any flipped bit', async () => {
+    const contents = sample('killed')
+    const intact = (await savedOf(contents))!
+    for (const fault of faultsOf(contents)) {
+      const isFoundAnyway = fault.kind === 'missing' && !fault.what.startsWith('log-3')
+      if (fault.kind !== 'flipped' && !isFoundAnyway) continue
+      const saved = await savedOf(fault.contents)
+      if (saved?.unreadable !== undefined) assert.equal(saved.unreadable.length, Number.MAX_SAFE_INTEGER)
+      else if (saved !== undefined) assert.deepEqual(saved, intact, fault.what)
+    }
+  })
+})
