@@ -2,10 +2,14 @@
 // (majority/). With a smaller quorum or none, it is acknowledged when it is applied locally (optimistic/).
 
 import { randomInt } from 'node:crypto'
-import type { ConfiguredNodes } from '../core/configured-nodes.js'
+import type { NodeLists } from '../core/configured-nodes.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { isMajority, quorumOf } from './arguments.js'
+import type { ServiceOptions } from './consensus/context.js'
+import { FEATURE_LEVEL } from './consensus/features.js'
 import { FIRST_WITNESS } from './consensus/replica-id.js'
+import { majorityOf } from './consensus/voters.js'
+import { encodeSnapshot } from './machine/queue.js'
 import type { GivenSnapshot, ReplicaOutput, ReplicationAlgorithm, StateMachine } from './machine/types.js'
 import { OptimisticReplica } from './optimistic/replica.js'
 import type { ReplicaDirectory } from './storage/directory.js'
@@ -15,22 +19,27 @@ export interface AlgorithmOptions<Result> {
   readonly machine: StateMachine<Result, GivenSnapshot>
   readonly quorum: number | 'majority' | undefined
   /** Set if the voters follow the configuration. */
-  readonly configured: ConfiguredNodes | undefined
+  readonly configured: { readonly lists: NodeLists | undefined } | undefined
+  /** Set for a coordination service, which always runs the majority algorithm. */
+  readonly service?: Pick<ServiceOptions, 'commitsInMemory' | 'followsQuorum'>
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `begin()`. */
   readonly recoveryHint?: string
 }
+
+/** The snapshot of a service without connections whose version is the feature level. Older releases reject it. */
+const REFUSAL = encodeSnapshot(new Uint8Array(Uint32Array.of(0, FEATURE_LEVEL).buffer))
 
 export function createAlgorithm<Result>(
   cluster: ClusterHandle,
   options: AlgorithmOptions<Result>,
   output: ReplicaOutput,
 ): ReplicationAlgorithm<Result> {
-  const { machine, configured, directory, recoveryHint } = options
-  const quorum = quorumOf(cluster, options.quorum)
+  const { machine, configured, directory, recoveryHint, service } = options
+  const quorum = service ? majorityOf(cluster.nodes) : quorumOf(cluster, options.quorum)
   const self = { nodeId: cluster.nodeId, pid: process.pid }
   const common = { self, incarnation: randomInt(FIRST_WITNESS), machine, quorum, output }
-  if (!isMajority(cluster, quorum)) return new OptimisticReplica(common)
+  if (service === undefined && !isMajority(cluster, quorum)) return new OptimisticReplica(common)
   // This becomes a MajorityReplica as soon as the group is known to need no older replica.
   return new UpgradingReplica({
     ...common,
@@ -41,5 +50,6 @@ export function createAlgorithm<Result>(
     quorum: options.quorum === 'majority' ? 0 : quorum,
     oldQuorum: quorum,
     directory,
+    service: service && { ...service, level: FEATURE_LEVEL, refusal: REFUSAL },
   })
 }

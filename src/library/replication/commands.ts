@@ -18,7 +18,7 @@ export function submitCommand<Result>(
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     const { algorithm } = driver
-    if (algorithm.pending - driver.relayedCommands >= WAITING_COMMANDS_MAX && algorithm.state !== 'closed') {
+    if (algorithm.pending - driver.relayedCommands >= WAITING_COMMANDS_MAX && !driver.isClosed) {
       throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
     }
     checkCommand(driver, command)
@@ -41,12 +41,12 @@ export async function relayCommand<Result>(driver: ReplicaDriver<Result>, comman
 
 /** Resolves when the replica has applied every command that was acknowledged on any node before the call. */
 export async function syncReplica<Result>(driver: ReplicaDriver<Result>): Promise<void> {
-  if (driver.algorithm.state === 'closed') throw driver.closeError()
+  if (driver.isClosed) throw driver.closeError()
   return new Promise((resolve, reject) => driver.algorithm.sync(resolve, error => rejectWith(reject, error)))
 }
 
 function checkCommand<Result>(driver: ReplicaDriver<Result>, { length }: Uint8Array): void {
-  if (driver.algorithm.state === 'closed') throw driver.closeError('no')
+  if (driver.isClosed) throw driver.closeError('no')
   if (length <= COMMAND_BYTES_MAX) return
   const limit = `commands have at most ${COMMAND_BYTES_MAX} bytes, not ${length}`
   throw callError(CsError.TOO_BIG, `submitting to '${driver.name}'`, limit)

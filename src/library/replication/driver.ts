@@ -2,18 +2,31 @@
 // log, and closes it. Commands do not pass through the driver. `Replica`, `Witness` and the coordination services each
 // own a driver, and call its algorithm directly.
 
+import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
+import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
 import { ReplicaChanges } from './changes.js'
-import { ReplicaGroups } from './groups.js'
-import { replicaLogMessages } from './log-messages.js'
-import type { Discarded, ReplicaOutput, ReplicaState, ReplicationAlgorithm } from './machine/types.js'
+import { BASE_LEVEL } from './consensus/features.js'
+import { ReplicaGroups, replicasGroup } from './groups.js'
+import { handOver } from './handover.js'
+import { lossMessage, replicaLogMessages } from './log-messages.js'
+import type { Discarded, ReplicaOutput, ReplicaState, ReplicaStatus, ReplicationAlgorithm } from './machine/types.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
 const QUORUM_TIMEOUT_MS = 10_000
+const FLUSH_POLL_MS = 5
+const OPTIMISTIC_STATUS = {
+  isDurable: false,
+  featureLevel: BASE_LEVEL,
+  stateId: undefined,
+  restoredAt: 0,
+  memoryOnlyReason: 'a replica runs an older release',
+  missingVoters: [],
+} as const
 
 export interface ReplicaDriverOptions<Result> {
   readonly create: (output: ReplicaOutput) => ReplicationAlgorithm<Result>
@@ -27,9 +40,13 @@ export interface ReplicaDriverOptions<Result> {
   /** The replica has left its groups. `error` is undefined after `close`. */
   readonly onEnd: (error: Error | undefined) => void
   readonly onDiscarded?: (lost: Discarded) => void
+  /** Acknowledged commands are lost, or may be. The message has been logged. */
+  readonly onLost?: (message: string) => void
+  /** False suppresses the warning that the replicas wait. */
+  readonly isInUse?: () => boolean
 }
 
-export class ReplicaDriver<Result> {
+export class ReplicaDriver<Result> implements Leaver {
   readonly name: string
   /** The result of `create`. It receives membership changes and timeouts, even after it has a successor. */
   readonly front: ReplicationAlgorithm<Result>
@@ -37,6 +54,9 @@ export class ReplicaDriver<Result> {
   diskError: Error | undefined
   /** Pending commands that were submitted for other processes. They do not count against the limit of this one. */
   relayedCommands = 0
+  /** The application has closed the cluster, and this replica is only handing over. */
+  isRefusing = false
+  readonly #cluster: ClusterHandle
   readonly #options: ReplicaDriverOptions<Result>
   readonly #groups: ReplicaGroups
   readonly #timeouts: ReplicaTimeouts
@@ -45,11 +65,13 @@ export class ReplicaDriver<Result> {
 
   constructor(cluster: ClusterHandle, name: string, options: ReplicaDriverOptions<Result>) {
     this.name = name
+    this.#cluster = cluster
     this.#options = options
     this.#groups = new ReplicaGroups(cluster, name, this, error => this.#ended(error))
     this.front = options.create(this.#output(cluster))
     this.#timeouts = new ReplicaTimeouts(this.front, {
       quorumTimeoutMs: options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS,
+      isInUse: options.isInUse,
       replicas: () => this.#groups.replicas,
       report: (level, text) => cluster.context.log(level, `The replicas '${name}' ${text}.`),
     })
@@ -57,7 +79,7 @@ export class ReplicaDriver<Result> {
   }
 
   #output(cluster: ClusterHandle): ReplicaOutput {
-    const { isWitness, path, onDiscarded } = this.#options
+    const { isWitness, path, onDiscarded, onLost } = this.#options
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
       changed: () => {
@@ -73,7 +95,12 @@ export class ReplicaDriver<Result> {
       this.diskError = error
       messages.diskTroubled(error)
     }
-    return { ...messages, ...output, diskTroubled }
+    const lost: ReplicaOutput['lost'] = loss => {
+      const message = lossMessage(this.name, loss)
+      cluster.context.log('error', message)
+      onLost?.(message)
+    }
+    return { ...messages, ...output, diskTroubled, lost }
   }
 
   /** The algorithm that takes commands. */
@@ -96,10 +123,84 @@ export class ReplicaDriver<Result> {
     return this.#changes.active(() => this.closeError())
   }
 
+  get groupNames(): readonly string[] {
+    return [this.name, replicasGroup(this.name)]
+  }
+
+  /** True if new calls must fail. */
+  get isClosed(): boolean {
+    return this.isRefusing || this.algorithm.state === 'closed'
+  }
+
+  refuse(): void {
+    this.isRefusing = true
+  }
+
+  async release(): Promise<void> {
+    await this.#options.directory?.close()
+  }
+
+  /** Like `join`, and the replica hands over when the cluster closes. */
+  async joinAsLeaver(): Promise<void> {
+    const { departure } = this.#cluster.context
+    departure.add(this)
+    await this.join().catch(error => {
+      departure.delete(this)
+      throw error
+    })
+  }
+
+  /** Like `close`, after a handover to the members that lack the state. */
+  async leave(): Promise<void> {
+    const { handOverMs } = this.#cluster.context.departure
+    this.refuse()
+    if (handOverMs > 0) await this.handOver(handOverMs)
+    await this.close()
+  }
+
+  get status(): ReplicaStatus {
+    const { control, state } = this.algorithm
+    return control?.status ?? { ...OPTIMISTIC_STATUS, isReady: state === 'active' }
+  }
+
+  /** For a state that follows the cluster's quorum. `ringSeq` is 0 for a decision that holds for all rings. */
+  quorumChanged(ringSeq: number, isQuorate: boolean): void {
+    this.front.quorumChanged?.(ringSeq, isQuorate)
+  }
+
+  /** True when all committed commands are on a majority of disks. False if the state is not durable, or was replaced. */
+  async flush(): Promise<boolean> {
+    const isStored = this.algorithm.control?.watchStored()
+    for (let waitMs = FLUSH_POLL_MS; isStored !== undefined; waitMs = Math.min(waitMs + 1, 1000)) {
+      const result = isStored()
+      if (result !== undefined) return result
+      await pause(waitMs, undefined, { ref: false })
+    }
+    return false
+  }
+
+  /**
+   * To be called before `close`. Waits until the other members have the state, and announces the departure. The last
+   * holder of a memory-only state also waits `absentMs` for voters that are restarting. Never rejects.
+   */
+  async handOver(timeoutMs: number, absentMs = 0): Promise<void> {
+    const { control, state } = this.algorithm
+    if (control === undefined || state === 'closed') return
+    const result = await handOver(control, { timeoutMs, absentMs, roundTrip: () => this.#groups.roundTrip() })
+    const { context } = this.#cluster
+    if (result === 'timed out' && timeoutMs > 0) {
+      const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
+      const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`
+      context.log('error', `${what} The state may ${risk}.`)
+    } else if (result === 'last' && this.#options.isInUse?.()) {
+      context.log('warning', `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
+    }
+  }
+
   async close(): Promise<void> {
     await this.#groups.leave()
     this.#close(this.#closedError())
-    await this.#options.directory?.close()
+    await this.release()
   }
 
   /** Why the replica is closed. `applied` is for a command that was submitted afterwards. */
@@ -126,7 +227,8 @@ export class ReplicaDriver<Result> {
   #close(error: Error): void {
     if (error instanceof ClusterError && !this.#options.isWitness) error.applied ??= 'unknown'
     this.front.close(error)
-    this.#options.directory?.close().catch(() => {})
+    const forget = (): void => this.#cluster.context.departure.delete(this)
+    this.release().then(forget, forget)
   }
 
   /** For example, the state machine threw in `snapshot` or `restore`. The other replicas continue without this one. */

@@ -6,7 +6,7 @@ import { CsError } from '../../base/cs-errors.js'
 import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
 import { AlreadyJoinedError, ClusterError } from '../core/errors.js'
-import type { Member, SafeGroupEvent } from '../core/events.js'
+import type { GroupEvent, Member, SafeGroupEvent } from '../core/events.js'
 import type { Group, SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
@@ -34,6 +34,7 @@ export class ReplicaGroups {
   #unacceptedMessages = 0
   #unacceptedBytes = 0
   #pumping = false
+  #onRoundTrip: (() => void) | undefined
 
   constructor(cluster: ClusterHandle, name: string, algorithms: Algorithms, onEnd: (error: Error | undefined) => void) {
     this.#cluster = cluster
@@ -64,7 +65,7 @@ export class ReplicaGroups {
     const { cpg } = this.#cluster
     // This group comes first, so that the others know at once that the new member of the other is a replica.
     try {
-      this.#replicas ??= await cpg.join(replicasGroup(this.#name), { onEvent: () => {} })
+      this.#replicas ??= await cpg.join(replicasGroup(this.#name), { onEvent: this.#onReplicasEvent })
     } catch (error) {
       throw error instanceof AlreadyJoinedError ? new AlreadyJoinedError(this.#name, error.pid) : error
     }
@@ -80,6 +81,20 @@ export class ReplicaGroups {
     else if (event.type === 'membership') front.membershipChanged(event.members, event.left, event.joined)
     else if (event.type === 'ring') front.ringChanged?.(event.ring, event.members)
     else front.uncertain?.(event.nodes, event.torn)
+  }
+
+  readonly #onReplicasEvent = (event: GroupEvent): void => {
+    const isOwn = event.type === 'message' && event.nodeId === this.#cluster.nodeId && event.pid === process.pid
+    if (isOwn) this.#onRoundTrip?.()
+  }
+
+  /** Resolves when a message has passed through the ring, which waits for any membership change in progress. */
+  roundTrip(): Promise<void> {
+    return new Promise(resolve => {
+      this.#onRoundTrip = resolve
+      if (this.#replicas === undefined) resolve()
+      else this.#replicas.send(Uint8Array.of(0)).catch(() => resolve())
+    })
   }
 
   async leave(): Promise<void> {
@@ -125,7 +140,7 @@ export class ReplicaGroups {
 }
 
 /** The name of the group that only replicas join. */
-function replicasGroup(name: string): string {
+export function replicasGroup(name: string): string {
   const group = `replicas of ${name}`
   if (textLength(group) <= CPG_MAX_NAME_LENGTH) return group
   return `replicas of ${createHash('sha256').update(textBytes(name)).digest('hex')}`

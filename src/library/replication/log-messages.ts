@@ -1,11 +1,27 @@
 // Log messages about events that an algorithm reports. timeouts.ts logs why replicas wait.
 
 import type { ClusterHandle } from '../core/handle.js'
+import { keyOf } from '../core/members.js'
+import type { Loss } from './consensus/context.js'
 import type { ReplicaOutput } from './machine/types.js'
 
 type ReplicaLogMessages = Required<
-  Pick<ReplicaOutput, 'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled'>
+  Pick<
+    ReplicaOutput,
+    'ignored' | 'outdated' | 'upgraded' | 'tooLarge' | 'diskTroubled' | 'droppedBatch' | 'refusedOlder'
+  >
 >
+
+export function lossMessage(name: string, loss: Loss): string {
+  switch (loss.kind) {
+    case 'discarded':
+      return `The replica '${name}' has discarded up to ${loss.entries} acknowledged writes, which the state of the other nodes lacks.`
+    case 'recovered':
+      return `The replicas '${name}' continue from the best remaining copy. The last acknowledged writes may be lost.`
+    case 'emptied':
+      return `The state of the replicas '${name}' is lost, because all replicas that had it have stopped. It is now empty.`
+  }
+}
 
 export function replicaLogMessages(
   cluster: ClusterHandle,
@@ -14,6 +30,8 @@ export function replicaLogMessages(
 ): ReplicaLogMessages {
   const warn = (words: string): void => cluster.context.log('warning', words)
   const note = (words: string): void => cluster.context.log('notice', words)
+  /** A refused process may join again every second. */
+  let lastRefused = ''
   return {
     ignored: ({ nodeId, pid }) =>
       warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is no replica. The replicas ignore it.`),
@@ -26,6 +44,14 @@ export function replicaLogMessages(
     upgraded: () => note(`All replicas '${name}' answer when commands are committed.`),
     tooLarge: bytes =>
       warn(`The state of the replicas '${name}' has ${bytes} bytes. Replicas that lack it get it up to 1 GiB only.`),
+    droppedBatch: () =>
+      warn(`The last batch in ${directory} is unreadable, and is dropped because no other replica '${name}' has it.`),
+    refusedOlder: member => {
+      if (keyOf(member) === lastRefused) return
+      lastRefused = keyOf(member)
+      const process = `Process ${member.pid} on node ${member.nodeId}`
+      warn(`${process} is refused by the replicas '${name}', which use features that its release lacks. Upgrade it.`)
+    },
     diskTroubled: error => {
       if (error === undefined) note(`The replica '${name}' writes to ${directory} again.`)
       else warn(`The replica '${name}' cannot write to ${directory}, and will try again: ${error.message}`)

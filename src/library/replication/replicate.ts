@@ -180,7 +180,7 @@ export class Replica<Result> {
   async #setVoter(nodeId: number, isVoter: boolean): Promise<void> {
     checkWhole('nodeId', nodeId, 1, U32_MAX)
     const { algorithm } = this.#driver
-    if (algorithm.state === 'closed') throw this.#driver.closeError('no')
+    if (this.#driver.isClosed) throw this.#driver.closeError('no')
     if (algorithm.setVoter === undefined) {
       const reason = 'there are none without a majority as quorum'
       throw callError(CsError.NOT_SUPPORTED, `the voters of '${this.name}'`, reason)
@@ -188,9 +188,9 @@ export class Replica<Result> {
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))
   }
 
-  /** Leaves the group. The other replicas continue. */
+  /** Leaves the group, after the other members have received the state if they lack it. */
   close(): Promise<void> {
-    return this.#driver.close()
+    return this.#driver.leave()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -202,6 +202,6 @@ export class Replica<Result> {
    * @deprecated `replicate` has already joined.
    */
   join(): Promise<void> {
-    return this.#driver.join()
+    return this.#driver.joinAsLeaver()
   }
 }

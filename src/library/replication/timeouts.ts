@@ -23,6 +23,8 @@ export interface ReplicaTimeoutsOptions {
   readonly quorumTimeoutMs: number
   /** The members that are replicas, as far as that is known. */
   readonly replicas: () => readonly Member[] | undefined
+  /** False while no client waits for this state, so that a wait is not worth a warning. */
+  readonly isInUse?: (() => boolean) | undefined
   readonly report: (level: 'warning' | 'notice', words: string) => void
 }
 
@@ -77,6 +79,10 @@ export class ReplicaTimeouts {
     this.#trouble = undefined
     const { obstacle } = this.#core
     if (obstacle === undefined || this.#isReported) return
+    if (this.#options.isInUse?.() === false) {
+      this.#watchTrouble()
+      return
+    }
     this.#isReported = true
     this.#options.report('warning', `wait: ${obstacle.text}`)
   }
@@ -90,7 +96,7 @@ export class ReplicaTimeouts {
     await nextTurn()
     this.#answers = undefined
     const missing = this.#core.repliesTimedOut(this.#options.replicas())
-    if (++this.#late === REPORT_AT && missing.length > 0) {
+    if (++this.#late === REPORT_AT && missing.length > 0 && this.#options.isInUse?.() !== false) {
       const processes = missing.map(({ nodeId, pid }) => `process ${pid} on node ${nodeId}`)
       this.#isReported = true
       this.#options.report('warning', `wait for an answer of ${processes.join(', ')}`)

@@ -79,7 +79,7 @@ export class Witness {
 
   /** Leaves the group. The replicas continue if they still have a majority. */
   close(): Promise<void> {
-    return this.#driver.close()
+    return this.#driver.leave()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -91,6 +91,6 @@ export class Witness {
    * @deprecated `witness` has already joined.
    */
   join(): Promise<void> {
-    return this.#driver.join()
+    return this.#driver.joinAsLeaver()
   }
 }

@@ -1,11 +1,14 @@
 // Which log continues in a new ring, and whether one may. In: what the replicas say of their logs, who is there. Out: a
 // choice, or what is missing for one. Pure, and taken by any replica: the first OPEN in the order counts.
 
+import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
+import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
 import {
   addressKey,
   compareAddresses,
   keepsState,
+  NO_REPLICA,
   type ReplicaAddress,
   type ReplicaId,
   sameReplica,
@@ -18,7 +21,7 @@ export interface ReplicaStatus {
   readonly report: StatusReport
 }
 
-export interface ChoiceInput {
+export interface ChoiceInput extends PrecedenceRules {
   readonly members: readonly ReplicaAddress[]
   /** By address. */
   readonly statuses: ReadonlyMap<string, ReplicaStatus>
@@ -30,6 +33,12 @@ export interface ChoiceInput {
   readonly voters: readonly number[]
   /** Members have had their time to answer. */
   readonly isOverdue: boolean
+  /** A new state still waits for the replicas of all voters. */
+  readonly waitsForVoters?: boolean
+  /** See `ServiceOptions`. */
+  readonly commitsInMemory?: boolean | undefined
+  /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
+  readonly isQuorate?: boolean
   /** An administrator wants to continue with what is there. */
   readonly isOrdered: boolean
   /** That would open. */
@@ -41,9 +50,22 @@ export interface ChoiceInput {
  * there. `memory`: it is, but too many have restarted, and what they had may be committed. `disk`: too few have written
  * what they must. `nodes`: no replica remembers a state, and one of these nodes may. `states`: there are two that began
  * independently. `witness`: only witnesses know of the last commands, and these nodes may have had them.
+ * `damaged`: a directory is damaged, and these nodes may have what it has lost. `replaced`: their directories
+ * were damaged, and no replica has the state. `restored`: a backup was restored, and these nodes still have the old cluster's state. `quorum`: the cluster has none.
  */
 export interface Obstacle {
-  readonly kind: 'answers' | 'voters' | 'memory' | 'disk' | 'nodes' | 'states' | 'witness'
+  readonly kind:
+    | 'answers'
+    | 'voters'
+    | 'memory'
+    | 'disk'
+    | 'nodes'
+    | 'states'
+    | 'witness'
+    | 'damaged'
+    | 'replaced'
+    | 'restored'
+    | 'quorum'
   readonly nodes: readonly number[]
 }
 
@@ -53,6 +75,8 @@ export interface ChosenLog {
   readonly holders: readonly ReplicaId[]
   /** Nobody remembers the state. This is what is left of it, and continues as another one. */
   readonly isLeft: boolean
+  /** The log comes from disks, and entries that were committed in memory may be missing. */
+  readonly mayHaveLost: boolean
 }
 
 export type Choice =
@@ -61,9 +85,27 @@ export type Choice =
   | { readonly kind: 'none'; readonly obstacle: Obstacle }
 
 export function chooseLog(input: ChoiceInput): Choice {
-  const { members, statuses, isOverdue, isOrdered } = input
-  const answers = [...statuses.values()].sort((a, b) => compareAddresses(a.replica, b.replica))
+  const { members, statuses } = input
+  const all = [...statuses.values()].sort((a, b) => compareAddresses(a.replica, b.replica))
   const silent = members.filter(member => !statuses.has(addressKey(member))).map(({ nodeId }) => nodeId)
+  const answers = withoutSuperseded(all, input)
+  const choice = chooseAmong(input, answers, silent)
+  const restoredAt = Math.max(0, ...answers.map(({ report }) => restoredAtOf(report)))
+  const old = answers.filter(({ report }) => report.remembers && restoredAtOf(report) < restoredAt)
+  if (old.length === 0) return choice
+  // A backup is about to start. It replaces an unused state, such as one that the other voters have started meanwhile.
+  const used = old.filter(({ report }) => !report.isUnused)
+  const isReplaced = used.length === 0 && votersWithout(input.voters, answers).length === 0
+  const mayContinue = choice.kind === 'none' ? choice.obstacle.kind === 'answers' : !input.isOrdered
+  if (mayContinue && !isReplaced) return choice
+  const oldVoters = nodesOf(used).filter(node => input.voters.includes(node))
+  if (oldVoters.length > 0 && !input.isOrdered) return none('restored', oldVoters)
+  const others = answers.filter(status => !used.includes(status))
+  return chooseWithoutMemory(input, others, silent)
+}
+
+function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], silent: readonly number[]): Choice {
+  const { isOverdue, isOrdered } = input
   const knowing = answers.filter(({ report }) => report.remembers)
   // rule: ignore-void-terms
   const remembering = withoutVoidTerms(knowing)
@@ -75,12 +117,26 @@ export function chooseLog(input: ChoiceInput): Choice {
   if (latest === undefined || (best === undefined && isOrdered)) return chooseWithoutMemory(input, answers, silent)
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
   const known = best ?? latest
-  const findObstacle = known.report.isDurable ? durableObstacleOf : obstacleOf
-  const obstacle = isOrdered ? undefined : findObstacle(known, answers, input.term)
+  const { isDurable, voters, details } = known.report
+  if (input.followsQuorum && (details?.level ?? BASE_LEVEL) > BASE_LEVEL) {
+    if (!input.isQuorate) return none('quorum', [])
+    // Any absent voter may have taken over, unless a replica here is in sync.
+    const absent = votersWithout(voters, answers)
+    const isInSync = answers.some(({ report }) => report.isInSync)
+    // rule: out-of-sync-needs-all-voters
+    if (absent.length > 0 && !isInSync && !isOrdered) return none('voters', absent)
+  }
+  const verdict = isOrdered ? undefined : (isDurable ? durableVerdict : memoryVerdict)(known, answers, input)
+  const obstacle = verdict === 'may have lost' ? undefined : verdict
   // Disks take a moment, too.
   if (obstacle?.kind === 'disk' && !isOverdue) return none('answers', obstacle.nodes)
-  if (obstacle !== undefined) return { kind: 'none', obstacle: asHeard(obstacle, silent, known.report.voters) }
-  if (best !== undefined) return chosen(best, remembering, false)
+  // Neither an unused state nor the copy of a non-voter is worth the wait for an administrator.
+  const isDispensable = knowing.every(status => status.report.isUnused || !isVoter(status))
+  if (obstacle?.kind === 'memory' && input.isService && !isDurable && /* rule: restart-unused-state */ isDispensable) {
+    return chooseWithoutMemory(input, answers, silent)
+  }
+  if (obstacle !== undefined) return { kind: 'none', obstacle: asHeard(obstacle, silent, voters) }
+  if (best !== undefined) return { ...chosen(best, remembering, false), mayHaveLost: verdict === 'may have lost' }
   return silent.length > 0 ? none('answers', silent) : none('witness', votersWithout(latest.report.voters, knowing))
 }
 
@@ -98,7 +154,7 @@ function withoutVoidTerms(remembering: readonly ReplicaStatus[]): readonly Repli
 
 /** No replica remembers a state. */
 function chooseWithoutMemory(
-  { nodes, configured, voters, isOverdue, isOrdered }: ChoiceInput,
+  { nodes, configured, voters, isOverdue, isOrdered, waitsForVoters }: ChoiceInput,
   answers: readonly ReplicaStatus[],
   silent: readonly number[],
 ): Choice {
@@ -107,16 +163,25 @@ function chooseWithoutMemory(
   const missing = configured.filter(node => !nodes.includes(node))
   // rule: new-state-needs-all-nodes
   if (missing.length > 0 && !isOrdered) return none('nodes', missing)
+  const damaged = answers.filter(({ report }) => report.isDamaged)
+  const intact = answers.filter(({ report }) => hasHome(report) && !report.isDamaged)
+  const mayHaveLost = voters.length - votersWithout(voters, intact).length < majorityOf(voters)
+  // rule: damaged-directory-blocks-new-state
+  if (damaged.length > 0 && mayHaveLost && !isOrdered) return none('replaced', nodesOf(damaged))
   const full = answers.filter(({ replica }) => keepsState(replica))
-  const left = full.filter(({ report }) => report.point.length > 0)
+  const restoredAt = Math.max(0, ...full.map(({ report }) => restoredAtOf(report)))
+  const left = full.filter(({ report }) => report.point.length > 0 && restoredAtOf(report) === restoredAt)
   const longest = bestOf(left)
   // Replicas that have not seen the beginning cannot tell later that they had nothing.
-  const needed = longest?.report.voters ?? voters
+  const isRestored = longest !== undefined && isBackup(longest.report)
+  const needed = longest === undefined || isRestored ? voters : longest.report.voters
   const absent = votersWithout(needed, answers)
   // rule: new-state-needs-voters
   if (absent.length > 0 && !isOrdered) {
     if (!isOverdue) return none('answers', absent)
-    if (needed.length - absent.length < majorityOf(needed)) return none('voters', absent)
+    // The backup may have been restored on the absent voters too.
+    if (needed.length - absent.length < majorityOf(needed) || isRestored) return none('voters', absent)
+    if (waitsForVoters) return none('answers', absent)
   }
   if (longest !== undefined) return chosen(longest, left, true)
   // rule: founder-holds-state
@@ -126,25 +191,32 @@ function chooseWithoutMemory(
 
 function chosen(best: ReplicaStatus, candidates: readonly ReplicaStatus[], isLeft: boolean): ChosenLog {
   const holders = candidates.filter(({ report }) => sameLog(report.point, best.report.point))
-  return { kind: 'log', best, holders: holders.map(({ replica }) => replica), isLeft }
+  return { kind: 'log', best, holders: holders.map(({ replica }) => replica), isLeft, mayHaveLost: false }
 }
 
-/** Why the best log may not continue. */
-function obstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obstacle | undefined {
-  const { stateId, point, voters, votersMayChange } = best.report
-  const ofState = answers.filter(({ report }) => sameFingerprint(report.stateId, stateId))
+/** Why the best log may not continue; undefined if it may. */
+type Verdict = Obstacle | 'may have lost' | undefined
+
+function memoryVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): Verdict {
+  const { stateId, point } = best.report
   const others = answers.filter(({ report }) => report.remembers && !sameFingerprint(report.stateId, stateId))
   // A state of an earlier era was given up by order.
   const rivals = others.filter(({ report }) => report.point.term.era === point.term.era)
-  if (rivals.length > 0) return { kind: 'states', nodes: nodesOf(rivals) }
+  if (rivals.length > 0 && !input.followsQuorum) return { kind: 'states', nodes: nodesOf(rivals) }
+  return forgetfulMajority(best, answers)
+}
 
+/** Set if an entry that was committed in memory may be missing from the best log. */
+function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obstacle | undefined {
+  const { stateId, voters, votersMayChange } = best.report
+  const ofState = answers.filter(({ report }) => sameFingerprint(report.stateId, stateId))
   // rule: majority-of-voters
   const majority = majorityOf(voters)
   const absent = votersWithout(voters, answers)
   if (voters.length - absent.length < majority) return { kind: 'voters', nodes: absent }
   // These can tell what their nodes had of the state, if only that it was nothing.
   // rule: restarted-replicas-abstain
-  const knowing = ofState.filter(({ report }) => report.remembers || report.sawBeginning)
+  const knowing = ofState.filter(({ report }) => (report.remembers && !report.hasRestarted) || report.sawBeginning)
   const forgetful = votersWithout(voters, knowing)
   const isSure = knowing.some(({ report }) => report.sure)
   // Of the nodes that have committed something, one must be among them.
@@ -153,12 +225,27 @@ function obstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[]): Obs
   return undefined
 }
 
+function durableVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): Verdict {
+  const obstacle = durableObstacleOf(best, answers, input.term)
+  if (obstacle !== undefined) return obstacle
+  const { stateId, voters } = best.report
+  const isSwitchCommitted = answers.some(
+    ({ report }) => report.isDurable && !report.isBecomingDurable && sameFingerprint(report.stateId, stateId),
+  )
+  // Replicas that have missed the switch to disks may have continued in memory.
+  // rule: both-rules-during-switch
+  if (isSwitchCommitted && !input.commitsInMemory) return undefined
+  const forgetful = forgetfulMajority(best, answers)
+  if (forgetful === undefined) return undefined
+  return input.commitsInMemory || votersWithout(voters, answers).length === 0 ? 'may have lost' : forgetful
+}
+
 /**
- * The same for a durable state. Directories count, not processes: those that are in the log, each for its node, also if
- * nothing is in it. They must have promised to take part in no earlier term.
+ * Directories count, not processes: those that are in the log, each for its node, also if nothing is in it. They must
+ * have promised to take part in no earlier term.
  */
 function durableObstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[], term: Term): Obstacle | undefined {
-  const { voters, homes } = best.report
+  const { voters, homes, point } = best.report
   const isMinority = (missing: readonly number[]) => voters.length - missing.length < majorityOf(voters)
   const absent = votersWithout(voters, answers)
   if (isMinority(absent)) return { kind: 'voters', nodes: absent }
@@ -166,10 +253,22 @@ function durableObstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[
   const counting = answers.filter(({ report }) => homes.some(home => sameReplica(home, report.home)))
   const lost = votersWithout(voters, counting)
   if (isMinority(lost)) return { kind: 'memory', nodes: lost }
+  // An unreadable batch may have been acknowledged. The best log has it, or a majority never had it, or no voter has.
+  // rule: unreadable-batch-abstains
+  const intact = counting.filter(({ report }) => compareLogs(point, report.details?.unreadable ?? point) >= 0)
+  // A node counts as present only with its directory: a client on it knows nothing about the batch.
+  const unheard = lost.filter(
+    node => !answers.some(({ replica, report }) => replica.nodeId === node && hasHome(report)),
+  )
+  if (isMinority(votersWithout(voters, intact)) && unheard.length > 0) return { kind: 'damaged', nodes: unheard }
   // rule: promise-on-disk
   const promising = counting.filter(({ report }) => compareTerms(report.promised, term) >= 0)
   const late = votersWithout(voters, promising)
   return isMinority(late) ? { kind: 'disk', nodes: late } : undefined
+}
+
+function hasHome({ home }: StatusReport): boolean {
+  return !sameReplica(home, NO_REPLICA)
 }
 
 /** While members that have not answered could be the ones that are missing, nothing else is known to be. */

@@ -31,6 +31,40 @@ export interface ConsensusOutput {
   unfit(isStateDurable: boolean): void
   /** Replaces the program's state by that after the entry at `index`: a later one, or one of another beginning. */
   restore(state: Uint8Array, index: number): void
+  /** The feature level of the entries that follow. Also called before each `restore`. */
+  levelChanged?(level: number): void
+  /** Acknowledged commands are lost, or may be. */
+  lost?(loss: Loss): void
+  /** The last batch in the directory was unreadable, and no other replica has it. */
+  droppedBatch?(): void
+  /** A member does not support the feature level of the log, and has been refused. */
+  refusedOlder?(replica: ReplicaId): void
+  /** This replica must not join the state of the group. It is silent from here on. */
+  halted?(reason: HaltReason): void
+}
+
+/**
+ * `discarded`: this replica had committed `entries` that the log of the group lacks. `recovered`: the state continues
+ * from a log that may be incomplete. `emptied`: a state that was in use is gone, and a new one has started.
+ */
+export type Loss = { readonly kind: 'discarded'; readonly entries: number } | { readonly kind: 'recovered' | 'emptied' }
+
+/**
+ * `diverged`: its committed history differs from that of the group. `outdated`: the group uses a higher feature level.
+ * `old cluster`: the group was restored from a backup since. `restored`: this replica was, and the group was not.
+ */
+export type HaltReason = 'diverged' | 'outdated' | 'old cluster' | 'restored'
+
+/** A coordination service has feature levels, and becomes durable when all voters have a directory. */
+export interface ServiceOptions {
+  /** The highest feature level that this replica supports. */
+  readonly level: number
+  /** Commits do not wait for disks. After a restart of too many voters, the log continues with a possible loss. */
+  readonly commitsInMemory?: boolean | undefined
+  /** Commits need the cluster's quorum, and a minority of the voters may take over. */
+  readonly followsQuorum?: boolean | undefined
+  /** A snapshot that replicas without feature levels reject with a clear error. */
+  readonly refusal?: Uint8Array | undefined
 }
 
 export interface ConsensusOptions {
@@ -44,10 +78,9 @@ export interface ConsensusOptions {
   readonly output: ConsensusOutput
   /** For what is to outlast the replica. */
   readonly storage?: ReplicaStorage
-  /**
-   * Of a replica that waits for its storage: the state is durable. Names the directory, after the replica that made it.
-   */
+  /** Names a synced directory, after the replica that made it. Without `service`, the state must then be durable. */
   readonly home?: ReplicaId
+  readonly service?: ServiceOptions | undefined
   /** Bytes of state per message. */
   readonly chunkBytes?: number
   /** Largest state that this replica gives to others. */
@@ -69,5 +102,12 @@ export interface ReplicaContext {
   readonly send: (message: AnyGroupMessage) => void
   /** The state has another durability than this replica. */
   readonly refuse: (isStateDurable: boolean) => void
-  reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders'>>): void
+  readonly halt: (reason: HaltReason) => void
+  /** The ring is known to have the cluster's quorum; always true unless the state follows that. */
+  readonly isQuorate: boolean
+  /** False while a state that follows the cluster's quorum must not commit. */
+  readonly mayCommit: boolean
+  /** Up to this index, the log is committed and survives whatever the state is meant to survive. */
+  readonly securedLength: number
+  reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders' | 'isTakeover'>>): void
 }

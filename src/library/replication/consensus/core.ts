@@ -14,24 +14,29 @@
 
 import { FieldReader } from '../../codecs/fields.js'
 import { nextTerm, type Obstacle } from './choice.js'
-import type { ConsensusOptions, ReplicaContext } from './context.js'
+import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
+import { BASE_LEVEL } from './features.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
 import { ReplicaMemory } from './memory.js'
 import {
   type AnyGroupMessage,
+  type CatchUpMarker,
   decodeGroupMessage,
   encodeGroupMessage,
   GroupMessage,
+  MarkerFlag,
   type OpenMessage,
   type StatusReport,
   type TransferMarker,
 } from './messages.js'
 import { OpenTerm } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
-import { keepsState, NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { isBackup, outlasts } from './precedence.js'
+import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { reportedLog, statusReports } from './status.js'
 import { compareTerms, type Fingerprint, type LogPoint, type Term } from './term.js'
 import { isOneStep } from './voters.js'
 
@@ -43,6 +48,12 @@ import { isOneStep } from './voters.js'
  */
 export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no replica' | 'no majority'
 
+/**
+ * `done`: closing now costs the group nothing that this replica could prevent. `busy`: members are about to get the
+ * state. `last`: this replica has the only copy of a memory-only state.
+ */
+export type HandoverState = 'done' | 'busy' | 'last'
+
 export class ConsensusCore implements ReplicaContext {
   readonly options: ConsensusOptions
   readonly journal: Journal
@@ -51,6 +62,7 @@ export class ConsensusCore implements ReplicaContext {
   readonly pending = new PendingCommands()
   nodes: readonly number[] = []
   isCertain = false
+  isQuorate = true
   /** Messages may be missing from here on, up to the next ring. */
   #isTorn = false
   /** Its id, and the round of the choice. */
@@ -60,14 +72,15 @@ export class ConsensusCore implements ReplicaContext {
   readonly #control: Uint8Array[] = []
   #chunkNext = false
   #haveDisksTimedOut = false
-  /** The group's state has another durability. */
+  /** This replica must not join the group's state, and is silent. */
   #isUnfit = false
+  #isDeparting = false
 
   constructor(options: ConsensusOptions) {
     this.options = options
     this.group = new ReplicaGroup(options.quorum)
     this.journal = new Journal(options.output, options.storage)
-    this.memory = new ReplicaMemory(this.journal)
+    this.memory = new ReplicaMemory(this.journal, !options.service?.commitsInMemory)
   }
 
   /**
@@ -78,10 +91,21 @@ export class ConsensusCore implements ReplicaContext {
     const { options, memory, journal } = this
     const { promised, image } = saved
     const log = image === undefined ? new ReplicaLog() : readHistory(image)
-    if (image !== undefined) options.output.restore(image.state, log.committed)
+    const { output } = options
+    if (image !== undefined) {
+      if (log.features.level > (options.service?.level ?? BASE_LEVEL)) {
+        this.halt('outdated')
+        return
+      }
+      output.levelChanged?.(log.features.levelOf(log.committed))
+      output.restore(image.state, log.committed)
+    }
     const committed = memory.resume(log, saved, options.home !== undefined)
     journal.resume(log, promised)
-    for (const each of committed) options.output.committed(each)
+    for (const each of committed) {
+      if (each.index === log.features.levelAt) output.levelChanged?.(log.features.level)
+      output.committed(each)
+    }
   }
 
   /**
@@ -90,8 +114,8 @@ export class ConsensusCore implements ReplicaContext {
    * are there.
    */
   inherit(stateId: Fingerprint, origin: Omit<LogPoint, 'length'>): void {
-    const { home, voters } = this.options
-    const isDurable = home !== undefined
+    const { home, voters, service } = this.options
+    const isDurable = home !== undefined && service === undefined
     this.memory.inherit({ stateId, voters, homes: [] }, { ...origin, length: isDurable ? 1 : 0 }, !isDurable)
     if (!isDurable) this.journal.replace(this.memory.log)
   }
@@ -112,6 +136,7 @@ export class ConsensusCore implements ReplicaContext {
     const { voters, homes } = this.memory.log
     if (!this.follows) return undefined
     if (!this.group.isQuorate(voters)) return { kind: 'voters', nodes: this.group.withoutHolder(voters) }
+    if (!this.mayCommit) return { kind: 'quorum', nodes: [] }
     if (!this.awaitsDisks || !this.#haveDisksTimedOut) return undefined
     return { kind: 'disk', nodes: this.group.withoutStored(voters, homes) }
   }
@@ -119,7 +144,79 @@ export class ConsensusCore implements ReplicaContext {
   /** A term is open, and too few have written that. */
   get awaitsDisks(): boolean {
     const { voters, homes, isDurable, openedAt } = this.memory.log
+    if (this.options.service?.commitsInMemory) return false
     return this.follows && isDurable && this.group.storedLength(voters, homes) < openedAt
+  }
+
+  /** The ring and round of the current election or term. */
+  get round(): Term | undefined {
+    return this.#ring
+  }
+
+  get hasOpenTerm(): boolean {
+    return this.#term !== undefined
+  }
+
+  get securedLength(): number {
+    const { voters, homes, isDurable, committed } = this.memory.log
+    if (!isDurable || !this.options.service?.commitsInMemory) return committed
+    // rule: secure-changes-on-disk
+    return Math.min(committed, this.group.storedLength(voters, homes))
+  }
+
+  /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
+  get followsQuorum(): boolean {
+    return this.options.service?.followsQuorum === true && this.memory.log.features.level > BASE_LEVEL
+  }
+
+  get mayCommit(): boolean {
+    return this.isQuorate || !this.followsQuorum
+  }
+
+  /** For a state that follows the cluster's quorum: whether the current ring is known to have it. */
+  setQuorate(isQuorate: boolean): void {
+    this.isQuorate = isQuorate
+    this.#term?.commit()
+    this.#election?.quorumChanged()
+  }
+
+  get handover(): HandoverState {
+    const { group, memory, options } = this
+    const { log } = memory
+    if (!memory.remembers || !keepsState(options.self) || this.#isUnfit || this.#isDeparting) return 'done'
+    const others = group.staying.filter(
+      member => compareAddresses(member, options.self) !== 0 && !group.isOutdated(member, log.features.level),
+    )
+    const isElecting = this.#election !== undefined && (this.obstacle?.kind ?? 'answers') === 'answers'
+    if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
+    if (this.#term !== undefined && !this.follows) return 'done'
+    // rule: hand-over-before-leaving
+    if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
+    const hasCopy = (member: ReplicaAddress): boolean => {
+      if (this.follows)
+        return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
+      return group.statusOf(member)?.report.remembers ?? false
+    }
+    return log.isDurable || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
+  }
+
+  /** Announces that this replica is closing. It sends nothing else from here on. */
+  depart(): void {
+    if (this.#isDeparting) return
+    this.#isDeparting = true
+    this.#control.length = 0
+    this.#announceDeparture()
+  }
+
+  /** All members have received the announcement. */
+  get hasDeparted(): boolean {
+    return this.isCertain && this.group.hasDeparted(this.options.self)
+  }
+
+  #announceDeparture(): void {
+    if (this.#ring === undefined) return
+    const { incarnation } = this.options.self
+    this.#control.push(encodeGroupMessage({ type: GroupMessage.LEAVE, incarnation, term: this.#ring }))
   }
 
   // What the program wants.
@@ -142,11 +239,12 @@ export class ConsensusCore implements ReplicaContext {
   /**
    * An administrator's order: the best log that is there continues, or a new state begins, and the nodes that are there
    * are the voters. What others have committed is lost when they come back. The order holds on this ring only: on the
-   * next one, other nodes may be there. False when there is no need.
+   * next one, other nodes may be there. False when there is no need. `isTakeover`: this replica is known to have all
+   * committed entries, and only the holders become voters.
    */
-  begin(): boolean {
+  begin(isTakeover = false): boolean {
     if (this.obstacle === undefined || !this.isCertain) return false
-    this.reportStatus({ orders: true })
+    this.reportStatus({ orders: true, isTakeover })
     return true
   }
 
@@ -154,7 +252,8 @@ export class ConsensusCore implements ReplicaContext {
   changeVoters(voters: readonly number[]): VoterChangeAnswer {
     const { log } = this.memory
     if (this.#term === undefined || !this.follows || !this.isCertain) return 'not now'
-    if (log.votersMayChange || !log.isOpenCommitted) return 'not now'
+    if (log.votersMayChange || log.isBecomingDurable) return 'not now'
+    if (this.securedLength < Math.max(log.openedAt, log.votersAt)) return 'not now'
     if (!isOneStep(log.voters, voters)) return 'not one step'
     if (this.group.withoutHolder(voters).some(node => !log.voters.includes(node))) return 'no replica'
     // A durable state counts directories: that of a new voter has to count before the voter does.
@@ -170,7 +269,7 @@ export class ConsensusCore implements ReplicaContext {
     const control = this.#control.shift()
     if (control !== undefined) return control
     const term = this.#term
-    if (term === undefined || !term.follows || !this.isCertain) return undefined
+    if (term === undefined || !term.follows || !this.isCertain || this.#isDeparting) return undefined
     const stored = term.takeStored()
     if (stored !== undefined) return encodeGroupMessage(stored)
     this.#chunkNext = !this.#chunkNext
@@ -193,7 +292,8 @@ export class ConsensusCore implements ReplicaContext {
   repliesTimedOut(): void {
     this.#haveDisksTimedOut = this.awaitsDisks
     if (!this.isCertain || this.follows || this.isReceiving) return
-    this.reportStatus()
+    // The report is repeated in case it was lost, or a term is open that this replica does not know of.
+    if (!this.#election?.isComplete) this.reportStatus()
     this.#election?.repliesTimedOut()
   }
 
@@ -233,6 +333,8 @@ export class ConsensusCore implements ReplicaContext {
     const left = this.group.update(members)
     // Between two rings; the next one begins with all of them.
     if (!this.isCertain) return
+    for (const member of left) this.memory.copies.remove(member)
+    this.memory.copies.add(this.group.staying)
     this.#election?.membersChanged(left, members.length > before - left.length)
     this.#term?.membersLeft(left)
     this.#lookForHolders()
@@ -246,7 +348,9 @@ export class ConsensusCore implements ReplicaContext {
     this.#isTorn = false
     this.#control.length = 0
     this.group.ringChanged()
+    this.memory.copies.ringStarts(this.group.members)
     this.#beginRound({ era: 0, seq: ring.seq, nodeId: ring.nodeId, round: 0 })
+    if (this.#isDeparting) this.#announceDeparture()
   }
 
   /** The ring changes. What follows may not have reached all nodes. Only `nodes` come along. */
@@ -269,10 +373,24 @@ export class ConsensusCore implements ReplicaContext {
     if (message === undefined || message.term.seq !== ring.seq || message.term.nodeId !== ring.nodeId) return
     const sender = { nodeId, pid, incarnation: message.incarnation }
     if (!this.group.heard(sender)) return
+    if (message.type === GroupMessage.LEAVE) {
+      this.group.departs(sender)
+      this.memory.copies.remove(sender)
+      return
+    }
+    if (
+      (message.type === GroupMessage.MARKER || message.type === GroupMessage.CHUNK) &&
+      message.counter >= MarkerFlag.REFUSAL
+    ) {
+      const level = message.counter - MarkerFlag.REFUSAL
+      if (level > (this.options.service?.level ?? BASE_LEVEL)) this.halt('outdated')
+      return
+    }
     if (message.type === GroupMessage.READY) this.#hearHolder(sender)
     if (message.type === GroupMessage.STATUS) this.#status(sender, message)
     else if (message.type === GroupMessage.OPEN) this.#open(sender, message)
-    else if (message.type === GroupMessage.MARKER) this.#marked(sender, message)
+    else if (message.type === GroupMessage.MARKER || message.type === GroupMessage.CATCH_UP)
+      this.#marked(sender, message)
     else if (this.#term === undefined) return
     else if (compareTerms(message.term, this.#term.id) !== 0) /* rule: one-open-term */ this.#hearOther(message.term)
     else if (message.type === GroupMessage.READY) this.#term.ready(sender)
@@ -312,13 +430,25 @@ export class ConsensusCore implements ReplicaContext {
     const { round } = report.term
     // An order in an open term: all have to say again what they have.
     const next = report.orders && report.inTerm ? round + 1 : round
+    this.group.reported({ replica: sender, report })
+    if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.knowsOfData = true
+    if (this.follows && this.isCertain && this.#outranksLog(report)) {
+      this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
+    }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
-    if (report.orders) this.#election?.order()
+    if (report.orders) this.#election?.order(report.isTakeover)
     if (this.#term !== undefined) {
-      if (this.#term.lacksLog(sender, report)) this.group.needs(sender)
+      if (this.#term.lacksLog(sender, report)) this.group.needs({ replica: sender, report })
       this.#term.review()
       this.#lookForHolders()
     } else if (round === this.#ring!.round && !report.inTerm) this.#election?.hear(sender, report)
+  }
+
+  /** A member has come with a log that must replace the one of the open term. */
+  #outranksLog(report: StatusReport): boolean {
+    const { log } = this.memory
+    if (report.remembers) return outlasts(report, reportedLog(log))
+    return isBackup(report) && log.isUnused && !report.inTerm
   }
 
   /** If nobody has the state, all have to choose again. */
@@ -338,7 +468,7 @@ export class ConsensusCore implements ReplicaContext {
     this.#enter(message.term).open(sender, message, statuses)
   }
 
-  #marked(sender: ReplicaId, message: TransferMarker): void {
+  #marked(sender: ReplicaId, message: TransferMarker | CatchUpMarker): void {
     const { round } = message.term
     const current = this.#ring!.round
     if (round < current) return
@@ -346,8 +476,10 @@ export class ConsensusCore implements ReplicaContext {
     // A replica that has come since OPEN learns of the term here. It may have heard another OPEN, which did not count.
     const isOther = known === undefined || compareTerms(message.term, known.id) !== 0
     const isFree = round > current || /* rule: leave-void-term */ !(this.follows || this.isReceiving)
-    if (isOther && isFree) this.#enter(message.term).marked(sender, message)
-    else if (!isOther) known.marked(sender, message)
+    if (isOther && !isFree) return
+    const term = isOther ? this.#enter(message.term) : known
+    if (message.type === GroupMessage.MARKER) term.marked(sender, message)
+    else term.catchUpMarked(sender, message)
   }
 
   #enter(id: Term): OpenTerm {
@@ -363,7 +495,7 @@ export class ConsensusCore implements ReplicaContext {
   // What its parts send.
 
   readonly send = (message: AnyGroupMessage): void => {
-    if (!this.#isUnfit) this.#control.push(encodeGroupMessage(message))
+    if (!this.#isUnfit && !this.#isDeparting) this.#control.push(encodeGroupMessage(message))
   }
 
   readonly refuse = (isStateDurable: boolean): void => {
@@ -372,40 +504,23 @@ export class ConsensusCore implements ReplicaContext {
     this.options.output.unfit(isStateDurable)
   }
 
-  reportStatus({
-    answered = 0,
-    asks = false,
-    orders = false,
-  }: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
-    const { log, remembers, sawBeginning, isSure, seen } = this.memory
-    const { self, home = NO_REPLICA } = this.options
-    this.send({
-      type: GroupMessage.STATUS,
-      incarnation: self.incarnation,
-      term: this.#ring!,
-      remembers,
-      sawBeginning,
-      sure: isSure,
-      asks,
-      orders,
-      inTerm: this.#term !== undefined,
-      answered,
-      stateId: log.stateId,
-      point: log.point,
-      seen,
-      voters: log.voters,
-      votersMayChange: log.votersMayChange,
-      isDurable: log.isDurable,
-      homes: log.homes,
-      home,
-      promised: this.journal.promised,
-    })
+  readonly halt = (reason: HaltReason): void => {
+    this.#isUnfit = true
+    this.#control.length = 0
+    this.options.output.halted?.(reason)
+  }
+
+  reportStatus(extra: Parameters<ReplicaContext['reportStatus']>[0] = {}): void {
+    for (const report of statusReports(this, this.#ring!, { ...extra, inTerm: this.#term !== undefined })) {
+      this.send(report)
+    }
   }
 }
 
 function readHistory({ history }: ReplicaImage): ReplicaLog {
   const fields = new FieldReader(history)
   const log = ReplicaLog.read(fields)
+  log.readExtension(fields)
   if (!fields.isWhole) throw new RangeError('the history of the state contradicts itself')
   return log
 }

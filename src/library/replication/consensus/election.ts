@@ -3,9 +3,19 @@
 
 import { type Choice, chooseLog, nextTerm, type Obstacle, type ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
+import { BASE_LEVEL } from './features.js'
 import { GroupMessage, type StatusReport } from './messages.js'
-import { addressKey, NO_REPLICA, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { addressKey, type ReplicaAddress, type ReplicaId } from './replica-id.js'
 import { addToFingerprint, NO_FINGERPRINT, type Term } from './term.js'
+import { commonLevel, durableHomes, homesOf, withoutHome } from './upgrade.js'
+
+/**
+ * A service with a directory waits this many timeouts, about 3 s, for the replicas of all voters before it starts a
+ * state. Without them, that state is in memory only.
+ */
+const DURABLE_START_TIMEOUTS = 4
+
+type Proposal = Exclude<Choice, { readonly kind: 'none' }>
 
 export class Election {
   readonly #context: ReplicaContext
@@ -14,8 +24,9 @@ export class Election {
   /** Members that have answered this replica's question whether a new state may begin. */
   readonly #answered = new Set<string>()
   #hasAsked = false
-  #isOverdue = false
+  #timeouts = 0
   #isOrdered = false
+  #isTakeover = false
   #hasProposed = false
   #obstacle: Obstacle | undefined
 
@@ -27,6 +38,12 @@ export class Election {
   /** Why no term is open, as far as this replica can tell. */
   get obstacle(): Obstacle | undefined {
     return this.#obstacle
+  }
+
+  /** All members have reported, and wait for nodes that have no replica here. */
+  get isComplete(): boolean {
+    const kind = this.#obstacle?.kind
+    return (kind === 'nodes' || kind === 'voters') && this.#statuses.size === this.#context.group.members.length
   }
 
   /** What members have said so far. */
@@ -55,14 +72,19 @@ export class Election {
     this.#choose()
   }
 
-  /** By an administrator. */
-  order(): void {
+  /** A forced recovery, or the takeover of a replica that follows the cluster's quorum. */
+  order(isTakeover: boolean): void {
+    this.#isTakeover ||= isTakeover
     this.#isOrdered = true
     this.#choose()
   }
 
+  quorumChanged(): void {
+    this.#choose()
+  }
+
   repliesTimedOut(): void {
-    this.#isOverdue = true
+    this.#timeouts++
     this.#choose()
   }
 
@@ -77,14 +99,19 @@ export class Election {
     const { group, nodes, options, isCertain } = this.#context
     const { members } = group
     if (this.#hasProposed || !isCertain || members.length === 0) return
-    const { configured, voters, self } = options
+    const { configured, voters, self, service, home } = options
     const choice = chooseLog({
       members,
       statuses: this.#statuses,
       nodes,
       configured,
       voters,
-      isOverdue: this.#isOverdue,
+      isOverdue: this.#timeouts > 0,
+      waitsForVoters: service !== undefined && home !== undefined && this.#timeouts < DURABLE_START_TIMEOUTS,
+      isQuorate: this.#context.isQuorate,
+      isService: service !== undefined,
+      commitsInMemory: service?.commitsInMemory,
+      followsQuorum: service?.followsQuorum,
       isOrdered: this.#isOrdered,
       term: this.#nextTerm,
     })
@@ -101,39 +128,70 @@ export class Election {
     }
   }
 
-  #propose(choice: Exclude<Choice, { readonly kind: 'none' }>): void {
+  #propose(choice: Proposal): void {
     this.#hasProposed = true
     const { options, memory, group, send } = this.#context
+    const { log } = memory
     const { nodeId, pid, incarnation } = options.self
     const isNew = choice.kind === 'new'
     const isOrdered = this.#isOrdered
-    const isOther = isNew || choice.isLeft || isOrdered
+    const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isOrdered && !this.#isTakeover))
+    const isOther = isNew || mayHaveLost || isOrdered
+    // A replica that remembers a state and misses this message must not stand in the way later.
+    const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
     const words = [nodeId, pid, incarnation, term.seq, term.round]
-    const members = group.identify(memory.log.members)
-    const nodes = [...new Set(members.map(member => member.nodeId))]
+    const members = group.identify(log.members)
+    const voters = isOther ? this.#votersOf(choice, members) : []
+    const level = Math.max(isNew ? BASE_LEVEL : log.features.level, isOther ? this.#commonLevel(voters) : BASE_LEVEL)
     send({
       type: GroupMessage.OPEN,
       incarnation,
       // What is given up by order has to be of an earlier era wherever it comes back.
       // rule: forced-recovery-starts-era
-      term: isOrdered ? { ...term, era: term.era + 1 } : term,
+      term: isOrdered || givesUpState ? { ...term, era: term.era + 1 } : term,
       isNew,
-      stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : memory.log.stateId,
-      point: memory.log.point,
-      voters: isOrdered ? nodes : isNew ? options.voters : isOther ? memory.log.voters : [],
-      homes: isOther && options.home !== undefined ? this.#homes : [],
+      stateId: isOther ? addToFingerprint(NO_FINGERPRINT, words) : log.stateId,
+      point: log.point,
+      voters,
+      homes: isOther ? this.#homesOf(choice, level, voters) : [],
       holders: isNew ? [] : choice.holders,
       members,
+      level,
+      mayHaveLost,
     })
   }
 
-  /** One of each node, where replicas have one. */
-  get #homes(): readonly ReplicaId[] {
-    const homes = new Map<number, ReplicaId>()
-    for (const { replica, report } of this.#statuses.values()) {
-      if (!sameReplica(report.home, NO_REPLICA)) homes.set(replica.nodeId, report.home)
-    }
-    return [...homes.values()]
+  /** The voters of a state that starts, or continues under another id. */
+  #votersOf(choice: Proposal, members: readonly ReplicaId[]): readonly number[] {
+    const { options, memory } = this.#context
+    const { voters, isDurable } = memory.log
+    if (!this.#isOrdered) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
+    const isTakeover = this.#isTakeover && choice.kind === 'log'
+    const present = [...new Set((isTakeover ? choice.holders : members).map(({ nodeId }) => nodeId))]
+    const nodes = isTakeover ? orAll(present, node => voters.includes(node)) : present
+    if (options.service === undefined || !isDurable) return nodes
+    // Clients on nodes without a directory must not end the durability of a service.
+    const homeless = withoutHome(nodes, homesOf(this.statuses))
+    return orAll(nodes, node => !homeless.includes(node))
   }
+
+  #commonLevel(voters: readonly number[]): number {
+    const { options, group } = this.#context
+    const isKnown = options.service !== undefined && this.#statuses.size === group.members.length
+    return isKnown ? commonLevel(voters, this.statuses) : BASE_LEVEL
+  }
+
+  /** The directories that count in a state that starts, or continues under another id. */
+  #homesOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
+    const { options, memory } = this.#context
+    if (options.service === undefined) return options.home === undefined ? [] : homesOf(this.statuses)
+    if (choice.kind === 'log' && choice.mayHaveLost && !this.#isOrdered) return memory.log.homes
+    return durableHomes(level, voters, this.statuses)
+  }
+}
+
+/** The nodes that match, or all of them if none does. */
+function orAll(nodes: readonly number[], matches: (node: number) => boolean): readonly number[] {
+  return nodes.some(matches) ? nodes.filter(matches) : nodes
 }

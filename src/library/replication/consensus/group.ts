@@ -1,6 +1,8 @@
 // The replicas of a group, and which of them hold the log of the open term. Equal at all members that were there when
-// the term opened; one that came later learns the holders with the state. Must not know: logs, messages.
+// the term opened; one that came later learns the holders with the state. Must not know: logs.
 
+import type { ReplicaStatus } from './choice.js'
+import { BASE_LEVEL } from './features.js'
 import {
   addressKey,
   compareAddresses,
@@ -33,7 +35,13 @@ export class ReplicaGroup {
   /** Of a durable state, one for each holder that has said so. */
   #stored: readonly StoredLog[] = []
   /** Members that have asked for the state since the last transfer to their kind began. */
-  readonly #needy = new Map<string, ReplicaId>()
+  readonly #needy = new Map<string, ReplicaStatus>()
+  /** Needy members that have been refused since they last asked. */
+  readonly #refused = new Set<string>()
+  /** The last report of each member. */
+  readonly #statuses = new Map<string, ReplicaStatus>()
+  /** Members that have announced their departure on this ring. */
+  readonly #departed = new Set<string>()
   readonly #quorum: number
 
   constructor(quorum = 0) {
@@ -52,6 +60,7 @@ export class ReplicaGroup {
   ringChanged(): void {
     this.#known = []
     this.#newcomers.clear()
+    this.#departed.clear()
     this.termEnded()
   }
 
@@ -76,7 +85,9 @@ export class ReplicaGroup {
       this.#members = members.map(({ nodeId, pid }) => ({ nodeId, pid })).sort(compareAddresses)
     }
     this.#known = this.#known.filter(replica => present.has(addressKey(replica)))
-    for (const member of left) this.#needy.delete(addressKey(member))
+    for (const member of left) {
+      for (const table of [this.#needy, this.#refused, this.#statuses, this.#departed]) table.delete(addressKey(member))
+    }
     this.removeHolders(left)
     return left
   }
@@ -88,6 +99,43 @@ export class ReplicaGroup {
     if (!this.#members.some(member => compareAddresses(member, replica) === 0)) return false
     this.#known = [...this.#known.filter(known => compareAddresses(known, replica) !== 0), replica]
     return true
+  }
+
+  reported(status: ReplicaStatus): void {
+    this.#statuses.set(addressKey(status.replica), status)
+  }
+
+  /** Undefined if this replica joined after that member's last report. */
+  statusOf(member: ReplicaAddress): ReplicaStatus | undefined {
+    return this.#statuses.get(addressKey(member))
+  }
+
+  /** The reports of the holders, if all members are holders and have reported. */
+  get statusesOfAll(): readonly ReplicaStatus[] | undefined {
+    const statuses = this.#holders.flatMap(holder => {
+      const status = this.statusOf(holder)
+      return status !== undefined && sameReplica(status.replica, holder) ? [status] : []
+    })
+    return statuses.length === this.#members.length ? statuses : undefined
+  }
+
+  /** True if the member is known not to support that feature level. */
+  isOutdated(member: ReplicaAddress, level: number): boolean {
+    const status = this.statusOf(member)
+    return status !== undefined && (status.report.supportedLevel || BASE_LEVEL) < level
+  }
+
+  departs(member: ReplicaAddress): void {
+    this.#departed.add(addressKey(member))
+  }
+
+  hasDeparted(member: ReplicaAddress): boolean {
+    return this.#departed.has(addressKey(member))
+  }
+
+  /** The members that have not announced their departure. */
+  get staying(): readonly ReplicaAddress[] {
+    return this.#members.filter(member => !this.hasDeparted(member))
   }
 
   /** Those of the list that are still there, and not another one with the same address. */
@@ -192,19 +240,38 @@ export class ReplicaGroup {
     return this.#latecomers.has(addressKey(member))
   }
 
-  needs(member: ReplicaId): void {
-    this.#needy.set(addressKey(member), member)
+  needs(status: ReplicaStatus): void {
+    this.#needy.set(addressKey(status.replica), status)
+    this.#refused.delete(addressKey(status.replica))
   }
 
-  /** To all witnesses, or to all others. */
-  transferBegan(isForWitnesses: boolean): void {
-    for (const [key, member] of this.#needy) if (keepsState(member) !== isForWitnesses) this.#needy.delete(key)
+  /** The members that have asked for the state and support its feature level. */
+  needy(level: number): readonly ReplicaStatus[] {
+    return [...this.#needy.values()].filter(({ replica }) => !this.isOutdated(replica, level))
+  }
+
+  /** The members that have asked for the state and do not support its feature level, once for each request. */
+  takeOutdated(level: number): readonly ReplicaStatus[] {
+    const outdated = [...this.#needy].filter(
+      ([key, { replica }]) => this.isOutdated(replica, level) && !this.#refused.has(key),
+    )
+    for (const [key] of outdated) this.#refused.add(key)
+    return outdated.map(([, status]) => status)
+  }
+
+  /** A transfer has started for the members that match. Returns their requests. */
+  transferBegan(isReceiver: (replica: ReplicaId) => boolean): readonly ReplicaStatus[] {
+    const served = [...this.#needy.values()].filter(({ replica }) => isReceiver(replica))
+    for (const { replica } of served) this.#needy.delete(addressKey(replica))
+    return served
   }
 
   /** Replicas come first. */
-  get nextTransfer(): 'replicas' | 'witnesses' | undefined {
+  nextTransfer(level: number): 'replicas' | 'witnesses' | undefined {
     if (this.#needy.size === 0) return undefined
-    return [...this.#needy.values()].some(keepsState) ? 'replicas' : 'witnesses'
+    const needy = this.needy(level)
+    if (needy.length === 0) return undefined
+    return needy.some(({ replica }) => keepsState(replica)) ? 'replicas' : 'witnesses'
   }
 
   /** Those that do not need the state are witnesses. */

@@ -4,7 +4,7 @@
 import { FieldWriter } from '../../codecs/fields.js'
 import type { ConsensusOutput } from './context.js'
 import type { LogEntry, ReplicaLog } from './log.js'
-import { compareTerms, NO_TERM, type Term } from './term.js'
+import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 
 /** A log with the program's state as it is after all that is committed in it. */
 export interface ReplicaImage {
@@ -22,6 +22,8 @@ export interface StoredEntry {
   readonly committed: number
 }
 
+export type LogBound = Pick<LogPoint, 'term' | 'length'>
+
 /** What a replica has left. */
 export interface SavedReplica {
   /** The latest term that it has promised, or NO_TERM. */
@@ -32,6 +34,10 @@ export interface SavedReplica {
   readonly entries: readonly StoredEntry[]
   /** The log was known to be committed up to there when the storage was closed; 0 when that is not known. */
   readonly committed: number
+  /** Set if the last batch is torn or damaged: the log may have been stored up to this point, and no further. */
+  readonly unreadable?: LogBound | undefined
+  /** This directory has replaced a damaged one, and has no image yet. */
+  readonly isDamaged?: boolean
 }
 
 /**
@@ -112,6 +118,7 @@ export class Journal {
     if (this.#storage === undefined) return
     const fields = new FieldWriter()
     log.write(fields)
+    log.writeExtension(fields)
     const history = fields.finish()
     const finish = this.#storage.startImage(this.#log, log.point.length)
     if (state !== undefined) finish({ history, state })

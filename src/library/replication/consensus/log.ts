@@ -3,8 +3,10 @@
 // and the last command of each submitter, so that nothing counts twice. Equal logs come to equal answers. Must not
 // know: rings, members, how entries get here.
 
+import { crc32 } from 'node:zlib'
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { Attendance, type AttendanceChange } from './attendance.js'
+import { BASE_LEVEL, LogFeatures } from './features.js'
 import {
   REPLICA_ID_BYTES,
   type ReplicaId,
@@ -15,22 +17,34 @@ import {
 } from './replica-id.js'
 import {
   addToFingerprint,
+  compareTerms,
   type Fingerprint,
   type LogPoint,
   NO_FINGERPRINT,
   NO_TERM,
   readPoint,
   readTerm,
+  sameFingerprint,
   type Term,
   writePoint,
   writeTerm,
 } from './term.js'
+import { TermIndex } from './term-index.js'
 import { isOneStep } from './voters.js'
 
 /** Submitters remembered, the most recent ones. */
 export const SESSIONS_MAX = 4096
 
-export const EntryKind = { OPEN: 0, COMMAND: 1, ANNOUNCE: 2, VOTERS: 3, MEMBERS: 4, SYNC: 5, HOME: 6 } as const
+export const EntryKind = {
+  OPEN: 0,
+  COMMAND: 1,
+  ANNOUNCE: 2,
+  VOTERS: 3,
+  MEMBERS: 4,
+  SYNC: 5,
+  HOME: 6,
+  UPGRADE: 7,
+} as const
 export type EntryKindCode = (typeof EntryKind)[keyof typeof EntryKind]
 
 export interface LogEntry {
@@ -38,15 +52,15 @@ export interface LogEntry {
   readonly term: Term
   readonly from: ReplicaId
   /**
-   * COMMAND, SYNC: rises with each of one submitter. Others: the place of the list that the sender knows and wants to
-   * replace.
+   * COMMAND, SYNC: rises with each of one submitter. OPEN: 1 if committed entries may have been lost before it.
+   * UPGRADE: the index of the list of members that supports it. Others: the index of the list to replace.
    */
   readonly number: number
   /** Of a COMMAND. */
   readonly data: Uint8Array
-  /** Of ANNOUNCE: the new list. */
+  /** ANNOUNCE: the new list. UPGRADE: the new feature level, as the only element. */
   readonly voters: readonly number[]
-  /** Of OPEN and MEMBERS: the replicas in the group. Of HOME: the home of one voter. */
+  /** OPEN, MEMBERS: the replicas in the group. HOME: one directory. UPGRADE: all, if the state becomes durable. */
   readonly members: readonly ReplicaId[]
 }
 
@@ -60,6 +74,8 @@ export interface LogBeginning {
    * state is not durable.
    */
   readonly homes: readonly ReplicaId[]
+  /** The feature level, if it is above the base level. */
+  readonly level?: number | undefined
 }
 
 /** An entry that is committed, with its place in the log. */
@@ -71,10 +87,16 @@ export interface CommittedEntry {
 }
 
 /** Kind, term, submitter, number, and three lengths. */
-const ENTRY_LEAST_BYTES = 4 + 20 + 12 + 8 + 12
+export const ENTRY_LEAST_BYTES = 4 + 20 + 12 + 8 + 12
 const SESSION_LEAST_BYTES = 16
 
 export class ReplicaLog {
+  features = new LogFeatures()
+  terms = new TermIndex()
+  /** The term of the last command. */
+  #written: Term = NO_TERM
+  /** The index of the last committed command; 0 if there is none. */
+  #writtenAt = 0
   #stateId: Fingerprint = NO_FINGERPRINT
   #isDurable = false
   #point: LogPoint = { term: NO_TERM, length: 0, fingerprint: NO_FINGERPRINT }
@@ -108,6 +130,46 @@ export class ReplicaLog {
     return this.#committed
   }
 
+  get written(): Term {
+    return this.#written
+  }
+
+  /** No command is committed. */
+  get isUnused(): boolean {
+    return this.#writtenAt === 0
+  }
+
+  /** The state was in memory only, and the switch to disks is not known to be committed. */
+  get isBecomingDurable(): boolean {
+    return this.features.durableAt > this.#committed
+  }
+
+  /** How many of the committed entries the other log has too. */
+  committedIn(other: ReplicaLog): number {
+    return this.terms.commonLength(this.#committed, other.terms, other.#point.length)
+  }
+
+  /**
+   * An upper bound of the acknowledged commands that the other log lacks. `isFromDisk`: this log may be committed
+   * further than it knows.
+   */
+  writesMissingIn(other: ReplicaLog, isFromDisk: boolean): number {
+    const length = isFromDisk ? this.#point.length : this.#committed
+    const common = this.terms.commonLength(length, other.terms, other.#point.length)
+    const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
+    const lastWrite = isFromDisk && inTail >= 0 ? this.#committed + inTail + 1 : this.#writtenAt
+    return Math.max(0, lastWrite - common)
+  }
+
+  /** True if both logs should be equal at the end of this one, and their checksums differ there. */
+  differsFrom(other: ReplicaLog): boolean {
+    const { term, length, fingerprint } = this.#point
+    const otherTerm = other.terms.termAt(length)
+    const checksum = other.#point.length === length ? other.#point.fingerprint : other.terms.checksumAt(length)
+    if (otherTerm === undefined || checksum === undefined || compareTerms(term, otherTerm) !== 0) return false
+    return !sameFingerprint(fingerprint, checksum)
+  }
+
   get tail(): readonly LogEntry[] {
     return this.#tail
   }
@@ -136,9 +198,9 @@ export class ReplicaLog {
     return this.#announced
   }
 
-  /** Everyone who can open a term knows of that list. */
-  get isAnnouncementCommitted(): boolean {
-    return this.#announced !== undefined && this.#committed >= this.#announcedAt
+  /** The index of the last announcement. */
+  get announcedAt(): number {
+    return this.#announcedAt
   }
 
   /** Commands are committed when a majority of the voters has them on disk. */
@@ -179,7 +241,13 @@ export class ReplicaLog {
   }
 
   /** An empty log of a new state. */
-  begin({ stateId, voters, homes }: LogBeginning): void {
+  begin({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
+    this.features = new LogFeatures()
+    this.features.raise(level, 1)
+    this.features.root = stateId
+    this.terms = new TermIndex()
+    this.#written = NO_TERM
+    this.#writtenAt = 0
     this.#stateId = stateId
     this.#isDurable = homes.length > 0
     this.#homes = homes
@@ -202,10 +270,14 @@ export class ReplicaLog {
     this.begin(beginning)
     this.#point = origin
     this.#committed = origin.length
+    this.#written = origin.term
+    this.#writtenAt = 1
   }
 
   /** The log continues as that of another state. */
-  rename({ stateId, voters, homes }: LogBeginning): void {
+  rename({ stateId, voters, homes, level = BASE_LEVEL }: LogBeginning): void {
+    this.features.raise(level, this.#point.length + 1)
+    this.features.durableAt = 0
     this.#stateId = stateId
     this.#isDurable = homes.length > 0
     this.#homes = homes
@@ -222,15 +294,18 @@ export class ReplicaLog {
     if (!this.#take(entry)) return false
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
+    // Below this level, witnesses and older replicas must get the same checksum without the command's bytes.
+    if (this.features.level > BASE_LEVEL) words.push(crc32(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
     return true
   }
 
-  #take({ kind, from, number, voters, members }: LogEntry): boolean {
+  #take({ kind, term, from, number, voters, members }: LogEntry): boolean {
     switch (kind) {
       case EntryKind.OPEN:
         this.#openedAt = this.#point.length + 1
+        this.terms.add({ term, at: this.#openedAt, before: this.#point.fingerprint })
         this.#membersAt = this.#openedAt
         this.#attendance.append(members)
         return true
@@ -242,6 +317,7 @@ export class ReplicaLog {
       case EntryKind.SYNC:
         if (number <= this.lastNumber(from)) return false
         this.#remember(replicaNumber(from), number)
+        if (kind === EntryKind.COMMAND) this.#written = term
         return true
       case EntryKind.ANNOUNCE:
         if (number !== this.#votersAt || this.#announced !== undefined) return false
@@ -260,7 +336,22 @@ export class ReplicaLog {
         if (number !== this.#homesAt || !this.#moveTo(members[0])) return false
         this.#homesAt = this.#point.length + 1
         return true
+      case EntryKind.UPGRADE:
+        // A member that has joined since may be an older release.
+        return number === this.#membersAt && this.#upgrade(voters[0] ?? BASE_LEVEL, members)
     }
+  }
+
+  #upgrade(level: number, homes: readonly ReplicaId[]): boolean {
+    const index = this.#point.length + 1
+    const isRaised = level > this.features.level
+    this.features.raise(level, index)
+    if (this.#isDurable || !this.#voters.every(voter => homes.some(({ nodeId }) => nodeId === voter))) return isRaised
+    this.#isDurable = true
+    this.#homes = homes
+    this.#homesAt = index
+    this.features.durableAt = index
+    return true
   }
 
   /** A node that votes from another directory loses its vote first, and gets it back with a second entry. */
@@ -298,6 +389,7 @@ export class ReplicaLog {
     this.#tail = this.#tail.slice(length - before)
     this.#committed = length
     return entries.map((entry, i) => {
+      if (entry.kind === EntryKind.COMMAND) this.#writtenAt = before + i + 1
       const hasMembers = entry.kind === EntryKind.OPEN || entry.kind === EntryKind.MEMBERS
       const attendance = hasMembers ? this.#attendance.commit(entry.members) : undefined
       return { entry, index: before + i + 1, attendance }
@@ -330,6 +422,35 @@ export class ReplicaLog {
     })
     fields.u53(this.#membersAt)
     this.#attendance.write(fields)
+  }
+
+  /** An empty memory-only log with the same state id, as `write` encodes it. */
+  writeEmpty(fields: FieldWriter): void {
+    const empty = new ReplicaLog()
+    empty.begin({ stateId: this.#stateId, voters: this.#voters, homes: [] })
+    empty.write(fields)
+  }
+
+  /** The fields that replicas without feature levels do not know. They come last in an image or a transfer. */
+  writeExtension(fields: FieldWriter): void {
+    this.features.write(fields)
+    this.terms.write(fields)
+    writeTerm(fields, this.#written)
+    fields.u53(this.#writtenAt)
+  }
+
+  /** Reads the extension, if any bytes are left. */
+  readExtension(fields: FieldReader): void {
+    if (fields.isWhole) {
+      // Without it, the log may contain commands.
+      this.#written = this.#point.term
+      this.#writtenAt = Math.max(1, this.#committed)
+      return
+    }
+    this.features.read(fields)
+    this.terms.read(fields)
+    this.#written = readTerm(fields)
+    this.#writtenAt = fields.u53()
   }
 
   static read(fields: FieldReader): ReplicaLog {

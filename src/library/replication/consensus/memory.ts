@@ -2,8 +2,10 @@
 // process, but for what the journal writes.
 
 import { Companions } from './companions.js'
-import type { Journal, SavedReplica } from './journal.js'
+import { Copies } from './copies.js'
+import type { Journal, LogBound, SavedReplica } from './journal.js'
 import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } from './log.js'
+import { RecentEntries } from './recent-entries.js'
 import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
 
 /** Higher than that of any term of a ring. */
@@ -11,6 +13,18 @@ const LAST_ROUND = 0xffffffff
 
 export class ReplicaMemory {
   log = new ReplicaLog()
+  readonly recent = new RecentEntries()
+  readonly copies = new Copies()
+  /** Its log comes from disk, or another replica has spoken for its node. It may lack entries committed in memory. */
+  hasRestarted = false
+  /** See `SavedReplica`. Both end when this replica gets a log of the group. */
+  unreadable: LogBound | undefined
+  isDamaged = false
+  /** Another replica has reported a state that was in use. */
+  knowsOfData = false
+  /** Set by the follower of the cluster's quorum, if there is one. */
+  isInSync = false
+  readonly #keepsRecent: boolean
   readonly #journal: Journal
   #remembers = false
   #sawBeginning = false
@@ -22,7 +36,9 @@ export class ReplicaMemory {
   /** The highest term that may open on this ring. */
   #expected: Term = NO_TERM
 
-  constructor(journal: Journal) {
+  /** `keepsRecent`: replicas that return to a durable state get the entries that they have missed. */
+  constructor(journal: Journal, keepsRecent = true) {
+    this.#keepsRecent = keepsRecent
     this.#journal = journal
   }
 
@@ -37,6 +53,8 @@ export class ReplicaMemory {
    */
   get isSure(): boolean {
     if (!this.#remembers || this.log.votersMayChange) return false
+    // rule: sure-after-departures
+    if (this.copies.areAccountedFor) return true
     // rule: sure-replica
     return /* rule: only-copy-is-sure */ this.#isOnlyCopy || this.#companions.areSure(this.log.voters)
   }
@@ -62,11 +80,15 @@ export class ReplicaMemory {
     this.log = log
     let { committed } = saved
     for (const stored of entries) {
-      log.append(stored.entry)
+      this.#appendToLog(stored.entry)
       committed = Math.max(committed, stored.committed)
     }
     // rule: only-durable-files-count
     this.#remembers = isDurable && log.isDurable
+    // rule: restarted-log-lacks-memory-commits
+    this.hasRestarted = true
+    this.unreadable = this.#remembers ? saved.unreadable : undefined
+    this.isDamaged = saved.isDamaged ?? false
     this.see(promised)
     this.see(log.point.term)
     return log.commit(committed)
@@ -75,6 +97,8 @@ export class ReplicaMemory {
   /** It begins a state of its own. */
   found(beginning: LogBeginning): void {
     this.log.begin(beginning)
+    this.recent.clear()
+    this.copies.end()
     this.#remembers = true
     this.#sawBeginning = false
     this.#isOnlyCopy = true
@@ -83,6 +107,8 @@ export class ReplicaMemory {
   /** Its log continues as that of another state. */
   continueAs(beginning: LogBeginning): void {
     this.log.rename(beginning)
+    this.recent.clear()
+    this.copies.end()
     this.#remembers = true
     this.#sawBeginning = false
   }
@@ -102,6 +128,7 @@ export class ReplicaMemory {
   /** Another replica begins a state, for nobody remembers one. */
   seeBeginning(beginning: LogBeginning): void {
     this.log.begin(beginning)
+    this.recent.clear()
     this.#remembers = false
     // rule: saw-beginning-counts
     this.#sawBeginning = true
@@ -115,12 +142,29 @@ export class ReplicaMemory {
 
   append(entry: LogEntry): void {
     const { log } = this
-    if (log.append(entry)) this.#journal.append({ entry, index: log.point.length, committed: log.committed })
+    if (this.#appendToLog(entry)) this.#journal.append({ entry, index: log.point.length, committed: log.committed })
+  }
+
+  #appendToLog(entry: LogEntry): boolean {
+    const { log } = this
+    const { fingerprint } = log.point
+    if (!log.append(entry)) return false
+    if (log.isDurable && this.#keepsRecent) this.recent.add(entry, log.point.length, fingerprint)
+    return true
+  }
+
+  /** This replica has the log of an open term. */
+  caughtUp(): void {
+    this.hasRestarted = false
+    this.unreadable = undefined
+    this.isDamaged = false
   }
 
   /** The log of others replaces its own. */
   adopt(log: ReplicaLog): void {
     this.log = log
+    this.recent.clear()
+    this.copies.end()
     this.#remembers = true
     this.#sawBeginning = false
     this.#isOnlyCopy = false
@@ -135,6 +179,8 @@ export class ReplicaMemory {
   /** Others go on with another log. `forNode`: one of them speaks for this node, too. */
   stayBehind(forNode: boolean): void {
     this.#companions.end()
+    this.copies.end()
+    if (forNode) this.hasRestarted = true
     // The directory that counts for a node is in the log of a durable state.
     // rule: stale-replica-abstains
     if (!forNode || this.log.isDurable) return
@@ -144,6 +190,7 @@ export class ReplicaMemory {
 
   ringEnds(along: readonly number[]): void {
     this.#companions.cameAlong(along)
+    this.copies.ringEnds(along)
   }
 
   leaveRing(): void {

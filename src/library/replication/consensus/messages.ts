@@ -5,7 +5,10 @@
 //
 //   STATUS   33  flags u32 (1 remembers, 2 sure, 4 asks, 8 in term, 16 saw beginning, 32 order, 64 durable, 128 voters
 //                may change), answered u32, state id 8, point 36, seen 20, voters, homes, home 12, promised 20
-//   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members
+//                More flags: 256 unused, 512 restarted, 1024 takeover, 2048 becoming durable, 4096 damaged, 8192 in
+//                sync, and the supported feature level in the highest byte. Optional: level u32, restored at f64,
+//                root 8, written 20, unreadable u32, its term 20, its length f64
+//   OPEN     34  new state u32, state id 8, point 36, voters, homes, holders, members. Optional: level u32, loss u32
 //   COMMAND  35  number f64, bytes
 //   ENTRY    36  kind u32, place of the list to replace f64, voters, members
 //   MARKER   37  counter u32, for witnesses u32
@@ -13,13 +16,27 @@
 //   READY    39
 //   SYNC     40  number f64
 //   STORED   41  home 12, length f64
+//   LEAVE    42
+//   CATCH_UP 43  counter u32, receiver 12, point 36
 //
+// Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
 
 import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { BASE_LEVEL } from './features.js'
+import type { LogBound } from './journal.js'
 import { EntryKind, type EntryKindCode } from './log.js'
 import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
-import { type Fingerprint, type LogPoint, readPoint, readTerm, type Term, writePoint, writeTerm } from './term.js'
+import {
+  type Fingerprint,
+  type LogPoint,
+  NO_TERM,
+  readPoint,
+  readTerm,
+  type Term,
+  writePoint,
+  writeTerm,
+} from './term.js'
 
 /** Of all messages between these replicas: magic and version. The type follows, in the highest byte. */
 export const MESSAGE_PREFIX = 0x4d52 | (2 << 16)
@@ -37,7 +54,12 @@ export const GroupMessage = {
   READY: 39,
   SYNC: 40,
   STORED: 41,
+  LEAVE: 42,
+  CATCH_UP: 43,
 } as const
+
+/** In the counter of a transfer. A refusal has the log's feature level in the other bits. */
+export const MarkerFlag = { IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
 
 const StatusFlag = {
   REMEMBERS: 1,
@@ -48,7 +70,14 @@ const StatusFlag = {
   ORDERS: 32,
   DURABLE: 64,
   CHANGING: 128,
+  UNUSED: 256,
+  RESTARTED: 512,
+  TAKEOVER: 1024,
+  BECOMING_DURABLE: 2048,
+  DAMAGED: 4096,
+  IN_SYNC: 8192,
 } as const
+const LEVEL_SHIFT = 24
 
 interface Header {
   readonly incarnation: number
@@ -88,6 +117,33 @@ export interface StatusReport extends Header {
   readonly home: ReplicaId
   /** It has on disk that it takes part in no earlier term. */
   readonly promised: Term
+  /** The highest feature level that the sender supports; 0 if it predates feature levels. */
+  readonly supportedLevel: number
+  /** Its log has no committed command. */
+  readonly isUnused: boolean
+  /** Its log comes from disk, so it may lack entries that were committed in memory. */
+  readonly hasRestarted: boolean
+  /** With `orders`: the sender is in sync and has the cluster's quorum, so nothing is lost. */
+  readonly isTakeover: boolean
+  /** See `ReplicaLog.isBecomingDurable`. */
+  readonly isBecomingDurable: boolean
+  /** Its directory has replaced a damaged one. */
+  readonly isDamaged: boolean
+  /** For a state that follows the cluster's quorum: no minority can have taken over without the sender. */
+  readonly isInSync: boolean
+  /** Present above the base level, and with an unreadable batch. */
+  readonly details?: StatusDetails | undefined
+}
+
+export interface StatusDetails {
+  /** The feature level of the sender's log. */
+  readonly level: number
+  readonly restoredAt: number
+  /** See `LogFeatures`. */
+  readonly root: Fingerprint
+  /** The term of the last command in the log. */
+  readonly written: Term
+  readonly unreadable: LogBound | undefined
 }
 
 /**
@@ -106,6 +162,10 @@ export interface OpenMessage extends Header {
   readonly holders: readonly ReplicaId[]
   /** All replicas in the group. */
   readonly members: readonly ReplicaId[]
+  /** The feature level. This and the next field are sent only above the base level. */
+  readonly level?: number
+  /** Committed entries may be missing from the log that continues. */
+  readonly mayHaveLost?: boolean
 }
 
 export interface SubmittedCommand extends Header {
@@ -135,6 +195,19 @@ export interface TransferMarker extends Header {
   /** Of the sender's transfers. */
   readonly counter: number
   readonly isForWitnesses: boolean
+}
+
+/** The entries after `base` follow in chunks, for one replica whose log ends there. */
+export interface CatchUpMarker extends Header {
+  readonly type: typeof GroupMessage.CATCH_UP
+  readonly counter: number
+  readonly target: ReplicaId
+  readonly base: LogPoint
+}
+
+/** The sender is closing. It sends nothing else from here on, in any ring. */
+export interface LeaveMessage extends Header {
+  readonly type: typeof GroupMessage.LEAVE
 }
 
 export interface TransferChunk extends Header {
@@ -167,6 +240,8 @@ export type AnyGroupMessage =
   | TransferChunk
   | HolderMessage
   | StoredMessage
+  | LeaveMessage
+  | CatchUpMarker
 
 function capacityOf(message: AnyGroupMessage): number | undefined {
   if (message.type === GroupMessage.COMMAND) return COMMAND_BYTES + message.data.length
@@ -191,6 +266,14 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       for (const list of [message.homes, message.holders, message.members]) {
         fields.list(list, replica => writeReplicaId(fields, replica))
       }
+      if (message.level === undefined || message.level === BASE_LEVEL) break
+      fields.u32(message.level)
+      fields.u32(message.mayHaveLost ? 1 : 0)
+      break
+    case GroupMessage.CATCH_UP:
+      fields.u32(message.counter)
+      writeReplicaId(fields, message.target)
+      writePoint(fields, message.base)
       break
     case GroupMessage.COMMAND:
       fields.u53(message.number)
@@ -232,7 +315,14 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (inTerm ? StatusFlag.IN_TERM : 0) |
       (sawBeginning ? StatusFlag.BEGINNING : 0) |
       (isDurable ? StatusFlag.DURABLE : 0) |
-      (votersMayChange ? StatusFlag.CHANGING : 0),
+      (votersMayChange ? StatusFlag.CHANGING : 0) |
+      (status.isUnused ? StatusFlag.UNUSED : 0) |
+      (status.hasRestarted ? StatusFlag.RESTARTED : 0) |
+      (status.isTakeover ? StatusFlag.TAKEOVER : 0) |
+      (status.isBecomingDurable ? StatusFlag.BECOMING_DURABLE : 0) |
+      (status.isDamaged ? StatusFlag.DAMAGED : 0) |
+      (status.isInSync ? StatusFlag.IN_SYNC : 0) |
+      (status.supportedLevel << LEVEL_SHIFT),
   )
   fields.u32(status.answered)
   fields.fingerprint(status.stateId)
@@ -242,6 +332,15 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
   fields.list(status.homes, home => writeReplicaId(fields, home))
   writeReplicaId(fields, status.home)
   writeTerm(fields, status.promised)
+  if (status.details === undefined) return
+  const { level, restoredAt, root, written, unreadable } = status.details
+  fields.u32(level)
+  fields.u53(restoredAt)
+  fields.fingerprint(root)
+  writeTerm(fields, written)
+  fields.u32(unreadable === undefined ? 0 : 1)
+  writeTerm(fields, unreadable?.term ?? NO_TERM)
+  fields.u53(unreadable?.length ?? 0)
 }
 
 /** The message, with views of `bytes` where it has data. Undefined for anything that is none. */
@@ -266,7 +365,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       const voters = fields.list(4, () => fields.u32())
       const homes = readReplicas()
       const holders = readReplicas()
-      return { type, ...header, isNew, stateId, point, voters, homes, holders, members: readReplicas() }
+      const open = { type, ...header, isNew, stateId, point, voters, homes, holders, members: readReplicas() }
+      return fields.isWhole ? open : { ...open, level: fields.u32(), mayHaveLost: fields.u32() !== 0 }
     }
     // Most messages: no spread here, which would cost as much as the rest.
     case GroupMessage.COMMAND: {
@@ -291,7 +391,10 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return { type, ...header, counter, offset, total, data: fields.rest() }
     }
     case GroupMessage.READY:
+    case GroupMessage.LEAVE:
       return { type, ...header }
+    case GroupMessage.CATCH_UP:
+      return { type, ...header, counter: fields.u32(), target: readReplicaId(fields), base: readPoint(fields) }
     case GroupMessage.STORED:
       return { type, ...header, home: readReplicaId(fields), length: fields.u53() }
     default:
@@ -301,8 +404,8 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
 
 /** Of an ENTRY message. */
 function isEntry(kind: number): kind is EntryMessage['kind'] {
-  const { ANNOUNCE, VOTERS, MEMBERS, HOME } = EntryKind
-  return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === HOME
+  const { ANNOUNCE, VOTERS, MEMBERS, HOME, UPGRADE } = EntryKind
+  return kind === ANNOUNCE || kind === VOTERS || kind === MEMBERS || kind === HOME || kind === UPGRADE
 }
 
 function readStatus(fields: FieldReader, header: Header): StatusReport {
@@ -326,5 +429,25 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     homes: fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields)),
     home: readReplicaId(fields),
     promised: readTerm(fields),
+    supportedLevel: flags >>> LEVEL_SHIFT,
+    isUnused: (flags & StatusFlag.UNUSED) !== 0,
+    hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
+    isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,
+    isBecomingDurable: (flags & StatusFlag.BECOMING_DURABLE) !== 0,
+    isDamaged: (flags & StatusFlag.DAMAGED) !== 0,
+    isInSync: (flags & StatusFlag.IN_SYNC) !== 0,
+    details: fields.isWhole ? undefined : readDetails(fields),
   }
+}
+
+function readDetails(fields: FieldReader): StatusDetails {
+  const details = {
+    level: fields.u32(),
+    restoredAt: fields.u53(),
+    root: fields.fingerprint(),
+    written: readTerm(fields),
+  }
+  const isUnreadable = fields.u32() !== 0
+  const bound = { term: readTerm(fields), length: fields.u53() }
+  return { ...details, unreadable: isUnreadable ? bound : undefined }
 }

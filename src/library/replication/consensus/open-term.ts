@@ -1,13 +1,16 @@
-// An open term at one replica: appends to the log if it has it, and commits; gives the state to those who lack it, or
-// gets it. In: the term's messages in their order. Out: messages, committed entries.
+// An open term at one replica: appends to the log if it has it, and commits; gets the state if it lacks it (donor.ts
+// sends it). In: the term's messages in their order. Out: messages, committed entries.
 
-import { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { ReplicaStatus } from './choice.js'
-import type { ReplicaContext } from './context.js'
-import { EntryKind, type EntryKindCode, ReplicaLog } from './log.js'
+import type { HaltReason, ReplicaContext } from './context.js'
+import { Donor } from './donor.js'
+import { BASE_LEVEL } from './features.js'
+import { type CommittedEntry, EntryKind, type EntryKindCode, type ReplicaLog } from './log.js'
 import {
+  type CatchUpMarker,
   type EntryMessage,
   GroupMessage,
+  MarkerFlag,
   type OpenMessage,
   type StatusReport,
   type StoredMessage,
@@ -16,21 +19,14 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import {
-  compareAddresses,
-  keepsState,
-  REPLICA_ID_BYTES,
-  type ReplicaAddress,
-  type ReplicaId,
-  readReplicaId,
-  sameReplica,
-  writeReplicaId,
-} from './replica-id.js'
-import { type LogPoint, sameFingerprint, sameLog, type Term } from './term.js'
-import { DEFAULT_CHUNK_BYTES, IncomingState, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
+import { outlasts } from './precedence.js'
+import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import { reportedLog } from './status.js'
+import { compareTerms, type LogPoint, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
+import { IncomingState } from './transfer.js'
+import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
+import { commonLevel, durableHomes } from './upgrade.js'
 
-/** Of one holder, in the history. */
-const STORED_BYTES = 2 * REPLICA_ID_BYTES + 8
 /** What most entries do not have. */
 const NOTHING = { number: 0, data: new Uint8Array(), voters: [], members: [] } as const
 const ENTRIES = {
@@ -47,10 +43,13 @@ export class OpenTerm {
   #follows = false
   #incoming: IncomingState<() => void> | undefined
   #donor: ReplicaId | undefined
-  /** From the marker on until the last chunk is sent. */
-  #isGiving = false
-  #outgoing: OutgoingState | undefined
-  #transfers = 0
+  /** The incoming transfer has entries instead of a snapshot. */
+  #isCatchingUp = false
+  readonly #giving: Donor
+  /** This replica has noted the members that may have the term's committed entries. */
+  #hasNotedCopies = false
+  /** The list of members for which it has proposed an upgrade, by its index. */
+  #upgraded = -1
   /** The list of members that this replica has sent and that has not come back. */
   #recorded: readonly ReplicaId[] | undefined
   /** The list of voters that this replica has replaced, by its place in the log. */
@@ -63,6 +62,7 @@ export class OpenTerm {
   constructor(context: ReplicaContext, id: Term) {
     this.#context = context
     this.id = id
+    this.#giving = new Donor(context, id)
   }
 
   get follows(): boolean {
@@ -96,8 +96,9 @@ export class OpenTerm {
     group.setHolders(holders)
     // Another state begins with those that are named only.
     if (voters.length === 0) this.#continued = message.point
-    for (const { replica, report } of statuses) {
-      if (group.present([replica]).length > 0 && this.lacksLog(replica, report)) group.needs(replica)
+    for (const status of statuses) {
+      const { replica, report } = status
+      if (group.present([replica]).length > 0 && this.lacksLog(replica, report)) group.needs(status)
     }
     const isHolder = holders.some(holder => sameReplica(holder, self))
     const isBeginning = isNew || !sameFingerprint(stateId, memory.log.stateId)
@@ -116,14 +117,29 @@ export class OpenTerm {
         options.output.founded()
       } else if (isBeginning) memory.continueAs(message)
       if (isBeginning) journal.replace(memory.log)
-      const opening = { kind: EntryKind.OPEN, term: this.id, from: sender, ...NOTHING, members: message.members }
+      if (memory.unreadable !== undefined) options.output.droppedBatch?.()
+      const { members, mayHaveLost } = message
+      const opening = {
+        kind: EntryKind.OPEN,
+        term: this.id,
+        from: sender,
+        ...NOTHING,
+        number: mayHaveLost ? 1 : 0,
+        members,
+      }
       memory.follow(opening, isCertain ? nodes : undefined)
       this.#begin()
-      this.#commit()
+      this.commit()
       if (isLate) send({ type: GroupMessage.READY, incarnation: self.incarnation, term: this.id })
-    } else if (isNew && !isHolder) memory.seeBeginning(message)
+    } else if (isNew && !isHolder && !this.#mustKeepLog) memory.seeBeginning(message)
     if (!this.#follows) memory.stayBehind(group.hasSibling(self))
     this.review()
+  }
+
+  /** The log is durable or restored, and this replica has joined too late to prevent a new state. */
+  get #mustKeepLog(): boolean {
+    const { memory, options } = this.#context
+    return options.service !== undefined && (memory.log.isDurable || memory.log.features.restoredAt > 0)
   }
 
   membersLeft(left: readonly ReplicaAddress[]): void {
@@ -159,7 +175,8 @@ export class OpenTerm {
     const { memory } = this.#context
     memory.append({ kind, term: this.id, from, number, data, voters, members })
     // Entries of a durable state are committed when they are on disk.
-    if (!memory.log.isDurable) this.#commit()
+    if (!this.#waitsForDisks) this.commit()
+    if (kind === EntryKind.VOTERS || kind === EntryKind.UPGRADE) this.#upgrade()
     if (kind !== EntryKind.MEMBERS) return
     // It may be that of another replica that spoke for the holders before, and not up to date.
     this.#recorded = undefined
@@ -170,31 +187,72 @@ export class OpenTerm {
    * Everything in the log has reached all nodes of the ring. It counts if its holders are enough; of a durable state,
    * only what a majority has on disk.
    */
-  #commit(): void {
-    const { group, journal, memory, options, pending, isCertain } = this.#context
+  commit(): void {
+    const { group, memory, options, pending, isCertain, mayCommit } = this.#context
     const { log } = memory
     if (!this.#follows) return
     // rule: commit-only-safe
     if (!isCertain) return
     // rule: commit-needs-majority
     if (!group.isQuorate(log.voters)) return
+    // rule: commit-needs-cluster-quorum
+    if (!mayCommit) return
     // rule: commit-waits-for-disks
-    const length = log.isDurable ? group.storedLength(log.voters, log.homes) : log.point.length
-    for (const committed of log.commit(length)) {
-      const { kind, from, number } = committed.entry
-      if (isSubmitted(kind) && sameReplica(from, options.self)) pending.committed(number)
-      if (keepsState(options.self)) options.output.committed(committed)
+    const length = this.#waitsForDisks ? group.storedLength(log.voters, log.homes) : log.point.length
+    this.#apply(log.commit(length))
+    if (!this.#hasNotedCopies && log.isOpenCommitted && group.isHolder(options.self)) {
+      this.#hasNotedCopies = true
+      memory.copies.reset(group.staying)
     }
-    journal.committed(log.committed)
     for (const number of pending.takeVoid()) options.output.refused(number)
     if (log.announced !== undefined) this.#replaceVoters()
   }
 
+  get #waitsForDisks(): boolean {
+    const { memory, options } = this.#context
+    return memory.log.isDurable && !options.service?.commitsInMemory
+  }
+
+  #apply(entries: readonly CommittedEntry[]): void {
+    const { journal, memory, options, pending } = this.#context
+    const { output, self } = options
+    const { log } = memory
+    for (const committed of entries) {
+      const { kind, from, number } = committed.entry
+      if (isSubmitted(kind) && sameReplica(from, self)) pending.committed(number)
+      if (committed.index === log.features.levelAt) output.levelChanged?.(log.features.level)
+      // One more entry records on the disks that the switch is committed.
+      if (committed.index === log.features.durableAt) pending.addSync()
+      // The log of a backup ends at index 1. Its start is no news to the administrator who has restored it.
+      const isRestore = committed.index === 2 && log.features.restoredAt > 0
+      if (kind === EntryKind.OPEN && number === 1 && !log.isUnused && !isRestore) output.lost?.({ kind: 'recovered' })
+      if (keepsState(self)) output.committed(committed)
+    }
+    journal.committed(log.committed)
+  }
+
+  /** Any holder that knows the reports of all members proposes a higher feature level, or the switch to disks. */
+  #upgrade(): void {
+    const { group, memory, options, securedLength } = this.#context
+    const { log } = memory
+    const { features, voters, membersAt } = log
+    if (options.service === undefined || !this.#follows || this.#upgraded === membersAt) return
+    if (log.isDurable && features.level >= options.service.level) return
+    if (log.votersMayChange || securedLength < Math.max(log.openedAt, features.levelAt)) return
+    const statuses = group.statusesOfAll
+    if (statuses === undefined) return
+    const level = commonLevel(voters, statuses)
+    const homes = log.isDurable ? [] : durableHomes(level, voters, statuses)
+    if (level <= features.level && homes.length === 0) return
+    this.#upgraded = membersAt
+    this.propose({ kind: EntryKind.UPGRADE, number: membersAt, voters: [level], members: homes })
+  }
+
   /** The announced list is committed: everyone who can open a term knows of it. The lowest holder puts it in force. */
   #replaceVoters(): void {
-    const { group, memory, options } = this.#context
-    const { votersAt, isAnnouncementCommitted } = memory.log
-    if (!isAnnouncementCommitted || this.#replaced === votersAt || !group.speaks(options.self)) return
+    const { group, memory, options, securedLength } = this.#context
+    const { votersAt, announcedAt } = memory.log
+    if (announcedAt > securedLength || this.#replaced === votersAt || !group.speaks(options.self)) return
     this.#replaced = votersAt
     this.propose({ kind: EntryKind.VOTERS, number: votersAt })
   }
@@ -216,7 +274,7 @@ export class OpenTerm {
   takeStored(): StoredMessage | undefined {
     const { journal, memory, options } = this.#context
     const { home, self } = options
-    if (home === undefined) return undefined
+    if (home === undefined || !memory.log.isDurable) return undefined
     const length = journal.storedLength < memory.log.openedAt ? 0 : journal.storedLength
     if (length === this.#reportedLength) return undefined
     this.#reportedLength = length
@@ -227,8 +285,9 @@ export class OpenTerm {
     const { group } = this.#context
     if (this.#incoming !== undefined) this.#postpone(() => group.addStored({ replica: sender, home, length }), 0)
     group.addStored({ replica: sender, home, length })
-    this.#commit()
+    this.commit()
     this.#moveHomes()
+    this.#upgrade()
   }
 
   /**
@@ -236,11 +295,11 @@ export class OpenTerm {
    * for nodes that do not vote: they may later.
    */
   #moveHomes(): void {
-    const { group, memory, options } = this.#context
-    const { homes, homesAt, committed } = memory.log
+    const { group, memory, options, securedLength } = this.#context
+    const { homes, homesAt } = memory.log
     if (!this.#follows || !group.speaks(options.self) || this.#rehomed === homesAt) return
     // rule: one-directory-change-at-a-time
-    if (homesAt > committed) return
+    if (homesAt > securedLength) return
     const { stored } = group
     const homeOf = (nodeId: number) => homes.find(home => home.nodeId === nodeId)
     const isLost = (home: ReplicaId) => !stored.some(other => sameReplica(other.home, home))
@@ -260,98 +319,100 @@ export class OpenTerm {
     if (this.#incoming !== undefined) this.#postpone(() => group.addHolder(sender), 0)
     group.addHolder(sender)
     if (sameReplica(sender, self)) memory.heldBy(isCertain ? nodes : undefined)
-    this.#commit()
+    this.commit()
     this.review()
   }
 
   /** To be called when members may need the state, or the lowest holder may be another one. */
   review(): void {
-    const { group, memory, options, send } = this.#context
-    if (!this.#follows || !group.speaks(options.self)) return
-    if (memory.log.announced !== undefined) this.#replaceVoters()
-    this.#recordMembers()
-    const { nextTransfer } = group
-    if (this.#isGiving || nextTransfer === undefined) return
-    this.#isGiving = true
-    const { incarnation } = options.self
-    const isForWitnesses = nextTransfer === 'witnesses'
-    send({ type: GroupMessage.MARKER, incarnation, term: this.id, counter: ++this.#transfers, isForWitnesses })
-  }
-
-  marked(sender: ReplicaId, { incarnation, counter, isForWitnesses }: TransferMarker): void {
-    const { group, options } = this.#context
-    group.transferBegan(isForWitnesses)
-    if (sameReplica(sender, options.self)) this.#give(counter, isForWitnesses)
-    else if (!this.#follows && this.#incoming === undefined && keepsState(options.self) !== isForWitnesses) {
-      this.#incoming = new IncomingState({ incarnation, counter }, options.backlogBytes)
-      // rule: keep-log-during-transfer
-      this.#donor = sender
-    }
-  }
-
-  #give(counter: number, isForWitnesses: boolean): void {
     const { group, memory, options } = this.#context
-    memory.give()
-    const fields = new FieldWriter()
-    memory.log.write(fields)
-    fields.list(group.holders, holder => writeReplicaId(fields, holder))
-    fields.list(group.stored, ({ replica, home, length }) => {
-      writeReplicaId(fields, replica)
-      writeReplicaId(fields, home)
-      fields.u53(length)
-    })
-    const history = fields.finish()
-    if (isForWitnesses) {
-      this.#outgoing = new OutgoingState(counter, history, NOTHING.data)
-      return
+    if (this.#follows && group.speaks(options.self)) {
+      if (memory.log.announced !== undefined) this.#replaceVoters()
+      this.#recordMembers()
+      this.#giving.review()
     }
-    const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
-    output.snapshot(state => {
-      const total = OutgoingState.bytesOf(history, state)
-      if (total <= stateBytes) this.#outgoing = new OutgoingState(counter, history, state)
-      else this.#refuseToGive(counter, total)
-    })
+    this.#upgrade()
   }
 
-  #refuseToGive(counter: number, total: number): void {
-    const { options, send } = this.#context
-    const { incarnation } = options.self
-    this.#isGiving = false
-    send({ type: GroupMessage.CHUNK, incarnation, term: this.id, counter, offset: 0, total, data: NOTHING.data })
-    options.output.tooLarge(total)
+  marked(sender: ReplicaId, { counter, isForWitnesses }: TransferMarker): void {
+    const { group, options } = this.#context
+    const served = group.transferBegan(replica => keepsState(replica) !== isForWitnesses)
+    if (sameReplica(sender, options.self)) {
+      const { level } = this.#context.memory.log.features
+      const isForOlder = level === BASE_LEVEL && served.some(({ report }) => report.supportedLevel === 0)
+      this.#giving.sendSnapshot(counter, isForWitnesses, isForOlder)
+    } else if (keepsState(options.self) !== isForWitnesses) this.#expect(sender, counter, false)
+  }
+
+  catchUpMarked(sender: ReplicaId, marker: CatchUpMarker): void {
+    const { group, memory, options, halt } = this.#context
+    const { target, base, counter } = marker
+    const { point } = memory.log
+    group.transferBegan(replica => sameReplica(replica, target))
+    if (sameReplica(sender, options.self)) this.#giving.sendMissed(marker)
+    if (!sameReplica(target, options.self) || this.#follows || !memory.remembers) return
+    if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
+    if (sameLog(point, base)) this.#expect(sender, counter, true)
+    else halt('diverged')
+  }
+
+  #expect(sender: ReplicaId, counter: number, isCatchingUp: boolean): void {
+    if (this.#follows || this.#incoming !== undefined) return
+    const { memory, options } = this.#context
+    this.#incoming = new IncomingState({ incarnation: sender.incarnation, counter }, options.backlogBytes)
+    this.#isCatchingUp = isCatchingUp
+    if ((counter & MarkerFlag.IN_USE) !== 0) memory.knowsOfData = true
+    // rule: keep-log-during-transfer
+    this.#donor = sender
   }
 
   takeChunk(): TransferChunk | undefined {
-    const outgoing = this.#outgoing
-    if (outgoing === undefined) return undefined
-    const { chunkBytes = DEFAULT_CHUNK_BYTES, self } = this.#context.options
-    const { incarnation } = self
-    const chunk = outgoing.take(chunkBytes)
-    if (outgoing.isSent) {
-      this.#outgoing = undefined
-      this.#isGiving = false
-      // Others may have asked meanwhile.
-      this.review()
-    }
-    return { type: GroupMessage.CHUNK, incarnation, term: this.id, counter: outgoing.counter, ...chunk }
+    return this.#giving.takeChunk(this.#reviewAgain)
   }
 
+  readonly #reviewAgain = (): void => this.review()
+
+  /** A malformed transfer is dropped. A replica that follows no log asks again after a timeout. */
   receive(chunk: TransferChunk): void {
     const incoming = this.#incoming
     if (!incoming?.isPart(chunk)) return
     if (IncomingState.isRefusal(chunk)) this.#context.options.output.tooLarge(chunk.total)
-    else if (incoming.add(chunk)) this.#takeOver(incoming)
+    else if (incoming.add(chunk)) {
+      this.#incoming = undefined
+      const parts = partsOf(incoming)
+      const given = parts && (this.#isCatchingUp ? this.#catchUp(parts.history) : this.#takeOver(parts))
+      if (given !== undefined) this.#join(given, incoming.backlog)
+    }
   }
 
-  #takeOver(incoming: IncomingState<() => void>): void {
-    const { group, journal, memory, options, send } = this.#context
-    this.#incoming = undefined
-    const given = readGiven(incoming)
-    // Those that follow no log ask again, after a time.
-    if (given === undefined) return
-    const { log, holders, stored, state } = given
-    if (!this.#fits(log.isDurable)) return
+  #catchUp(bytes: Uint8Array): Holders | undefined {
+    const { memory } = this.#context
+    const { log } = memory
+    const missed = decodeMissed(bytes)
+    if (missed === undefined || log.point.length + missed.entries.length !== missed.length) return undefined
+    for (const entry of missed.entries) memory.append(entry)
+    memory.stayBehind(false)
+    this.#apply(log.commit(missed.committed))
+    return missed
+  }
+
+  #takeOver({ history, state }: { readonly history: Uint8Array; readonly state: Uint8Array }): Holders | undefined {
+    const { journal, memory, options, halt } = this.#context
+    const given = decodeTransferHistory(history)
+    if (given === undefined || !this.#fits(given.log.isDurable)) return undefined
+    const { log } = given
     const own = memory.log
+    // The holders start a new round when they hear this replica's next report.
+    if (memory.remembers && outlasts(reportedLog(own), reportedLog(log))) return undefined
+    const reason = this.#haltReason(log)
+    if (reason !== undefined) {
+      halt(reason)
+      return undefined
+    }
+    const isSameState = sameFingerprint(own.stateId, log.stateId)
+    const entries = isSameState ? 0 : own.writesMissingIn(log, memory.hasRestarted && memory.remembers)
+    // rule: report-discarded-writes
+    if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
     const isWitness = !keepsState(options.self)
     if (isWitness) log.forgetData()
     memory.adopt(log)
@@ -359,32 +420,61 @@ export class OpenTerm {
     // What is committed is the same in all logs: the program's state never goes back.
     // rule: state-never-goes-back
     const isAhead = own.committed > 0 && own.committed >= log.committed
-    if (isAhead && sameFingerprint(own.stateId, log.stateId)) log.skipCommitted(own.committed)
-    // The program may keep or change what it gets.
-    else if (!isWitness) options.output.restore(state.slice(), log.committed)
+    if (isAhead && isSameState) log.skipCommitted(own.committed)
+    else if (!isWitness) {
+      options.output.levelChanged?.(log.features.levelOf(log.committed))
+      // The program may keep or change what it gets.
+      options.output.restore(state.slice(), log.committed)
+    }
+    return given
+  }
+
+  /** Why this replica must not replace its log with that one. */
+  #haltReason(log: ReplicaLog): HaltReason | undefined {
+    const { memory, options } = this.#context
+    const own = memory.log
+    if (log.features.level > (options.service?.level ?? BASE_LEVEL)) return 'outdated'
+    const byRestore = own.features.restoredAt - log.features.restoredAt
+    // rule: keep-restored-directory
+    if (byRestore > 0) return 'restored'
+    // rule: refuse-old-cluster
+    if (byRestore < 0 && own.isDurable && memory.remembers && !own.isUnused) return 'old cluster'
+    if (!sameFingerprint(own.stateId, log.stateId)) return undefined
+    // rule: stop-when-diverged
+    return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined
+  }
+
+  #join({ holders, stored }: Holders, backlog: readonly (() => void)[]): void {
+    const { group, options, send } = this.#context
     group.setHolders(holders)
     group.setStored(stored)
     this.#begin()
-    for (const catchUp of incoming.backlog) catchUp()
+    for (const catchUp of backlog) catchUp()
     send({ type: GroupMessage.READY, incarnation: options.self.incarnation, term: this.id })
   }
 
   #begin(): void {
     const { memory, options, pending } = this.#context
     const { self, output } = options
+    const { log } = memory
     this.#follows = true
+    memory.caughtUp()
+    // rule: report-emptied-state
+    if (memory.knowsOfData && log.isUnused && compareTerms(log.written, NO_TERM) === 0)
+      output.lost?.({ kind: 'emptied' })
+    memory.knowsOfData = false
     const tail = new Set<number>()
-    for (const { kind, from, number } of memory.log.tail) {
+    for (const { kind, from, number } of log.tail) {
       if (isSubmitted(kind) && sameReplica(from, self)) tail.add(number)
     }
-    const { log } = memory
     const lost = pending.termOpened(log.lastNumber(self), tail, log.departuresOf(self))
     for (const number of lost) output.resultLost(number)
   }
 
+  /** A service may be durable or not, whatever this replica has. */
   #fits(isStateDurable: boolean): boolean {
     const { options, refuse } = this.#context
-    if (isStateDurable === (options.home !== undefined)) return true
+    if (options.service !== undefined || isStateDurable === (options.home !== undefined)) return true
     refuse(isStateDurable)
     return false
   }
@@ -401,17 +491,10 @@ function isSubmitted(kind: EntryKindCode): boolean {
   return kind === EntryKind.COMMAND || kind === EntryKind.SYNC
 }
 
-/** Undefined when the bytes contradict themselves. */
-function readGiven(incoming: IncomingState<unknown>) {
+/** Undefined for malformed bytes. */
+function partsOf(incoming: IncomingState<unknown>): ReturnType<IncomingState<unknown>['open']> | undefined {
   try {
-    const { history, state } = incoming.open()
-    const fields = new FieldReader(history)
-    const log = ReplicaLog.read(fields)
-    const holders = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
-    const stored = fields.list(STORED_BYTES, () => {
-      return { replica: readReplicaId(fields), home: readReplicaId(fields), length: fields.u53() }
-    })
-    return fields.isWhole ? { log, holders, stored, state } : undefined
+    return incoming.open()
   } catch (error) {
     if (error instanceof RangeError) return undefined
     throw error

@@ -64,7 +64,7 @@ export interface LogPoint {
 }
 
 /** Above 0 when `a` is the better log: that of the later term, then the longer one. Never that with more holders. */
-export function compareLogs(a: LogPoint, b: LogPoint): number {
+export function compareLogs(a: Omit<LogPoint, 'fingerprint'>, b: Omit<LogPoint, 'fingerprint'>): number {
   return /* rule: later-term-wins */ compareTerms(a.term, b.term) || a.length - b.length
 }
 

@@ -8,7 +8,10 @@ export interface ReplicaObstacle {
    * `voters`: too few of them are there and hold the state. `memory`: they are there, but have restarted without the
    * state. `disk`: they have not written it to disk. `nodes`: no replica has a state, and a node that is missing may
    * have one. `states`: there are two that began independently. `witness`: only a witness knows of the last commands.
-   * `answers`: replicas have not answered.
+   * `answers`: replicas have not answered. `damaged`: a directory is damaged, and no replica here is known to have what
+   * it has lost. `replaced`: their directories were damaged, and no replica has the state.
+   * `restored`: a backup was restored, and these nodes have the old cluster's state. `quorum`: the state
+   * follows the cluster's quorum, and there is none.
    */
   readonly kind: Obstacle['kind']
   /** The nodes that this is about. */
@@ -55,6 +58,14 @@ function textOf(kind: Obstacle['kind'], nodes: readonly number[], order: string)
       return `${list} ${isOne ? 'has' : 'have'} a state that began independently: close the replicas of one state`
     case 'witness':
       return `only a witness knows of the last commands, and ${list} may have had them: ${start}`
+    case 'damaged':
+      return `a directory is damaged, and acknowledged writes may exist only on ${list}: ${start}`
+    case 'replaced':
+      return `the directory was damaged on ${list}, and no other replica has the state: restore a backup, or ${order}`
+    case 'restored':
+      return `a backup was restored, but ${list} still ${isOne ? 'has' : 'have'} the state of the old cluster: move the old directories away`
+    case 'quorum':
+      return 'the cluster has no quorum'
     case 'answers':
       return `the replicas of ${list} have not answered yet`
   }

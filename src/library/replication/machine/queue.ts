@@ -37,6 +37,7 @@ export class MachineQueue<Result> {
   readonly #owner: MachineOwner<Result>
   readonly #calls: MachineCalls
   readonly #work = new Fifo<CommittedEntry | (() => void)>()
+  readonly #mayHang: boolean
   #workBytes = 0
   /** Queued calls of `restore`. */
   #restores = 0
@@ -45,13 +46,18 @@ export class MachineQueue<Result> {
   #index = 0
   #parts = new CommandParts()
 
-  /** `index` is the number of commands that the state machine has already applied. */
+  /**
+   * `index` is the number of commands that the state machine has already applied. `mayHang`: false for a state machine
+   * whose promises always settle soon, so that its backlog needs no limit.
+   */
   constructor(
     machine: StateMachine<Result, GivenSnapshot>,
     self: ReplicaId,
     owner: MachineOwner<Result>,
     index: number,
+    mayHang = true,
   ) {
+    this.#mayHang = mayHang
     this.#machine = machine
     this.#self = self
     this.#owner = owner
@@ -81,7 +87,7 @@ export class MachineQueue<Result> {
     this.#work.push(committed)
     this.#workBytes += committed.entry.data.length
     // A state machine that hangs must not exhaust the memory.
-    if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy) {
+    if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#mayHang) {
       this.#owner.failed(new Error('it takes too long: more than 64 MiB of commands wait for it'))
     }
   }
@@ -96,11 +102,7 @@ export class MachineQueue<Result> {
       this.#calls.call(
         () => this.#machine.snapshot(),
         given => {
-          const fields = new FieldWriter()
-          fields.u53(this.#index)
-          this.#parts.write(fields)
-          fields.raw(bytesOf('the result of snapshot', given))
-          done(fields.finish())
+          done(encodeSnapshot(bytesOf('the result of snapshot', given), this.#index, this.#parts))
         },
         error => this.#owner.failed(error),
       )
@@ -138,7 +140,11 @@ export class MachineQueue<Result> {
       this.#workBytes -= entry.data.length
       if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
       else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
-      else if (attendance !== undefined) this.#changeMembers(attendance)
+      else if (attendance !== undefined) {
+        // Before the departures, which may pass locks on to waiters.
+        if (entry.kind === EntryKind.OPEN && entry.number === 1) this.#machine.recovered?.()
+        this.#changeMembers(attendance)
+      }
     }
   }
 
@@ -180,6 +186,15 @@ export class MachineQueue<Result> {
       error => this.#owner.failed(error),
     )
   }
+}
+
+/** The state of a replica that has applied `index` commands, around the snapshot of its state machine. */
+export function encodeSnapshot(snapshot: Uint8Array, index = 0, parts = new CommandParts()): Uint8Array {
+  const fields = new FieldWriter()
+  fields.u53(index)
+  parts.write(fields)
+  fields.raw(snapshot)
+  return fields.finish()
 }
 
 /** The members as the application sees them: without witnesses. */

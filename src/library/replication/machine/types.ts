@@ -3,6 +3,8 @@
 
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
+import type { Loss } from '../consensus/context.js'
+import type { HandoverState } from '../consensus/core.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
 
@@ -35,6 +37,10 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
    * change the state, for example free the locks of those that left.
    */
   membersChanged?(change: ReplicasChange): void
+  /** @internal The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
+  featureLevelChanged?(level: number): void
+  /** @internal The state continues, but committed commands may have been lost. Called in log order on all replicas. */
+  recovered?(): void
 }
 
 /** What `snapshot` may return. */
@@ -74,6 +80,43 @@ export interface ReplicaOutput {
   tooLarge?(bytes: number): void
   /** The replica cannot write to its directory. Undefined: it can again. */
   diskTroubled?(error: Error | undefined): void
+  /** Acknowledged commands are lost, or may be. */
+  lost?(loss: Loss): void
+  /** The last batch in the directory was unreadable, and no other replica has it. */
+  droppedBatch?(): void
+  /** A member does not support the feature level of the state, and has been refused. */
+  refusedOlder?(member: Member): void
+}
+
+export interface ReplicaStatus {
+  /** This replica holds the state, commands are committed, and its directory counts if it has to. */
+  readonly isReady: boolean
+  /** Acknowledged commands survive a power cut of all nodes. */
+  readonly isDurable: boolean
+  readonly featureLevel: number
+  /** Changes when the state starts anew or may have lost commands. Undefined while this replica has no state. */
+  readonly stateId: string | undefined
+  /** The cluster id: the time of the last restore from a backup, or 0. */
+  readonly restoredAt: number
+  /** Undefined if the state is durable. */
+  readonly memoryOnlyReason: string | undefined
+  /** The voters on which no replica holds the state. */
+  readonly missingVoters: readonly number[]
+}
+
+/** The operations of the majority algorithm that concern its lifecycle, not its commands. */
+export interface MajorityControl {
+  readonly status: ReplicaStatus
+  readonly handover: HandoverState
+  /** Announces that this replica is closing. */
+  depart(): void
+  /** True when no member still waits for that announcement. */
+  readonly hasDeparted: boolean
+  /**
+   * Returns a test of whether a majority has stored all that is committed now. The test returns undefined while it has
+   * not, and false if it never will.
+   */
+  watchStored(): () => boolean | undefined
 }
 
 /** A replica without its groups and timers. It reports results through callbacks. */
@@ -94,6 +137,10 @@ export interface ReplicationAlgorithm<Result> {
   /** Why no command is committed. */
   readonly obstacle?: ReplicaObstacle | undefined
   readonly voters?: readonly number[]
+  /** Undefined while the optimistic algorithm runs. */
+  readonly control?: MajorityControl | undefined
+  /** A decision of the quorum service, for a state that follows it. */
+  quorumChanged?(ringSeq: number, isQuorate: boolean): void
   /** `placed`: see `submit` of a replica. */
   submit(
     command: Uint8Array,

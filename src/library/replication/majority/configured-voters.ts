@@ -3,13 +3,14 @@
 // holds the state does this, by the configuration of its node, so that two configurations never contend. Must not know:
 // where the list comes from, how changes are committed.
 
+import type { NodeLists } from '../../core/configured-nodes.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import type { ReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, type Term } from '../consensus/term.js'
 
 export class ConfiguredVoters {
   readonly #core: ConsensusCore
-  readonly #wanted: () => readonly number[] | undefined
+  readonly #wanted: () => NodeLists | undefined
   /** Nothing can be done about these lists until one of them is another. */
   #done: {
     readonly wanted: readonly number[]
@@ -20,7 +21,7 @@ export class ConfiguredVoters {
   #proposed: { readonly term: Term; readonly votersAt: number } | undefined
 
   /** `wanted`: the same list until it changes; undefined or empty while it is not known. */
-  constructor(core: ConsensusCore, wanted: () => readonly number[] | undefined) {
+  constructor(core: ConsensusCore, wanted: () => NodeLists | undefined) {
     this.#core = core
     this.#wanted = wanted
   }
@@ -31,7 +32,8 @@ export class ConfiguredVoters {
     const { log } = core.memory
     const { voters, votersAt, point } = log
     const { holders } = core.group
-    const wanted = this.#wanted() ?? []
+    const lists = this.#wanted()
+    const wanted = lists?.voters ?? []
     const done = this.#done
     if (wanted.length === 0 || (done.wanted === wanted && done.voters === voters && done.holders === holders)) return
     if (!core.follows || core.obstacle !== undefined || log.votersMayChange || !log.isOpenCommitted) return
@@ -40,7 +42,9 @@ export class ConfiguredVoters {
 
     if (core.group.speaks(core.options.self)) {
       const missing = core.group.withoutHolder([...voters, ...wanted])
-      for (const next of stepsTowards(wanted, voters, missing)) {
+      // A partial list cannot tell that a voter is no longer configured.
+      const target = lists?.isPartial ? [...new Set([...voters, ...wanted])] : wanted
+      for (const next of stepsTowards(target, voters, missing)) {
         const answer = core.changeVoters(next)
         if (answer === 'proposed') this.#proposed = { term: point.term, votersAt }
         if (answer === 'proposed' || answer === 'not now') return

@@ -9,8 +9,8 @@ import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
-import type { ConsensusOutput } from '../consensus/context.js'
-import { ConsensusCore } from '../consensus/core.js'
+import type { ConsensusOutput, HaltReason, Loss, ServiceOptions } from '../consensus/context.js'
+import { ConsensusCore, type HandoverState } from '../consensus/core.js'
 import type { ReplicaStorage } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
@@ -20,14 +20,18 @@ import { type ReplicaObstacle, toObstacle } from '../machine/blocking-reason.js'
 import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } from '../machine/queue.js'
 import type {
   GivenSnapshot,
+  MajorityControl,
   ReplicaOutput,
   ReplicaState,
+  ReplicaStatus,
   ReplicationAlgorithm,
   StateMachine,
 } from '../machine/types.js'
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
+import { QuorumFollower } from './quorum-follower.js'
+import { statusOf } from './status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -53,6 +57,8 @@ export interface MajorityReplicaOptions<Result> {
   readonly partBytes?: number
   /** How an administrator forces a recovery, as text. The default names `begin()`. */
   readonly order?: string | undefined
+  /** Set for a coordination service. */
+  readonly service?: ServiceOptions | undefined
   /** Set if the state machine already has a state. */
   readonly inherited?: InheritedState
 }
@@ -73,7 +79,20 @@ interface Submission<Result> extends CommandCallbacks<Result> {
   readonly placed: (() => void) | undefined
 }
 
-export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, ConsensusOutput {
+const HALT_TEXTS: Record<HaltReason, string> = {
+  diverged:
+    'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
+    'move the directory away: the replica then gets the state from the others',
+  outdated: 'the state uses features of a later release. Upgrade this process',
+  'old cluster':
+    'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
+    'directory away: the replica then gets the restored state',
+  restored:
+    'its directory was restored from a backup, but the other nodes run with another state. To use the backup, stop ' +
+    'all nodes and move their directories away. To join them, move this directory away',
+}
+
+export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, ConsensusOutput, MajorityControl {
   readonly #options: MajorityReplicaOptions<Result>
   readonly #self: ReplicaId
   readonly #alone: readonly Member[]
@@ -81,6 +100,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #group: ConfirmedDelivery
   readonly #voters: VoterChanges
   readonly #configuredVoters: ConfiguredVoters
+  readonly #quorumFollower: QuorumFollower | undefined
   readonly #machine: MachineQueue<Result>
 
   readonly #submissions = new Map<number, Submission<Result>>()
@@ -93,6 +113,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #isWithoutQuorum = false
   #hasRing = false
   #closedBy: Error | undefined
+  /** Reported after the current event, because it may be set during the constructor. */
+  #halted: Error | undefined
   #everyone: readonly Member[] = []
   /** Members of the group that are not replicas. */
   #nonReplicas: readonly Member[] = []
@@ -101,7 +123,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #notifiedAwaitsReplies = false
 
   constructor(options: MajorityReplicaOptions<Result>) {
-    const { self, incarnation, quorum, chunkBytes, directory, inherited } = options
+    const { self, incarnation, quorum, chunkBytes, directory, inherited, service } = options
     const lists = (): NodeLists => this.#lists
     this.#options = options
     this.#self = { ...self, incarnation }
@@ -109,12 +131,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#core = new ConsensusCore({
       self: this.#self,
       get configured() {
-        return lists().nodes
+        const { nodes, voters } = lists()
+        // Only voters block the start of a service.
+        return service === undefined || nodes.length === 0 ? nodes : voters
       },
       get voters() {
         return lists().voters
       },
       output: this,
+      service,
       ...(quorum === undefined ? {} : { quorum }),
       ...(chunkBytes === undefined ? {} : { chunkBytes }),
       ...(directory === undefined ? {} : { storage: directory }),
@@ -122,8 +147,15 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     })
     this.#group = new ConfirmedDelivery(this.#core, true)
     this.#voters = new VoterChanges(this.#core)
-    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.()?.voters)
-    this.#machine = new MachineQueue(options.machine, this.#self, this.#machineOwner, inherited?.index ?? 0)
+    this.#configuredVoters = new ConfiguredVoters(this.#core, () => options.configuration?.())
+    this.#quorumFollower = service?.followsQuorum ? new QuorumFollower(this.#core) : undefined
+    this.#machine = new MachineQueue(
+      options.machine,
+      this.#self,
+      this.#machineOwner,
+      inherited?.index ?? 0,
+      service === undefined,
+    )
     const { output } = options
     directory?.attach(this.#core, {
       wake: () => output.wake(),
@@ -186,6 +218,47 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
 
   get voters(): readonly number[] {
     return this.#core.memory.log.voters
+  }
+
+  // Lifecycle.
+
+  get control(): MajorityControl {
+    return this
+  }
+
+  get status(): ReplicaStatus {
+    return statusOf(this.#core, this.#state === 'active')
+  }
+
+  get handover(): HandoverState {
+    if (this.#isClosed) return 'done'
+    const { handover, group } = this.#core
+    // The core learns of a new member only when it is in a view.
+    const isJoining = (member: Member): boolean =>
+      !includesMember(group.members, member) && !includesMember(this.#nonReplicas, member)
+    return handover === 'last' && this.#everyone.some(isJoining) ? 'busy' : handover
+  }
+
+  depart(): void {
+    this.#core.depart()
+    this.#options.output.wake()
+  }
+
+  get hasDeparted(): boolean {
+    const { group, hasDeparted } = this.#core
+    const isStaying = (member: Member): boolean =>
+      !sameMember(member, this.#self) && !group.hasDeparted(member) && !includesMember(this.#nonReplicas, member)
+    return this.#isClosed || hasDeparted || !this.#everyone.some(isStaying)
+  }
+
+  watchStored(): () => boolean | undefined {
+    const core = this.#core
+    const { stateId, committed } = core.memory.log
+    return () => {
+      const { log } = core.memory
+      if (this.#isClosed || !log.isDurable || !sameFingerprint(log.stateId, stateId)) return false
+      return core.follows && core.securedLength >= Math.max(committed, log.features.durableAt) ? true : undefined
+    }
   }
 
   // Calls of the application.
@@ -324,6 +397,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#everyone = everyone
     this.#nonReplicas = this.#nonReplicas.filter(member => includesMember(everyone, member))
     const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
+    this.#quorumFollower?.nodesLeft(left.flatMap(({ nodeId, reason }) => (reason === 'nodedown' ? [nodeId] : [])))
     this.#group.membershipChanged(everyone, isOfRing)
     this.#review()
   }
@@ -333,13 +407,21 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#hasRing = true
     // The missing nodes may have joined.
     this.#isWithoutQuorum = false
+    this.#quorumFollower?.ringChanged(ring.seq, nodes)
     this.#group.ringChanged(ring, nodes)
+    this.#review()
+  }
+
+  quorumChanged(ringSeq: number, isQuorate: boolean): void {
+    if (this.#isClosed) return
+    this.#quorumFollower?.quorumChanged(ringSeq, isQuorate)
     this.#review()
   }
 
   /** Other nodes may lack the messages that follow. Only `nodes` move on to the next ring. */
   uncertain(nodes: readonly number[], isTorn: boolean): void {
     if (this.#isClosed) return
+    if (!isTorn) this.#quorumFollower?.nodesLeft(this.#core.nodes.filter(node => !nodes.includes(node)))
     if (isTorn) this.#group.torn()
     else this.#group.uncertain(nodes)
     this.#review()
@@ -365,6 +447,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#nonReplicas = nonReplicas
     this.#group.ignore(nonReplicas)
     this.#core.repliesTimedOut()
+    this.#quorumFollower?.repliesTimedOut()
     this.#review()
     const { obstacle } = this.#core
     return obstacle?.kind === 'answers' ? this.members.filter(({ nodeId }) => obstacle.nodes.includes(nodeId)) : []
@@ -417,6 +500,26 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.restore(state)
   }
 
+  levelChanged(level: number): void {
+    this.#machine.inOrder(() => this.#options.machine.featureLevelChanged?.(level))
+  }
+
+  lost(loss: Loss): void {
+    this.#options.output.lost?.(loss)
+  }
+
+  droppedBatch(): void {
+    this.#options.output.droppedBatch?.()
+  }
+
+  refusedOlder(replica: ReplicaId): void {
+    this.#options.output.refusedOlder?.(replica)
+  }
+
+  halted(reason: HaltReason): void {
+    this.#halted = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+  }
+
   // Results of the state machine.
 
   get #machineOwner(): MachineOwner<Result> {
@@ -447,7 +550,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.run()
     this.#voters.review()
     this.#configuredVoters.review()
+    this.#quorumFollower?.review(this.#group.isExcluded)
     const { output } = this.#options
+    if (this.#halted !== undefined && !this.#isClosed) output.failed(this.#halted)
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
     if (state === 'joining') return
@@ -469,6 +574,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (!this.#hasRing) return 'joining'
     const { follows, obstacle, memory } = this.#core
     if (this.#isGettingState) return 'waiting'
+    // A takeover is hidden from the application, as an election is.
+    if (this.#state === 'active' && this.#quorumFollower?.isDeciding) return 'active'
     if (follows) {
       if (obstacle === undefined) return 'active'
       // The other replicas of a new state are about to receive it.

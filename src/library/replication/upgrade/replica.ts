@@ -21,7 +21,7 @@ import { VIEWS_PER_RING } from '../consensus/confirmed/delivery.js'
 import { addToFingerprint, type Fingerprint } from '../consensus/term.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
-import type { ReplicaState, ReplicationAlgorithm } from '../machine/types.js'
+import type { MajorityControl, ReplicaState, ReplicationAlgorithm } from '../machine/types.js'
 import { type InheritedState, MajorityReplica, type MajorityReplicaOptions } from '../majority/replica.js'
 import { encodeOptimisticMessage, OptimisticMessage } from '../optimistic/messages.js'
 import { OptimisticReplica } from '../optimistic/replica.js'
@@ -92,6 +92,8 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
   /** A forced recovery is pending until the replicas have reported their logs. */
   #isOrdered = false
   readonly #reported = new Set<string>()
+  /** The last decision of the quorum service, for a majority replica that starts later. */
+  #decision: readonly [ringSeq: number, isQuorate: boolean] | undefined
 
   constructor(options: UpgradingReplicaOptions<Result>) {
     this.#options = options
@@ -113,6 +115,7 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     const core = new MajorityReplica({ ...this.#options, output, ...(inherited === undefined ? {} : { inherited }) })
     if (this.#confirmsByMessage) core.confirmByMessage()
+    if (this.#decision !== undefined) core.quorumChanged(...this.#decision)
     return core
   }
 
@@ -153,6 +156,10 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
 
   get voters(): readonly number[] {
     return this.#core instanceof MajorityReplica ? this.#core.voters : []
+  }
+
+  get control(): MajorityControl | undefined {
+    return this.#core instanceof MajorityReplica ? this.#core : undefined
   }
 
   get awaitsReplies(): boolean {
@@ -279,6 +286,11 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     }
     this.#decide()
     this.#review()
+  }
+
+  quorumChanged(ringSeq: number, isQuorate: boolean): void {
+    this.#decision = [ringSeq, isQuorate]
+    if (this.#core instanceof MajorityReplica) this.#core.quorumChanged(ringSeq, isQuorate)
   }
 
   uncertain(nodes: readonly number[], isTorn: boolean): void {

@@ -85,6 +85,11 @@ export class ConfirmedDelivery {
     this.#isSafe = isSafe
   }
 
+  /** The others have opened a view without this replica, and may commit without it. */
+  get isExcluded(): boolean {
+    return this.#isLost || this.#view?.isOwn === false
+  }
+
   // What the group tells.
 
   /** All members of the group, after each change. `isOfRing`: nodes have gone or come with a change of the ring. */

@@ -1,0 +1,121 @@
+// The sending side of state transfers in an open term. In: members that lack the log. Out: a snapshot, or only the
+// entries that a member has missed, or a refusal for a member of an older release. open-term.ts receives them.
+
+import { FieldWriter } from '../../codecs/fields.js'
+import type { ReplicaStatus } from './choice.js'
+import type { ReplicaContext } from './context.js'
+import { type CatchUpMarker, GroupMessage, MarkerFlag, type TransferChunk } from './messages.js'
+import { compareTerms, sameFingerprint, type Term } from './term.js'
+import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
+import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
+
+const NO_BYTES = new Uint8Array()
+
+export class Donor {
+  readonly #context: ReplicaContext
+  readonly #term: Term
+  /** From the marker on until the last chunk is sent. */
+  #isGiving = false
+  #outgoing: OutgoingState | undefined
+  #transfers = 0
+
+  constructor(context: ReplicaContext, term: Term) {
+    this.#context = context
+    this.#term = term
+  }
+
+  get #header(): { readonly incarnation: number; readonly term: Term } {
+    return { incarnation: this.#context.options.self.incarnation, term: this.#term }
+  }
+
+  /** Announces the next transfer, if one is needed. Only the lowest holder calls this. */
+  review(): void {
+    const { group, memory, send } = this.#context
+    const { log } = memory
+    const { level } = log.features
+    // rule: refuse-older-replicas
+    for (const status of group.takeOutdated(level)) this.#refuse(status)
+    const nextTransfer = group.nextTransfer(level)
+    if (this.#isGiving || nextTransfer === undefined) return
+    this.#isGiving = true
+    const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
+    for (const status of group.needy(level)) {
+      const base = this.#baseOf(status)
+      if (base === undefined) continue
+      send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
+      return
+    }
+    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: nextTransfer === 'witnesses' })
+  }
+
+  /** The point of this log at which the member's log ends, if all later entries are still here. */
+  #baseOf({ report }: ReplicaStatus): CatchUpMarker['base'] | undefined {
+    const { log, recent } = this.#context.memory
+    const { term, length } = report.point
+    if (!report.supportedLevel || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return undefined
+    const fingerprint = recent.checksumAt(length)
+    const ownTerm = log.terms.termAt(length)
+    // rule: catch-up-needs-prefix
+    const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
+    return fingerprint !== undefined && isPrefix ? { term, length, fingerprint } : undefined
+  }
+
+  /** A replica that predates feature levels understands no refusal, so it gets a snapshot that it cannot restore. */
+  #refuse({ replica }: ReplicaStatus): void {
+    const { memory, options, send } = this.#context
+    const { log } = memory
+    const counter = MarkerFlag.REFUSAL + log.features.level
+    const fields = new FieldWriter()
+    log.writeEmpty(fields)
+    // No holders, and nothing stored.
+    fields.u32(0)
+    fields.u32(0)
+    const refusal = new OutgoingState(counter, fields.finish(), options.service?.refusal ?? NO_BYTES)
+    send({ type: GroupMessage.MARKER, ...this.#header, counter, isForWitnesses: false })
+    send({ type: GroupMessage.CHUNK, ...this.#header, counter, ...refusal.take(DEFAULT_CHUNK_BYTES) })
+    options.output.refusedOlder?.(replica)
+  }
+
+  /** This replica's marker has been delivered. `isForOlder`: a receiver predates feature levels. */
+  sendSnapshot(counter: number, isForWitnesses: boolean, isForOlder: boolean): void {
+    const { group, memory, options, send } = this.#context
+    memory.give()
+    const history = encodeTransferHistory(memory.log, group, isForOlder)
+    if (isForWitnesses) {
+      this.#outgoing = new OutgoingState(counter, history, NO_BYTES)
+      return
+    }
+    const { output, stateBytes = MAX_SNAPSHOT_BYTES } = options
+    output.snapshot(state => {
+      const total = OutgoingState.bytesOf(history, state)
+      if (total <= stateBytes) {
+        this.#outgoing = new OutgoingState(counter, history, state)
+        return
+      }
+      this.#isGiving = false
+      send({ type: GroupMessage.CHUNK, ...this.#header, counter, offset: 0, total, data: NO_BYTES })
+      output.tooLarge(total)
+    })
+  }
+
+  /** This replica's CATCH_UP has been delivered. */
+  sendMissed({ counter, base }: CatchUpMarker): void {
+    const { group, memory } = this.#context
+    // If the entries were dropped meanwhile, the receiver gets none, and asks again.
+    const entries = memory.recent.checksumAt(base.length) === undefined ? [] : memory.recent.after(base.length)
+    this.#outgoing = new OutgoingState(counter, encodeMissed(memory.log, group, entries), NO_BYTES)
+  }
+
+  /** `onDone` is called with the last chunk of a transfer, because others may have asked meanwhile. */
+  takeChunk(onDone: () => void): TransferChunk | undefined {
+    const outgoing = this.#outgoing
+    if (outgoing === undefined) return undefined
+    const chunk = outgoing.take(this.#context.options.chunkBytes ?? DEFAULT_CHUNK_BYTES)
+    if (outgoing.isSent) {
+      this.#outgoing = undefined
+      this.#isGiving = false
+      onDone()
+    }
+    return { type: GroupMessage.CHUNK, ...this.#header, counter: outgoing.counter, ...chunk }
+  }
+}

@@ -1,0 +1,54 @@
+// The feature level of a log, and the other facts that decide which replicas may join it. In: entries that raise the
+// level or make the state durable. Out: the level at a position. docs/committed-state.md has the rules.
+
+import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { type Fingerprint, NO_FINGERPRINT } from './term.js'
+
+/** The level of every log that does not name one. Replicas that predate feature levels can follow it. */
+export const BASE_LEVEL = 1
+/**
+ * The highest level that this release supports. Level 2 allows durability for the coordination services, and the
+ * commands that depend on it. A release that changes the effect of any command must raise this number.
+ */
+export const FEATURE_LEVEL = 2
+
+export class LogFeatures {
+  /** At the end of the log. */
+  level = BASE_LEVEL
+  /** The index from which `level` applies, and the level before it. */
+  levelAt = 0
+  #previousLevel = BASE_LEVEL
+  /** The index of the entry that made a memory-only state durable; 0 if there was none. */
+  durableAt = 0
+  /** The cluster id: the time at which the state was restored from a backup, or 0. */
+  restoredAt = 0
+  /** The id with which the state started. It stays when the state continues under another id. */
+  root: Fingerprint = NO_FINGERPRINT
+
+  levelOf(index: number): number {
+    return index >= this.levelAt ? this.level : this.#previousLevel
+  }
+
+  raise(level: number, index: number): void {
+    if (level <= this.level) return
+    this.#previousLevel = this.level
+    this.level = level
+    this.levelAt = index
+  }
+
+  write(fields: FieldWriter): void {
+    fields.u32(this.level)
+    fields.u32(this.#previousLevel)
+    for (const count of [this.levelAt, this.durableAt, this.restoredAt]) fields.u53(count)
+    fields.fingerprint(this.root)
+  }
+
+  read(fields: FieldReader): void {
+    this.level = fields.u32()
+    this.#previousLevel = fields.u32()
+    this.levelAt = fields.u53()
+    this.durableAt = fields.u53()
+    this.restoredAt = fields.u53()
+    this.root = fields.fingerprint()
+  }
+}

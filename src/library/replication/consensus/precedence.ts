@@ -1,0 +1,76 @@
+// Which of two states with different ids continues, where their terms must not decide. In: status reports of replicas.
+// Out: the same reports, in which the replicas of the losing state no longer remember.
+
+import type { ReplicaStatus } from './choice.js'
+import { BASE_LEVEL } from './features.js'
+import type { StatusReport } from './messages.js'
+import { compareTerms, sameFingerprint } from './term.js'
+
+export interface PrecedenceRules {
+  /** Only the voters must be present for a new state, so a non-voter may return with an earlier one. */
+  readonly isService?: boolean | undefined
+  /** Both sides of a partition may have continued. */
+  readonly followsQuorum?: boolean | undefined
+}
+
+type Reported = Pick<StatusReport, 'stateId' | 'isDurable' | 'point' | 'details'>
+
+export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number {
+  return details?.restoredAt ?? 0
+}
+
+export function isVoter({ replica, report }: ReplicaStatus): boolean {
+  return report.voters.includes(replica.nodeId)
+}
+
+/**
+ * Clients without a directory may start a memory-only state before the servers are up. It must not replace the durable
+ * one, unless it comes from a forced recovery, which starts a later era.
+ */
+export function outlasts(a: Reported, b: Reported): boolean {
+  const isDurableService = a.isDurable && (a.details?.level ?? BASE_LEVEL) > BASE_LEVEL
+  // rule: durable-state-outlasts-memory
+  return (
+    isDurableService && !b.isDurable && !sameFingerprint(a.stateId, b.stateId) && a.point.term.era >= b.point.term.era
+  )
+}
+
+/**
+ * Of two branches of one state, that with the later write wins, so a side that was idle or stopped never does. Of two
+ * states that started independently, the longer one wins, so a node that has started empty does not.
+ */
+function winsMerge(a: StatusReport, b: StatusReport): boolean {
+  if (a.details === undefined || b.details === undefined) return false
+  // rule: later-write-wins
+  if (sameFingerprint(a.details.root, b.details.root)) return compareTerms(a.details.written, b.details.written) > 0
+  return a.isUnused === b.isUnused ? a.point.length > b.point.length : b.isUnused
+}
+
+/** The replica has a restored backup that has not started yet. */
+export function isBackup(report: StatusReport): boolean {
+  return restoredAtOf(report) > 0 && report.voters.length === 0
+}
+
+function supersedes(a: ReplicaStatus, b: ReplicaStatus, { isService, followsQuorum }: PrecedenceRules): boolean {
+  const [first, second] = [a.report, b.report]
+  if (sameFingerprint(first.stateId, second.stateId)) return false
+  const byRestore = restoredAtOf(first) - restoredAtOf(second)
+  // rule: restored-cluster-wins
+  if (byRestore !== 0) return byRestore > 0
+  if (outlasts(first, second)) return true
+  if (outlasts(second, first)) return false
+  if (followsQuorum) return winsMerge(first, second)
+  const isOfNonVoter = !second.isDurable && isVoter(a) && !isVoter(b) && first.point.term.era >= second.point.term.era
+  // rule: state-of-voters-wins
+  return isService === true && isOfNonVoter
+}
+
+export function withoutSuperseded(answers: readonly ReplicaStatus[], rules: PrecedenceRules): readonly ReplicaStatus[] {
+  const remembering = answers.filter(({ report }) => report.remembers)
+  const losers = remembering.filter(b => remembering.some(a => supersedes(a, b, rules)))
+  // The rules are not transitive. If they leave nothing, the terms decide.
+  if (losers.length === remembering.length) return answers
+  return answers.map(status =>
+    losers.includes(status) ? { ...status, report: { ...status.report, remembers: false } } : status,
+  )
+}

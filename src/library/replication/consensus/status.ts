@@ -1,0 +1,62 @@
+// Builds the status report of a replica from its memory. choice.ts reads the reports.
+
+import type { ReplicaContext } from './context.js'
+import { BASE_LEVEL } from './features.js'
+import type { LogBound } from './journal.js'
+import type { ReplicaLog } from './log.js'
+import { GroupMessage, type StatusReport } from './messages.js'
+import { NO_REPLICA } from './replica-id.js'
+import type { Term } from './term.js'
+
+type ReportedLog = Pick<
+  StatusReport,
+  | 'stateId'
+  | 'point'
+  | 'voters'
+  | 'votersMayChange'
+  | 'isDurable'
+  | 'homes'
+  | 'isUnused'
+  | 'isBecomingDurable'
+  | 'details'
+>
+
+export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog {
+  const { stateId, point, voters, votersMayChange, isDurable, homes, isUnused, isBecomingDurable, written } = log
+  const { level, restoredAt, root } = log.features
+  const details = level > BASE_LEVEL || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
+  return { stateId, point, voters, votersMayChange, isDurable, homes, isUnused, isBecomingDurable, details }
+}
+
+/** Usually one report. Replicas that predate feature levels need a second one, without details, to send the state. */
+export function statusReports(
+  { memory, options, journal }: ReplicaContext,
+  ring: Term,
+  extra: Parameters<ReplicaContext['reportStatus']>[0] & Pick<StatusReport, 'inTerm'>,
+): readonly StatusReport[] {
+  const { log, remembers, sawBeginning, isSure, seen, hasRestarted, isDamaged, unreadable } = memory
+  const report: StatusReport = {
+    type: GroupMessage.STATUS,
+    incarnation: options.self.incarnation,
+    term: ring,
+    remembers,
+    sawBeginning,
+    sure: isSure,
+    seen,
+    hasRestarted,
+    isDamaged,
+    isInSync: memory.isInSync,
+    home: options.home ?? NO_REPLICA,
+    promised: journal.promised,
+    supportedLevel: options.service?.level ?? BASE_LEVEL,
+    ...reportedLog(log, unreadable),
+    answered: 0,
+    asks: false,
+    orders: false,
+    isTakeover: false,
+    ...extra,
+  }
+  if (report.details?.level !== BASE_LEVEL) return [report]
+  // Without a directory, the replica does not count for a majority.
+  return [{ ...report, home: NO_REPLICA, details: undefined }, report]
+}

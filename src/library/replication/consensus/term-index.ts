@@ -1,0 +1,67 @@
+// Where each recent term of a log starts, with the running checksum at that point. Two logs with the same term at one
+// index are equal up to it, so this is enough to compare histories whose entries are no longer kept.
+
+import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import { compareTerms, type Fingerprint, readTerm, type Term, writeTerm } from './term.js'
+
+/** A replica that has missed more terms than this is not compared. */
+export const TERMS_MAX = 1024
+const START_BYTES = 36
+
+export interface TermStart {
+  readonly term: Term
+  /** The index of the term's first entry. */
+  readonly at: number
+  /** The checksum of the log before that entry. */
+  readonly before: Fingerprint
+}
+
+export class TermIndex {
+  #starts: TermStart[] = []
+
+  add(start: TermStart): void {
+    this.#starts.push(start)
+    if (this.#starts.length > TERMS_MAX) this.#starts.shift()
+  }
+
+  /** Undefined if the index is older than the known terms. */
+  termAt(index: number): Term | undefined {
+    return this.#starts.findLast(({ at }) => at <= index)?.term
+  }
+
+  /** The checksum of the log at that length, if a term ends there. */
+  checksumAt(length: number): Fingerprint | undefined {
+    return this.#starts.find(({ at }) => at === length + 1)?.before
+  }
+
+  /** How many of the first `length` entries the other log has too. Entries that cannot be compared count as equal. */
+  commonLength(length: number, other: TermIndex, otherLength: number): number {
+    const [oldest] = other.#starts
+    if (oldest === undefined) return length
+    let end = length
+    for (const { term, at } of this.#starts.toReversed()) {
+      if (at > end) continue
+      const match = other.#starts.findIndex(start => start.at === at && compareTerms(start.term, term) === 0)
+      if (match >= 0) return Math.min(end, (other.#starts[match + 1]?.at ?? otherLength + 1) - 1)
+      if (at < oldest.at) return Math.min(end, oldest.at - 1)
+      end = at - 1
+    }
+    return end
+  }
+
+  write(fields: FieldWriter): void {
+    fields.list(this.#starts, ({ term, at, before }) => {
+      writeTerm(fields, term)
+      fields.u53(at)
+      fields.fingerprint(before)
+    })
+  }
+
+  read(fields: FieldReader): void {
+    this.#starts = fields.list(START_BYTES, () => ({
+      term: readTerm(fields),
+      at: fields.u53(),
+      before: fields.fingerprint(),
+    }))
+  }
+}

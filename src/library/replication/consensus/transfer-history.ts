@@ -1,0 +1,77 @@
+// The part of a state transfer that the consensus core reads: the log, or the entries that the receiver has missed, and
+// the holders with the lengths that they have stored. Bytes to objects and back.
+
+import { FieldReader, FieldWriter } from '../../codecs/fields.js'
+import type { ReplicaGroup, StoredLog } from './group.js'
+import { ENTRY_LEAST_BYTES, type LogEntry, ReplicaLog, readEntry, writeEntry } from './log.js'
+import { REPLICA_ID_BYTES, type ReplicaId, readReplicaId, writeReplicaId } from './replica-id.js'
+
+const STORED_BYTES = 2 * REPLICA_ID_BYTES + 8
+
+export interface Holders {
+  readonly holders: readonly ReplicaId[]
+  readonly stored: readonly StoredLog[]
+}
+
+export interface MissedEntries extends Holders {
+  readonly entries: readonly LogEntry[]
+  /** The donor's log, which the entries complete. */
+  readonly length: number
+  readonly committed: number
+}
+
+function writeHolders(fields: FieldWriter, { holders, stored }: ReplicaGroup): void {
+  fields.list(holders, holder => writeReplicaId(fields, holder))
+  fields.list(stored, ({ replica, home, length }) => {
+    writeReplicaId(fields, replica)
+    writeReplicaId(fields, home)
+    fields.u53(length)
+  })
+}
+
+function readHolders(fields: FieldReader): Holders {
+  const holders = fields.list(REPLICA_ID_BYTES, () => readReplicaId(fields))
+  const stored = fields.list(STORED_BYTES, () => {
+    return { replica: readReplicaId(fields), home: readReplicaId(fields), length: fields.u53() }
+  })
+  return { holders, stored }
+}
+
+/** `isForOlder`: without the extension, which a replica that predates feature levels cannot read. */
+export function encodeTransferHistory(log: ReplicaLog, group: ReplicaGroup, isForOlder: boolean): Uint8Array {
+  const fields = new FieldWriter()
+  log.write(fields)
+  writeHolders(fields, group)
+  if (!isForOlder) log.writeExtension(fields)
+  return fields.finish()
+}
+
+/** Undefined for malformed bytes. */
+export function decodeTransferHistory(bytes: Uint8Array): (Holders & { readonly log: ReplicaLog }) | undefined {
+  const fields = new FieldReader(bytes)
+  const log = ReplicaLog.read(fields)
+  const holders = readHolders(fields)
+  log.readExtension(fields)
+  return fields.isWhole ? { log, ...holders } : undefined
+}
+
+export function encodeMissed(log: ReplicaLog, group: ReplicaGroup, entries: readonly LogEntry[]): Uint8Array {
+  const fields = new FieldWriter()
+  fields.u53(log.point.length)
+  fields.u53(log.committed)
+  writeHolders(fields, group)
+  fields.list(entries, entry => writeEntry(fields, entry))
+  return fields.finish()
+}
+
+/** Undefined for malformed bytes. */
+export function decodeMissed(bytes: Uint8Array): MissedEntries | undefined {
+  const fields = new FieldReader(bytes)
+  const missed = {
+    length: fields.u53(),
+    committed: fields.u53(),
+    ...readHolders(fields),
+    entries: fields.list(ENTRY_LEAST_BYTES, () => readEntry(fields)),
+  }
+  return fields.isWhole && missed.committed <= missed.length ? missed : undefined
+}

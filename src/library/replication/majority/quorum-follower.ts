@@ -1,0 +1,125 @@
+// Lets a state follow the cluster's quorum instead of a fixed majority. In: rings, decisions of the quorum service, and
+// the consensus core after each event. Out: whether the core may commit, and a takeover by the voters that are present.
+//
+// A replica is in sync while nothing can have been committed without it. It stays so from ring to ring only if each
+// ring is decided to be quorate. Example: node 2 stops, node 1 takes over, writes and dies, and node 2 boots and gets
+// the quorum device's vote. Node 2 has restarted, so it is not in sync and waits for node 1.
+
+import type { ConsensusCore } from '../consensus/core.js'
+import type { Term } from '../consensus/term.js'
+import { countVoters, majorityOf } from '../consensus/voters.js'
+
+/** The ring number of a decision that holds for all rings, as in a cluster without a quorum provider. */
+export const ANY_RING = 0
+/** Decisions can arrive before the rings that they are for, because they use another connection. */
+const DECISIONS_MAX = 16
+
+interface Decision {
+  readonly isQuorate: boolean
+  /** The ring was inquorate at some time. */
+  readonly wasInquorate: boolean
+}
+
+export class QuorumFollower {
+  readonly #core: ConsensusCore
+  readonly #decisions = new Map<number, Decision>()
+  #ringSeq: number | undefined
+  /** Nodes that have left the current ring. */
+  readonly #away = new Set<number>()
+  /** A timeout has expired since the ring changed. */
+  #isLate = false
+  /** The round for which this replica has asked to take over. */
+  #requested: Term | undefined
+
+  constructor(core: ConsensusCore) {
+    this.#core = core
+    core.setQuorate(false)
+  }
+
+  get #decision(): Decision | undefined {
+    return this.#decisions.get(this.#ringSeq ?? ANY_RING) ?? this.#decisions.get(ANY_RING)
+  }
+
+  /** Commits are blocked for now, but this replica expects to continue. */
+  get isDeciding(): boolean {
+    if (!this.#core.memory.isInSync) return false
+    // A minority may be on the losing side, so its lock holders must not wait long for the decision.
+    return this.#decision === undefined ? !this.#isLate || this.#hasMajority : this.#needsTakeover
+  }
+
+  /** These nodes have left the ring. They may be in the next one again. */
+  nodesLeft(nodes: readonly number[]): void {
+    for (const node of nodes) this.#away.add(node)
+  }
+
+  /** To be called before the core learns of the ring. */
+  ringChanged(seq: number, nodes: readonly number[]): void {
+    const { voters } = this.#core.memory.log
+    // A voter that has been on a ring of its own may have taken over there.
+    // rule: returning-voter-ends-sync
+    if (nodes.some(node => this.#away.has(node) && voters.includes(node))) this.#core.memory.isInSync = false
+    this.#away.clear()
+    this.#isLate = false
+    // In a ring that was never decided, the other side may have had the quorum.
+    // rule: undecided-ring-ends-sync
+    if (this.#decision === undefined) this.#core.memory.isInSync = false
+    this.#ringSeq = seq
+    this.#applyDecision()
+  }
+
+  quorumChanged(ringSeq: number, isQuorate: boolean): void {
+    const wasInquorate = !isQuorate || (this.#decisions.get(ringSeq)?.wasInquorate ?? false)
+    this.#decisions.set(ringSeq, { isQuorate, wasInquorate })
+    const [oldest] = this.#decisions.keys()
+    if (this.#decisions.size > DECISIONS_MAX) this.#decisions.delete(oldest!)
+    const { memory, round, hasOpenTerm } = this.#core
+    if (!isQuorate && memory.isInSync && (ringSeq === this.#ringSeq || ringSeq === ANY_RING)) {
+      memory.isInSync = false
+      // The others still have this replica's report that it is in sync.
+      if (round !== undefined && !hasOpenTerm) this.#core.reportStatus()
+    }
+    this.#core.setQuorate(this.#decision?.isQuorate ?? false)
+  }
+
+  #applyDecision(): void {
+    // rule: lost-quorum-ends-sync
+    if (this.#decision?.wasInquorate) this.#core.memory.isInSync = false
+    this.#core.setQuorate(this.#decision?.isQuorate ?? false)
+  }
+
+  /** To be called after each event of the core. `isExcluded`: the others have formed a view without this replica. */
+  review(isExcluded: boolean): void {
+    const core = this.#core
+    const { log } = core.memory
+    const { self } = core.options
+    if (isExcluded || (core.hasOpenTerm && !core.follows) || !log.voters.includes(self.nodeId))
+      this.#core.memory.isInSync = false
+    else if (core.isCertain && core.follows && core.followsQuorum && core.obstacle === undefined) {
+      // Until its vote is committed, the other voters may continue without a new voter.
+      core.memory.isInSync ||= log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
+    }
+    // rule: takeover-needs-sync
+    if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
+    if (core.begin(true)) this.#requested = core.round
+  }
+
+  /** A request is void if a member joins before it is answered. */
+  repliesTimedOut(): void {
+    this.#requested = undefined
+    this.#isLate = true
+  }
+
+  get #needsTakeover(): boolean {
+    const core = this.#core
+    const kind = core.obstacle?.kind
+    if (!this.#decision?.isQuorate || (kind !== 'voters' && kind !== 'memory' && kind !== 'damaged')) return false
+    // Voters that are getting the state will complete the majority.
+    return !core.follows || !this.#hasMajority
+  }
+
+  get #hasMajority(): boolean {
+    const { memory, group } = this.#core
+    const { voters } = memory.log
+    return countVoters(voters, new Set(group.members.map(({ nodeId }) => nodeId))) >= majorityOf(voters)
+  }
+}

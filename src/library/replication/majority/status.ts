@@ -1,0 +1,43 @@
+// Readiness and durability of a majority replica, for deploys and for operators. In: the consensus core.
+
+import { nodesInWords } from '../../core/members.js'
+import type { ConsensusCore } from '../consensus/core.js'
+import { FEATURE_LEVEL } from '../consensus/features.js'
+import { homesOf, withoutHome } from '../consensus/upgrade.js'
+import type { ReplicaStatus } from '../machine/types.js'
+
+export function statusOf(core: ConsensusCore, isActive: boolean): ReplicaStatus {
+  const { group, memory, options } = core
+  const { log } = memory
+  const { self, home } = options
+  const isHolder = isActive && core.follows && core.obstacle === undefined && group.isHolder(self)
+  const mustStore = log.isDurable && home !== undefined && log.voters.includes(self.nodeId)
+  const isStored = !mustStore || group.withoutStored([self.nodeId], log.homes).length === 0
+  const isDurable = log.isDurable && !log.isBecomingDurable
+  return {
+    isReady: isHolder && isStored && log.isOpenCommitted,
+    isDurable,
+    featureLevel: log.features.levelOf(log.committed),
+    stateId: memory.remembers ? log.stateId.join('.') : undefined,
+    restoredAt: log.features.restoredAt,
+    memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
+    missingVoters: group.withoutHolder(log.voters.length > 0 ? log.voters : options.voters),
+  }
+}
+
+function memoryOnlyReason({ group, memory, options, follows }: ConsensusCore): string {
+  if (options.home === undefined && memory.log.voters.includes(options.self.nodeId)) {
+    return `node ${options.self.nodeId} has no directory`
+  }
+  if (!follows) return 'this node does not have the state yet'
+  const older = group.members.find(member => group.isOutdated(member, FEATURE_LEVEL))
+  if (older !== undefined) return `process ${older.pid} on node ${older.nodeId} runs an older release`
+  const { voters } = memory.log
+  const absent = group.withoutHolder(voters)
+  if (absent.length > 0) return `all voters must hold the state once, and it is missing on ${nodesInWords(absent)}`
+  const statuses = group.statusesOfAll
+  // A replica that has joined a running ring does not know the reports of the others.
+  if (statuses === undefined) return 'a voter has no directory, or a replica runs an older release'
+  const homeless = withoutHome(voters, homesOf(statuses))
+  return homeless.length > 0 ? `there is no directory on ${nodesInWords(homeless)}` : 'the switch to disks is under way'
+}
