@@ -1,5 +1,6 @@
 // Keeps the gate of a lock service (../state/grant-gate.ts) open: it renews the ceiling of fencing tokens in the
-// background, and ends the pause after a recovery. Every replica runs one; repeated commands have no effect.
+// background, and ends the pause after a recovery. Every replica runs one; repeated commands have no effect. It sends
+// nothing before the first request, because a state without commands counts as unused and may be replaced.
 // In: the gate, the ring, the clock. Out: commands of the gate.
 
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
@@ -50,12 +51,12 @@ function untilGate(gate: GrantGate, isMet: () => boolean, timeoutMs: number, clu
   })
 }
 
-type DurableDriver = ReplicaDriver<unknown> & { status?: { isDurable: boolean }; flush?(): Promise<boolean> }
-
 class GrantKeeper {
   readonly #cluster: ClusterHandle
   readonly #gate: GrantGate
-  readonly #driver: DurableDriver
+  readonly #driver: ReplicaDriver<unknown>
+  /** The latest pause, and when this replica first saw it while it was active. */
+  #pause = { key: '', sinceMs: 0 }
 
   constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>) {
     this.#cluster = cluster
@@ -69,8 +70,10 @@ class GrantKeeper {
     while (this.#driver.algorithm.state !== 'closed') {
       try {
         await this.#driver.active()
+        this.#notePause()
         const ceiling = this.#nextCeiling()
-        if (ceiling !== undefined) await this.#renew(ceiling)
+        if (!this.#isUsed) await untilGate(gate, () => this.#isUsed || this.#pause.key !== this.#pauseKey, REVIEW_MS)
+        else if (ceiling !== undefined) await this.#renew(ceiling)
         else if (gate.state.isPaused) await this.#resume()
         else await untilGate(gate, () => gate.state.isPaused || this.#nextCeiling() !== undefined, REVIEW_MS)
       } catch {
@@ -79,14 +82,26 @@ class GrantKeeper {
     }
   }
 
+  get #isUsed(): boolean {
+    return this.#driver.algorithm.index > 0
+  }
+
+  get #pauseKey(): string {
+    return `${this.#driver.status.stateId} ${this.#gate.state.epoch}`
+  }
+
+  #notePause(): void {
+    if (this.#pause.key !== this.#pauseKey) this.#pause = { key: this.#pauseKey, sinceMs: performance.now() }
+  }
+
   #nextCeiling(): number | undefined {
-    return this.#driver.status?.isDurable ? this.#gate.nextCeiling(clock()) : undefined
+    return this.#driver.status.isDurable ? this.#gate.nextCeiling(clock()) : undefined
   }
 
   async #renew(ceiling: number): Promise<void> {
     const { epoch } = this.#gate.state
     await this.#submit({ kind: 'reserve', ceiling })
-    if (await this.#driver.flush?.()) await this.#submit({ kind: 'confirm', epoch, ceiling })
+    if (await this.#driver.flush()) await this.#submit({ kind: 'confirm', epoch, ceiling })
     else await untilGate(this.#gate, () => false, RETRY_MS)
   }
 
@@ -100,9 +115,10 @@ class GrantKeeper {
     const isPresent = (id: number): boolean =>
       this.#driver.algorithm.members.some(({ nodeId }) => nodeId === id) || cluster.members.includes(id)
     const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
-    const isOver = (): boolean => !gate.state.isPaused || gate.state.epoch !== epoch
-    if (absent().length > 0) {
-      const ms = (await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS
+    const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
+    const changeMs = absent().length === 0 ? 0 : ((await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS)
+    const ms = Math.ceil(this.#pause.sinceMs + changeMs - performance.now())
+    if (ms > 0 && absent().length > 0) {
       const reason = `a client on ${nodesInWords(absent())} may still hold one`
       cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
       await untilGate(gate, () => isOver() || absent().length === 0, ms, cluster)

@@ -61,7 +61,7 @@ export class GrantsPausedError extends CommandOutdatedError {
 }
 
 export class GrantGate {
-  /** Called after each change of `state`, and after each command while the ceiling is near or absent. */
+  /** Called after each change of `state`, each paused request, and each command while the ceiling is near or absent. */
   readonly listeners = new Set<() => void>()
   readonly #locks: GatedLocks
   #state = OPEN_GATE
@@ -90,7 +90,10 @@ export class GrantGate {
   /** Returns the command for the lock table. Throws for a request that must not be granted now. */
   admit(command: Uint8Array): Uint8Array {
     const { isPaused, ceiling } = this.#state
-    if (isPaused && this.#locks.isRequest(command)) throw new GrantsPausedError(this)
+    if (isPaused && this.#locks.isRequest(command)) {
+      this.#notify()
+      throw new GrantsPausedError(this)
+    }
     const { tokens } = this.#locks
     if (tokens === undefined || ceiling === 0) return command
     // Half of the margin remains for the requests that already wait.
