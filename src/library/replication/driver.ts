@@ -13,7 +13,7 @@ import { BASE_LEVEL } from './consensus/features.js'
 import { ReplicaGroups, replicasGroup } from './groups.js'
 import { handOver } from './handover.js'
 import { lossMessage, replicaLogMessages } from './log-messages.js'
-import type { Discarded, ReplicaOutput, ReplicaState, ReplicaStatus, ReplicationAlgorithm } from './machine/types.js'
+import type { Discarded, ReplicaHealth, ReplicaOutput, ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
@@ -158,7 +158,7 @@ export class ReplicaDriver<Result> implements Leaver {
     await this.close()
   }
 
-  get status(): ReplicaStatus {
+  get status(): ReplicaHealth {
     const { control, state } = this.algorithm
     return control?.status ?? { ...OPTIMISTIC_STATUS, isReady: state === 'active' }
   }

@@ -2,7 +2,7 @@
 
 import type { ClusterHandle } from '../core/handle.js'
 import { keyOf } from '../core/members.js'
-import type { Loss } from './consensus/context.js'
+import type { WriteLoss } from './consensus/context.js'
 import type { ReplicaOutput } from './machine/types.js'
 
 type ReplicaLogMessages = Required<
@@ -12,7 +12,7 @@ type ReplicaLogMessages = Required<
   >
 >
 
-export function lossMessage(name: string, loss: Loss): string {
+export function lossMessage(name: string, loss: WriteLoss): string {
   switch (loss.kind) {
     case 'discarded':
       return `The replica '${name}' has discarded up to ${loss.entries} acknowledged writes, which the state of the other nodes lacks.`

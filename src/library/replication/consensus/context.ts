@@ -34,7 +34,7 @@ export interface ConsensusOutput {
   /** The feature level of the entries that follow. Also called before each `restore`. */
   levelChanged?(level: number): void
   /** Acknowledged commands are lost, or may be. */
-  lost?(loss: Loss): void
+  lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
   /** A member does not support the feature level of the log, and has been refused. */
@@ -47,7 +47,9 @@ export interface ConsensusOutput {
  * `discarded`: this replica had committed `entries` that the log of the group lacks. `recovered`: the state continues
  * from a log that may be incomplete. `emptied`: a state that was in use is gone, and a new one has started.
  */
-export type Loss = { readonly kind: 'discarded'; readonly entries: number } | { readonly kind: 'recovered' | 'emptied' }
+export type WriteLoss =
+  | { readonly kind: 'discarded'; readonly entries: number }
+  | { readonly kind: 'recovered' | 'emptied' }
 
 /**
  * `diverged`: its committed history differs from that of the group. `outdated`: the group uses a higher feature level.

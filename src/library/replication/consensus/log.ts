@@ -3,7 +3,6 @@
 // and the last command of each submitter, so that nothing counts twice. Equal logs come to equal answers. Must not
 // know: rings, members, how entries get here.
 
-import { crc32 } from 'node:zlib'
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { Attendance, type AttendanceChange } from './attendance.js'
 import { BASE_LEVEL, LogFeatures } from './features.js'
@@ -19,6 +18,7 @@ import {
   addToFingerprint,
   compareTerms,
   type Fingerprint,
+  hashBytes,
   type LogPoint,
   NO_FINGERPRINT,
   NO_TERM,
@@ -295,7 +295,7 @@ export class ReplicaLog {
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
     // Below this level, witnesses and older replicas must get the same checksum without the command's bytes.
-    if (this.features.level > BASE_LEVEL) words.push(crc32(entry.data))
+    if (this.features.level > BASE_LEVEL) words.push(hashBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
     return true

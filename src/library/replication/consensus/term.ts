@@ -56,6 +56,18 @@ export function addToFingerprint([a, b]: Fingerprint, words: readonly number[]):
   return [first, second]
 }
 
+/** Detects accidental differences; it is no protection against forgery. */
+export function hashBytes(bytes: Uint8Array): number {
+  const { length } = bytes
+  let hash = length
+  let at = 0
+  for (; at + 4 <= length; at += 4) {
+    hash = mix(hash, bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24), 0x9e3779b1)
+  }
+  for (; at < length; at++) hash = mix(hash, bytes[at]!, 0x9e3779b1)
+  return hash
+}
+
 export interface LogPoint {
   /** Of the last entry. */
   readonly term: Term

@@ -3,7 +3,7 @@
 
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
-import type { Loss } from '../consensus/context.js'
+import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
@@ -81,14 +81,14 @@ export interface ReplicaOutput {
   /** The replica cannot write to its directory. Undefined: it can again. */
   diskTroubled?(error: Error | undefined): void
   /** Acknowledged commands are lost, or may be. */
-  lost?(loss: Loss): void
+  lost?(loss: WriteLoss): void
   /** The last batch in the directory was unreadable, and no other replica has it. */
   droppedBatch?(): void
   /** A member does not support the feature level of the state, and has been refused. */
   refusedOlder?(member: Member): void
 }
 
-export interface ReplicaStatus {
+export interface ReplicaHealth {
   /** This replica holds the state, commands are committed, and its directory counts if it has to. */
   readonly isReady: boolean
   /** Acknowledged commands survive a power cut of all nodes. */
@@ -106,7 +106,7 @@ export interface ReplicaStatus {
 
 /** The operations of the majority algorithm that concern its lifecycle, not its commands. */
 export interface MajorityControl {
-  readonly status: ReplicaStatus
+  readonly status: ReplicaHealth
   readonly handover: HandoverState
   /** Announces that this replica is closing. */
   depart(): void

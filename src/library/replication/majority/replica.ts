@@ -9,7 +9,7 @@ import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, sameMember } from '../../core/members.js'
 import { splitCommand } from '../consensus/command-parts.js'
 import { ConfirmedDelivery } from '../consensus/confirmed/delivery.js'
-import type { ConsensusOutput, HaltReason, Loss, ServiceOptions } from '../consensus/context.js'
+import type { ConsensusOutput, HaltReason, ServiceOptions, WriteLoss } from '../consensus/context.js'
 import { ConsensusCore, type HandoverState } from '../consensus/core.js'
 import type { ReplicaStorage } from '../consensus/journal.js'
 import type { CommittedEntry } from '../consensus/log.js'
@@ -21,9 +21,9 @@ import { type CommandCallbacks, type MachineOwner, MachineQueue, membersOf } fro
 import type {
   GivenSnapshot,
   MajorityControl,
+  ReplicaHealth,
   ReplicaOutput,
   ReplicaState,
-  ReplicaStatus,
   ReplicationAlgorithm,
   StateMachine,
 } from '../machine/types.js'
@@ -31,7 +31,7 @@ import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
 import { QuorumFollower } from './quorum-follower.js'
-import { statusOf } from './status.js'
+import { replicaHealth } from './status.js'
 import { VoterChanges } from './voter-changes.js'
 
 /** The storage of a replica. The simulator has its own implementation. */
@@ -226,8 +226,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this
   }
 
-  get status(): ReplicaStatus {
-    return statusOf(this.#core, this.#state === 'active')
+  get status(): ReplicaHealth {
+    return replicaHealth(this.#core, this.#state === 'active')
   }
 
   get handover(): HandoverState {
@@ -504,7 +504,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#machine.inOrder(() => this.#options.machine.featureLevelChanged?.(level))
   }
 
-  lost(loss: Loss): void {
+  lost(loss: WriteLoss): void {
     this.#options.output.lost?.(loss)
   }
 

@@ -4,9 +4,9 @@ import { nodesInWords } from '../../core/members.js'
 import type { ConsensusCore } from '../consensus/core.js'
 import { FEATURE_LEVEL } from '../consensus/features.js'
 import { homesOf, withoutHome } from '../consensus/upgrade.js'
-import type { ReplicaStatus } from '../machine/types.js'
+import type { ReplicaHealth } from '../machine/types.js'
 
-export function statusOf(core: ConsensusCore, isActive: boolean): ReplicaStatus {
+export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHealth {
   const { group, memory, options } = core
   const { log } = memory
   const { self, home } = options
