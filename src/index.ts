@@ -11,6 +11,7 @@ export type { ModelDescription } from './library/availability/manager/describe-m
 export type { AmfOverview } from './library/availability/manager/overview.js'
 export type { Cluster } from './library/cluster.js'
 export { connect } from './library/connect.js'
+export type { ServiceStatus } from './library/coordination/backend/service-status.js'
 export type {
   EventChannel,
   PublishOptions,
@@ -66,7 +67,7 @@ export type {
   UncertainEvent,
 } from './library/core/events.js'
 export type { Group, JoinOptions, SafeJoinOptions, SendOptions } from './library/core/group.js'
-export type { ClusterEvents, ProcessGroups } from './library/core/handle.js'
+export type { ClusterEvents, ProcessGroups, StateLostEvent } from './library/core/handle.js'
 export type {
   Quorum,
   QuorumDecision,

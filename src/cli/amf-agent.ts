@@ -18,6 +18,7 @@ import type { Availability } from '../library/availability/api.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
+import { holdAgentReplicas } from './services/agent-replicas.js'
 import type { Terminal } from './tool.js'
 
 /** A program that hangs for so long is killed, and the daemon starts another one. */
@@ -64,6 +65,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 
 /** Waits until the cluster has applications for this node. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
+  await holdAgentReplicas(cluster)
   const service = amfServiceOf(cluster)
   service.replica.keepRunning()
   const file = amfFilePath({ read: path => readFileSync(path), environment: process.env })

@@ -1,36 +1,47 @@
-// corosync-services: who holds what of the things that programs share, and the host that keeps their state while no
-// program runs (docs/sharing.md). In: options. Out: a list for people or, with --json, for programs; an exit status.
+// corosync-services: lists locks, maps and queues, waits for readiness, and runs the coordination server
+// (docs/sharing.md). In: options. Out: a list as text or JSON; an exit status.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
-import type { AnyServiceReplica } from '../library/coordination/backend/service-replica.js'
-import { CoordinationServer } from '../library/coordination/server.js'
+import { HAND_OVER_MS } from '../library/core/departure.js'
 import { nodesInWords } from '../library/core/members.js'
-import { EAGER_SERVICES, keepReplica, usedServices } from '../library/services.js'
+import type { LogRecord } from '../runtime/log/record.js'
 import { getopt } from './getopt.js'
-import { doubtLines, onlyNamed, overviewLines } from './services/lines.js'
+import { doubtLines, onlyNamed, overviewLines, storageLines } from './services/lines.js'
 import { overviewOf } from './services/overview.js'
-import { deleteSharedCounts, publishSharedCounts } from './services/shared-counts.js'
+import { waitUntilReady } from './services/ready.js'
+import { serve } from './services/serve.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
 const SERVE = 'serve'
 /** Root and its group. */
 const SOCKET_MODE = '660'
-/** How often the host looks for services that other nodes have begun to use, and tells the daemon what there is. */
-const LOOK_MS = 2000
+const MS_PER_S = 1000
+const READY_S = 60
+/** One day. */
+const SECONDS_MAX = 86_400
 
-const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list what programs share, such as locks and queues: all, or of that name
-       ${PROGRAM} --begin           let it continue without nodes that will not come; what only they know is lost
-       ${PROGRAM} serve [options]   keep it for the programs of this host, also while none runs, until SIGTERM
+const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or of that name
+       ${PROGRAM} --ready           wait until this node has the state and another node may stop
+       ${PROGRAM} --begin           forced recovery: continue without missing nodes; what only they have is lost
+       ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
+
+options of --ready:
+  --timeout SECONDS     how long to wait (${READY_S})
 
 options of serve:
-  --socket PATH   where programs find it (/run/corosync-services.sock)
-  --mode MODE     who may use it: the mode of the socket (${SOCKET_MODE})
+  --socket PATH         where clients find it (/run/corosync-services.sock)
+  --mode MODE           who may use it: the mode of the socket (${SOCKET_MODE})
+  --state-dir DIR       where it keeps the state (the state directory of the daemon)
+  --memory-only         keep the state in memory only
+  --hand-over SECONDS   how long it may take at SIGTERM to hand the state over (${HAND_OVER_MS / MS_PER_S})
 
-exit status: 0, or 1 with a message, also where the list may be out of date`
+exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out`
+
+/** By name. An option without an argument has an empty value. */
+type Options = ReadonlyMap<string, string>
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {
   return statusOf(run(args, terminal), terminal)
@@ -38,79 +49,64 @@ export function servicesTool(args: readonly string[], terminal: Terminal): Promi
 
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
   const isServing = args[0] === SERVE
-  const { options, operands } = getopt(PROGRAM, isServing ? args.slice(1) : args, {
+  const commandLine = getopt(PROGRAM, isServing ? args.slice(1) : args, {
     short: 'h',
-    long: isServing ? { help: 'h' } : { help: 'h', json: 'json', begin: 'begin' },
-    ...(isServing ? { longWithArgument: ['socket', 'mode'] } : {}),
+    long: isServing
+      ? { help: 'h', 'memory-only': 'memory-only' }
+      : { help: 'h', json: 'json', begin: 'begin', ready: 'ready' },
+    longWithArgument: isServing ? ['socket', 'mode', 'state-dir', 'hand-over'] : ['timeout'],
   })
-  let path: string | undefined
-  let mode = SOCKET_MODE
-  let json = false
-  let isOrder = false
-  for (const { name, value } of options) {
+  const options = new Map<string, string>()
+  for (const { name, value } of commandLine.options) {
     if (name === '?') throw new Failure(`${value}\n${USAGE}`)
     if (name === 'h') {
       terminal.out(USAGE)
       return 0
     }
-    if (name === 'json') json = true
-    if (name === 'begin') isOrder = true
-    if (name === 'socket') path = value
-    if (name === 'mode') mode = value
+    options.set(name, value)
   }
-  const [name, extra] = isServing ? [undefined, ...operands] : operands
-  if (extra !== undefined) throw new Failure(`${PROGRAM}: unexpected argument: '${extra}'\n${USAGE}`)
-  if (isOrder && (json || name !== undefined)) throw new Failure(`${PROGRAM}: --begin stands alone\n${USAGE}`)
+  const [name, extra] = isServing ? [undefined, ...commandLine.operands] : commandLine.operands
+  if (extra !== undefined) throw misuse(`unexpected argument: '${extra}'`)
+  if (options.has('timeout') && !options.has('ready')) throw misuse('--timeout needs --ready')
+  const commands = ['begin', 'ready', 'json'].filter(command => options.has(command))
+  const [command = 'json'] = commands
+  if (command !== 'json' && (commands.length > 1 || name !== undefined)) throw misuse(`--${command} stands alone`)
+
+  if (isServing) await runServer(options, terminal)
+  else if (command === 'ready') await waitUntilReady(millisecondsOf(options, 'timeout', READY_S * MS_PER_S), terminal)
+  else {
+    const cluster = await connect()
+    const work = command === 'begin' ? begin(cluster, terminal) : list(cluster, name, options.has('json'), terminal)
+    await work.finally(() => cluster.close())
+  }
+  return 0
+}
+
+function misuse(message: string): Failure {
+  return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
+}
+
+function millisecondsOf(options: Options, name: string, otherwise: number): number {
+  const text = options.get(name)
+  if (text === undefined) return otherwise
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) <= SECONDS_MAX) return Math.round(Number(text) * MS_PER_S)
+  throw new Failure(`${PROGRAM}: --${name} must be a number of seconds from 0 to ${SECONDS_MAX}, not '${text}'`)
+}
+
+async function runServer(options: Options, terminal: Terminal): Promise<void> {
+  const mode = options.get('mode') ?? SOCKET_MODE
   if (!/^[0-7]{3,4}$/.test(mode)) throw new Failure(`${PROGRAM}: --mode must be like ${SOCKET_MODE}, not '${mode}'`)
-  const cluster = await connect()
+  const chosen = options.get('state-dir')
+  if (chosen === '') throw new Failure(`${PROGRAM}: --state-dir must not be empty`)
+  if (chosen !== undefined && options.has('memory-only')) throw misuse('--state-dir contradicts --memory-only')
+  const stateDir = options.has('memory-only') ? '' : chosen
+  const log = ({ level, message }: LogRecord): void => terminal.err(`${PROGRAM}: ${level}: ${message}`)
+  const cluster = await connect({ log, handOverMs: millisecondsOf(options, 'hand-over', HAND_OVER_MS) })
   try {
-    if (isServing) await serve(cluster, path, Number.parseInt(mode, 8), terminal)
-    else if (isOrder) await begin(cluster, terminal)
-    else await list(cluster, name, json, terminal)
-    return 0
+    await serve(cluster, { socket: options.get('socket'), mode: Number.parseInt(mode, 8), stateDir }, terminal)
   } finally {
     await cluster.close()
   }
-}
-
-async function serve(cluster: Cluster, chosen: string | undefined, mode: number, terminal: Terminal): Promise<void> {
-  const path = chosen ?? cluster.context.serverSocket
-  if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
-  // This process is the server, so it holds the replicas itself.
-  cluster.context.serverSocket = undefined
-  const replicas = new Map<string, AnyServiceReplica>()
-  const replicaOf = async (service: string): Promise<AnyServiceReplica | undefined> => {
-    const replica = await keepReplica(cluster, service)
-    if (replica !== undefined) replicas.set(service, replica)
-    return replica
-  }
-  const host = new CoordinationServer({
-    path,
-    mode,
-    replicaOf,
-    log: line => terminal.err(`${PROGRAM}: ${line}`),
-  })
-  const stopped = new AbortController()
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())
-  let lost: Error | undefined
-  cluster.once('end', error => {
-    lost = error
-    stopped.abort()
-  })
-  await host.listen().catch(error => {
-    throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)
-  })
-  terminal.out(`serves programs at ${path}`)
-  for (const service of EAGER_SERVICES) await replicaOf(service)
-  while (!stopped.signal.aborted) {
-    for (const service of await usedServices(cluster).catch(() => [])) await replicaOf(service)
-    // Metrics are no reason to end.
-    await publishSharedCounts(cluster, replicas).catch(() => {})
-    await pause(LOOK_MS, undefined, { signal: stopped.signal }).catch(() => {})
-  }
-  await host.close()
-  if (lost !== undefined) throw new Failure(`${PROGRAM}: ${lost.message}`)
-  await deleteSharedCounts(cluster).catch(() => {})
 }
 
 async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
@@ -131,8 +127,12 @@ async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
 
 async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<void> {
   const overview = onlyNamed(await overviewOf(cluster), name)
-  if (json) terminal.out(JSON.stringify({ schema: 'corosync-services/1', ...overview }, null, 2))
-  else for (const line of overviewLines(overview, name)) terminal.out(line)
+  const services = await cluster.serviceStatus()
+  if (json) terminal.out(JSON.stringify({ schema: 'corosync-services/1', ...overview, services }, null, 2))
+  else {
+    for (const line of overviewLines(overview, name)) terminal.out(line)
+    if (name === undefined) for (const line of storageLines(services)) terminal.out(line)
+  }
   const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${line}`)
   if (doubts.length > 0) throw new Failure(doubts.join('\n'))
 }

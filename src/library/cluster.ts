@@ -2,6 +2,7 @@
 // only delegate. Locks, maps, queues and channels each have a folder in coordination/.
 
 import type { Availability, AvailabilityOptions } from './availability/api.js'
+import type { ServiceStatus } from './coordination/backend/service-status.js'
 import { type EventChannel, openChannel } from './coordination/channels/api.js'
 import {
   type ElectionOptions,
@@ -16,17 +17,27 @@ import {
 import { openMap, type SharedMap } from './coordination/maps/api.js'
 import { type JobQueue, openQueue } from './coordination/queues/api.js'
 import type { Tracking } from './core/event-stream.js'
-import { type AttachEngine, ClusterHandle } from './core/handle.js'
+import { ClusterHandle } from './core/handle.js'
 import type { ByteOptions, JsonOptions, ValueOptions } from './core/values.js'
+import type { WaitOptions } from './core/wait-options.js'
 import { OpenGroups } from './evs/api.js'
-import { forceQuorum, keepReplica, replicateUsedServices } from './services.js'
+import { ready, serviceStatus } from './readiness.js'
+import { forceQuorum, keepReplica } from './services.js'
 
 export class Cluster extends ClusterHandle {
   #evs: OpenGroups | undefined
 
-  /** Created by `startNode` and `connect`. */
-  constructor(attach: AttachEngine) {
-    super(attach, replicateUsedServices)
+  /**
+   * Resolves when this node has the state of all built-in services, and another node may stop. Rejects with
+   * WaitTimeoutError after `waitMs`; its message names what is missing.
+   */
+  ready(options?: WaitOptions): Promise<void> {
+    return ready(this, options)
+  }
+
+  /** Whether each built-in service of this node is ready, and whether its state is on disk. */
+  serviceStatus(): Promise<readonly ServiceStatus[]> {
+    return serviceStatus(this)
   }
 
   /**

@@ -1,50 +1,59 @@
-// The table of coordination services, and the operations that find a service by its name. A service starts at its first
-// use, on every embedded node and coordination server, because a majority of the nodes must hold its state. In: names
-// of services and of groups. Out: their replicas.
+// The table of coordination services, and the operations that find a service by its name. All services start together
+// on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
-import { readGroupEvent } from '../base/wire/cpg-groups.js'
-import { readText } from '../base/wire/text.js'
-import { GROUP_WATCH, SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
-import type { AnyServiceReplica } from './coordination/backend/service-replica.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
+import { type AnyServiceReplica, loadedReplicas } from './coordination/backend/service-replica.js'
+import { isServiceConfigured } from './coordination/backend/service-voters.js'
 import { channelServiceOf } from './coordination/channels/api.js'
 import { lockServiceOf } from './coordination/locks/api.js'
 import { mapServiceOf } from './coordination/maps/api.js'
 import { jobsOf } from './coordination/queues/api.js'
 import { ConfiguredNodes } from './core/configured-nodes.js'
 import type { ClusterHandle } from './core/handle.js'
-import type { ServiceAccess } from './core/service-client.js'
+import { settledWithin } from './core/wait-options.js'
+
+/** A start waits this long for the services to join their groups. Reading a large directory may take longer. */
+const JOIN_MS = 1000
 
 interface Service {
   readonly replica: AnyServiceReplica
 }
 
-interface ServiceRow {
-  /** Returns the cluster's instance without starting it. Rarely used services load their code here. */
-  readonly load: (cluster: ClusterHandle) => Service | Promise<Service>
-  /** The coordination server starts it before any client asks, because a first start needs all nodes. */
-  readonly isEager?: true
+/** Returns the cluster's instance without starting it. */
+type LoadService = (cluster: ClusterHandle) => Service | Promise<Service>
+
+/** Clients of a daemon load these only if they use them. */
+const MODULES = {
+  amf: () => import('./availability/agent/manager-service.js'),
+  ckpt: () => import('./saforum/ckpt/replica.js'),
+  evt: () => import('./saforum/evt/replica.js'),
+  lck: () => import('./saforum/lck/replica.js'),
+  msg: () => import('./saforum/msg/replica.js'),
 }
 
-/** The names are part of the group names, so they cannot change. */
-const SERVICES = new Map<string, ServiceRow>([
-  ['locks', { load: lockServiceOf, isEager: true }],
-  ['maps', { load: mapServiceOf, isEager: true }],
-  ['queues', { load: jobsOf, isEager: true }],
-  ['events', { load: cluster => channelServiceOf(cluster).retained, isEager: true }],
-  ['amf', { load: async cluster => (await import('./availability/agent/manager-service.js')).amfServiceOf(cluster) }],
-  ['sa checkpoints', { load: async cluster => (await import('./saforum/ckpt/replica.js')).ckptStateOf(cluster) }],
-  ['sa events', { load: async cluster => (await import('./saforum/evt/replica.js')).evtStateOf(cluster) }],
-  ['sa locks', { load: async cluster => (await import('./saforum/lck/replica.js')).lckStateOf(cluster) }],
-  ['sa messages', { load: async cluster => (await import('./saforum/msg/replica.js')).msgStateOf(cluster) }],
+/** The names are part of group names and paths, so they cannot change. */
+const SERVICES = new Map<string, LoadService>([
+  ['locks', lockServiceOf],
+  ['maps', mapServiceOf],
+  ['queues', jobsOf],
+  ['events', cluster => channelServiceOf(cluster).retained],
+  ['amf', async cluster => (await MODULES.amf()).amfServiceOf(cluster)],
+  ['sa checkpoints', async cluster => (await MODULES.ckpt()).ckptStateOf(cluster)],
+  ['sa events', async cluster => (await MODULES.evt()).evtStateOf(cluster)],
+  ['sa locks', async cluster => (await MODULES.lck()).lckStateOf(cluster)],
+  ['sa messages', async cluster => (await MODULES.msg()).msgStateOf(cluster)],
 ])
 
 export const SERVICE_NAMES: readonly string[] = [...SERVICES.keys()]
 
-export const EAGER_SERVICES: readonly string[] = [...SERVICES].flatMap(([name, row]) => (row.isEager ? [name] : []))
+/** Loads the code of all services while the node is still starting. An error shows again when a service starts. */
+export function preloadServices(): void {
+  for (const load of Object.values(MODULES)) load().catch(() => {})
+}
 
 /** The replica of a service, which may not have started yet. Undefined for an unknown name. */
 export async function serviceReplica(cluster: ClusterHandle, name: string): Promise<AnyServiceReplica | undefined> {
-  return (await SERVICES.get(name)?.load(cluster))?.replica
+  return (await SERVICES.get(name)?.(cluster))?.replica
 }
 
 /** Like `serviceReplica`, and keeps the replica running until the cluster closes. */
@@ -55,26 +64,52 @@ export async function keepReplica(cluster: ClusterHandle, name: string): Promise
 }
 
 /** The names of the services that have a member on any node. */
-export async function usedServices(cluster: ClusterHandle): Promise<readonly string[]> {
-  const groups = (await cluster.cpg.groups()).filter(group => group.startsWith(SHARED_GROUP_PREFIX))
-  return groups.map(group => group.slice(SHARED_GROUP_PREFIX.length))
+export async function runningServices(cluster: ClusterHandle): Promise<readonly string[]> {
+  const groups = await cluster.cpg.groups()
+  const isOwn = (name: string): boolean => loadedReplicas(cluster).get(name)?.driver !== undefined
+  return SERVICE_NAMES.filter(name => isOwn(name) || groups.includes(`${SHARED_GROUP_PREFIX}${name}`))
 }
 
-/** From now on, an embedded node that is a voter holds a replica of each service that any node uses. */
-export function replicateUsedServices(cluster: ClusterHandle, services: ServiceAccess): void {
-  const event = async (buf: Uint8Array, off: number, len: number): Promise<void> => {
-    const group = readGroupEvent(buf, off, len)
-    const name = readText(group, SHARED_GROUP_PREFIX.length, group.length - SHARED_GROUP_PREFIX.length)
-    const configured = await ConfiguredNodes.of(cluster)
-    configured.whenVoting(name, () => keepReplica(cluster, name))
+/** Holds those of the services that the configuration provides for. Resolves when they have joined their groups. */
+export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
+  const joins: Promise<void>[] = []
+  const hold = async (name: string): Promise<void> => {
+    const replica = await serviceReplica(cluster, name)
+    // If the configuration cannot be read, the replica reports that and retries.
+    if (replica !== undefined && (await isServiceConfigured(cluster, name).catch(() => true)))
+      joins.push(replica.hold())
   }
-  const watch = async (): Promise<unknown> => services.connect(GROUP_WATCH, { event, lost: () => {} })
-  watch().catch(() => {})
+  const state = loadingOf(cluster)
+  const loading = Promise.all(names.map(hold))
+  state.done = Promise.allSettled([state.done, loading]).then(() => {})
+  return settledWithin(
+    JOIN_MS,
+    loading.then(() => Promise.all(joins)),
+  )
+}
+
+/** Like `holdServices`, but only on a voter. A node that gets a vote later holds them from then on. */
+export async function holdServicesOnVoter(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
+  let joined: Promise<void> | undefined
+  const configured = await ConfiguredNodes.of(cluster)
+  configured.whenVoting('services', () => {
+    joined = holdServices(cluster, names)
+  })
+  await joined
+}
+
+/** Resolves when every service that is to be held has a status. */
+export function servicesLoaded(cluster: ClusterHandle): Promise<void> {
+  return loadingOf(cluster).done
+}
+
+function loadingOf(cluster: ClusterHandle): { done: Promise<void> } {
+  return cluster.context.feature('services loading', () => ({ done: Promise.resolve() }))
 }
 
 /** Forced recovery of all services that wait for missing nodes. Returns the names of those that needed it. */
 export async function forceQuorum(cluster: ClusterHandle): Promise<readonly string[]> {
   const force = async (name: string): Promise<readonly string[]> =>
     (await (await serviceReplica(cluster, name))?.forceQuorum()) ? [name] : []
-  return (await Promise.all((await usedServices(cluster)).map(force))).flat().sort()
+  return (await Promise.all((await runningServices(cluster)).map(force))).flat().sort()
 }

@@ -1,6 +1,7 @@
 // Starts a node inside this program. In: a configuration as a file, a text or a description. Out: a cluster handle once
 // the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise node:dgram.
 
+import { resolve as resolvePath } from 'node:path'
 import { CsError } from '../base/cs-errors.js'
 import { LOG_LEVELS, type LogLevel } from '../base/log-types.js'
 import { native } from '../base/sys/native.js'
@@ -15,13 +16,27 @@ import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
 import { Cluster } from './cluster.js'
-import { checkAmount, checkFunction, checkOptions, checkText, checkWord, wrongArgument } from './core/arguments.js'
+import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
+import { unusedGroups } from './coordination/backend/service-replica.js'
+import { storageOf } from './coordination/backend/service-storage.js'
+import {
+  checkAmount,
+  checkBoolean,
+  checkFunction,
+  checkOptions,
+  checkText,
+  checkWord,
+  wrongArgument,
+} from './core/arguments.js'
+import { checkHandOver, HAND_OVER_MS } from './core/departure.js'
 import type { EngineConnection, EngineListener } from './core/engine-connection.js'
 import { ClusterError, EngineError } from './core/errors.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
+import { handOverAtSignal } from './embedded/exit-signals.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
 import { WorkerConnection } from './embedded/worker-connection.js'
+import { holdServicesOnVoter, preloadServices } from './services.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
@@ -33,10 +48,15 @@ export interface StartOptions {
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
   /**
-   * A directory for the ring id. The default with a file is its state directory. The default with a description is
-   * none; ring ids are then derived from the time of day.
+   * A directory for the ring id and for the state of maps, queues and the other built-in services. Nodes may share it.
+   * The default with a file is its state directory. The default with a description is none: state is then kept in
+   * memory only, and ring ids are derived from the time of day.
    */
   readonly stateDir?: string
+  /** Keeps the state of the built-in services in memory only, without a warning. */
+  readonly memoryOnly?: boolean
+  /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (8000 ms). */
+  readonly handOverMs?: number
   /** Receives the engine's log lines. Without it nothing is logged. */
   readonly log?: (record: LogRecord) => void
   /** The least severe level that is passed to `log` (info). */
@@ -63,7 +83,7 @@ export class ConfigurationError extends ClusterError {
 /** The file name in the positions of errors in a description. */
 const DESCRIPTION_FILE = '(description)'
 
-/** Starts a node; resolves when it is on a ring and groups can be joined. */
+/** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
 export async function startNode(options: StartOptions): Promise<Cluster> {
   checkStart(options)
   const log = options.log ?? (() => {})
@@ -71,16 +91,60 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   const remarks = (record: LogRecord): void => {
     if (levelRank(record.level) <= rank) log(record)
   }
-  const configuration = await configurationOf(options, remarks)
+  const configuration = await startConfiguration(options, remarks)
   if (typeof options.log !== 'function') warnOfClearText(configuration)
   const start: Start = { setup: setupOf(configuration, options), log, remarks, record: options.record }
+  const starting = startEngine(start, options)
+  preloadServices()
+  const cluster = await starting
+  const { context } = cluster
+  if (typeof options.log !== 'function') context.logger = undefined
+  context.unlistedGroups = () => unusedGroups(cluster)
+  context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
+  cluster.once(
+    'end',
+    handOverAtSignal(() => context.departure.handOverAtSignal()),
+  )
+  const { stateDir, clusterName, nodeId } = servicesPlace(configuration, options)
+  const storage = storageOf(cluster)
+  if (options.memoryOnly === true) storage.useMemory()
+  else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
+  else storage.useFolder(nodeDirectoryPath(stateDir, clusterName, nodeId))
+  await holdServicesOnVoter(cluster)
+  return cluster
+}
+
+/** What names the directories of a node's built-in services. */
+export interface ServicesPlace {
+  /** Undefined if state is kept in memory only. */
+  readonly stateDir: string | undefined
+  readonly clusterName: string
+  readonly nodeId: number
+}
+
+export function servicesPlace(configuration: Configuration, options: StartOptions): ServicesPlace {
+  const { map, nodeId } = configuration
+  const stateDir = options.memoryOnly === true ? undefined : stateDirOf(configuration, options)
+  const clusterName = storageNameOf(
+    map.getString('totem.cluster_name'),
+    map.getNumber('totem.interface.0.mcastport', 'u16'),
+  )
+  // The process may change its working directory later.
+  return { stateDir: stateDir === undefined ? undefined : resolvePath(stateDir), clusterName, nodeId }
+}
+
+function stateDirOf(configuration: Configuration, { config, stateDir }: StartOptions): string | undefined {
+  return stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined)
+}
+
+async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
   if (options.engine === 'dgram') return startDgram(start)
   const started = await startNative(start)
   if (started instanceof Cluster) return started
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
   const message = `This node runs over node:dgram, on the thread of its program, because ${problem}`
-  remarks({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  start.remarks({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   try {
     return await startDgram(start)
   } catch (error) {
@@ -149,6 +213,8 @@ function checkStart(options: StartOptions): void {
   checkOptions(options, {
     engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
     stateDir: checkText,
+    memoryOnly: checkBoolean,
+    handOverMs: checkHandOver,
     log: checkFunction,
     logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
     record: checkText,
@@ -195,18 +261,21 @@ function recordingOf({ setup, log, record: path }: Start): EngineRecording | und
 }
 
 function setupOf(configuration: Configuration, options: StartOptions): ExecutiveSetup {
-  const { config, stateDir, log, logLevel, maxQueuedBytes } = options
+  const { log, logLevel, maxQueuedBytes } = options
   return executiveSetup(
     configuration,
     { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
     {
-      stateDir: stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined),
+      stateDir: stateDirOf(configuration, options),
       ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
     },
   )
 }
 
-export async function configurationOf(options: StartOptions, log: (record: LogRecord) => void): Promise<Configuration> {
+export async function startConfiguration(
+  options: StartOptions,
+  log: (record: LogRecord) => void,
+): Promise<Configuration> {
   const { config } = options
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config

@@ -1,6 +1,7 @@
 // The list of corosync-services for people. In: what programs share. Out: lines. Of many things, it has those that
 // somebody waits for or works on, and says how many others there are.
 
+import { linesByText, type ServiceStatus } from '../../library/coordination/backend/service-status.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from './sa-overview.js'
@@ -70,12 +71,23 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
 
 /** One for each reason. */
 export function doubtLines(uncertain: readonly UncertainService[]): readonly string[] {
-  const services = new Map<string, string[]>()
-  for (const { service, isKnown, reason } of uncertain) {
-    const key = `${isKnown ? 'may be out of date' : 'unknown'}: ${reason}`
-    services.set(key, [...(services.get(key) ?? []), service])
-  }
-  return Array.from(services, ([words, names]) => `${names.join(', ')}: ${words}`)
+  return linesByText(
+    uncertain.map(({ service, isKnown, reason }) => [
+      service,
+      `${isKnown ? 'may be out of date' : 'unknown'}: ${reason}`,
+    ]),
+  )
+}
+
+/** Where the state is kept: one line if that is the same for all services. */
+export function storageLines(services: readonly ServiceStatus[]): readonly string[] {
+  const texts = services.flatMap(({ service, storage, memoryOnlyReason }): [string, string][] => {
+    if (storage === 'unknown') return []
+    return [[service, storage === 'disk' ? 'on disk' : `memory only: ${memoryOnlyReason}`]]
+  })
+  const [first] = texts
+  const isUniform = first !== undefined && texts.every(([, text]) => text === first[1])
+  return isUniform ? [`storage: ${first[1]}`] : linesByText(texts).map(line => `storage of ${line}`)
 }
 
 function isQuiet({ details }: Thing): boolean {

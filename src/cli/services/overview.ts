@@ -1,5 +1,5 @@
 // What programs of the cluster share at this moment, for a person who wants to know who holds what. Services that
-// nobody uses are not begun for it. Without a majority, it has what this node knows.
+// run on no node are not started for it. Without a majority, it has what this node knows.
 
 import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
 import type { Cluster } from '../../library/cluster.js'
@@ -54,7 +54,7 @@ export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
   const groups = new Map<string, number>()
   for (const { group } of await cluster.cpg.processes()) groups.set(group, (groups.get(group) ?? 0) + 1)
   const uncertain: UncertainService[] = []
-  /** Undefined if nobody uses the service, or nothing is known of it. */
+  /** Undefined if no node runs the service, or nothing is known of it. */
   async function read<Table>(service: string): Promise<Table | undefined> {
     if (!groups.has(`${SHARED_GROUP_PREFIX}${service}`)) return undefined
     const replica = (await serviceReplica(cluster, service))!

@@ -15,7 +15,10 @@ import {
   FrameReader,
   SERVER_VERSION,
   type ServerFrame,
+  STATUS_QUERY,
 } from './backend/server-frames.js'
+import type { ServerStatus } from './backend/server-requests.js'
+import type { StateIdentity } from './backend/service-backend.js'
 import type { AnyServiceReplica } from './backend/service-replica.js'
 import { FIRST_CONNECTION } from './state/connections.js'
 import type { Owner } from './state/tickets.js'
@@ -36,6 +39,7 @@ export interface CoordinationServerOptions {
   /** The permissions of the socket. */
   readonly mode: number
   readonly replicaOf: OpenService
+  readonly status?: () => Promise<ServerStatus>
   readonly log: (line: string) => void
 }
 
@@ -99,6 +103,8 @@ class ServedClient implements StateFollower {
   #replica: AnyServiceReplica | undefined
   #isOpening = false
   #stateBytes = 0
+  /** As last sent to the client. */
+  #identity: StateIdentity | undefined
   /** The client's commands that are not committed yet. */
   #commands = 0
   #commandBytes = 0
@@ -130,18 +136,31 @@ class ServedClient implements StateFollower {
   }
 
   #handle(frame: ClientFrame | undefined): void {
-    if (frame?.kind === 'open') this.#open(frame)
+    if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
+    else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
     else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
     } else if (frame.kind === 'sync') {
+      this.#sendIdentityUntilDurable()
       const { number } = frame
       this.#replica.sync().then(
         () => this.#send({ kind: 'synced', number }),
         error => this.#fail(number, error),
       )
     }
+  }
+
+  async #reportStatus(): Promise<void> {
+    try {
+      const status = await this.#options.status?.()
+      if (status === undefined) throw new Error('this server reports no status')
+      this.#send({ kind: 'status', json: JSON.stringify(status) })
+    } catch (error) {
+      this.#fail(0, error as Error)
+    }
+    this.#socket.end()
   }
 
   /** The service may have no state yet, so this cannot wait for `open`. */
@@ -162,6 +181,7 @@ class ServedClient implements StateFollower {
   }
 
   async #submit(replica: AnyServiceReplica, { number, command }: ClientFrame & { kind: 'submit' }): Promise<void> {
+    this.#sendIdentityUntilDurable()
     this.#count(1, command.length)
     try {
       await replica.clients.submit(this.#connection, number, command)
@@ -198,6 +218,7 @@ class ServedClient implements StateFollower {
       if (this.#socket.destroyed) return
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
+      this.#sendIdentity()
       this.#send({ kind: 'welcome', self, snapshot: replica.machine.snapshot() })
       replica.clients.add(this)
     } catch (error) {
@@ -217,15 +238,35 @@ class ServedClient implements StateFollower {
   }
 
   replaced(snapshot: Uint8Array): void {
+    this.#sendIdentity()
     this.#send({ kind: 'state', snapshot })
   }
 
   activeChanged(isActive: boolean): void {
+    this.#sendIdentity()
     this.#send({ kind: 'active', isActive })
+  }
+
+  lost(message: string): void {
+    this.#send({ kind: 'lost', message })
   }
 
   ended(): void {
     this.#socket.end()
+  }
+
+  /** With it, the client can tell whether the next server continues this state. */
+  #sendIdentity(): void {
+    const identity = this.#replica?.identity
+    const sent = this.#identity
+    if (identity === undefined || (identity.stateId === sent?.stateId && identity.isDurable === sent.isDurable)) return
+    this.#identity = identity
+    this.#send({ kind: 'identity', ...identity })
+  }
+
+  /** The replica does not announce that its state has become durable. */
+  #sendIdentityUntilDurable(): void {
+    if (this.#identity?.isDurable !== true) this.#sendIdentity()
   }
 
   #fail(number: number, error: Error): void {

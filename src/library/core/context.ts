@@ -3,7 +3,7 @@
 
 import type { LogLevel } from '../../base/log-types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
-import { Departure } from './departure.js'
+import { ReplicaDeparture } from './departure.js'
 
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
@@ -17,12 +17,20 @@ export class ClusterContext {
   serverSocket: string | undefined
   /** Controls whether the connections to a daemon keep the process running, as they do at first. */
   loopHold: { hold(isHeld: boolean): void } | undefined
-  readonly departure = new Departure()
+  /** Groups that listings leave out: those of built-in services that an embedded node runs, and no node uses. */
+  unlistedGroups: () => readonly string[] = () => []
+  readonly departure = new ReplicaDeparture()
   readonly #features = new Map<string, unknown>()
 
   log(level: LogLevel, message: string): void {
     const { logger } = this
     logger?.({ timeMs: Date.now(), level, subsystem: 'CPG', message })
+  }
+
+  /** For messages that must not go unnoticed: without a log, they become warnings of the process. */
+  alert(level: LogLevel, message: string): void {
+    if (this.logger === undefined) process.emitWarning(message)
+    else this.log(level, message)
   }
 
   /** The only instance of a feature, created at its first use. A process can join each group only once. */

@@ -1,6 +1,8 @@
 // The orderly end of the replicas of one cluster handle, at `close` or at a signal. Each replica first hands over what
 // the others lack. In: the replicas, and a time limit. Out: calls of the replicas. It knows no replication algorithm.
 
+import { checkWhole } from './arguments.js'
+
 /** Below the 10 s after which Docker kills a container. */
 export const HAND_OVER_MS = 8000
 
@@ -9,6 +11,11 @@ export const HAND_OVER_MS = 8000
  * for such a node to appear.
  */
 const ABSENT_MS = 1000
+
+/** Up to the longest timer of Node.js. */
+export function checkHandOver(name: string, value: unknown): void {
+  checkWhole(name, value, 0, 2 ** 31 - 1)
+}
 
 export interface Leaver {
   /** The process groups that it needs until it has handed over. */
@@ -23,10 +30,12 @@ export interface Leaver {
   release(): Promise<void>
 }
 
-export class Departure {
+export class ReplicaDeparture {
   /** With 0, replicas leave at once. */
   handOverMs = 0
   absentMs = ABSENT_MS
+  /** The application has closed the cluster, or its node has stopped. */
+  isClosed = false
   readonly #leavers = new Set<Leaver>()
   #handingOver: Promise<void> | undefined
 

@@ -16,19 +16,28 @@ import type { GroupMember, Member, RingEvent, SafeGroupEvent } from './events.js
 import { Group, type JoinOptions, type SafeJoinOptions } from './group.js'
 import { GroupDirectory } from './group-directory.js'
 import { Quorum } from './quorum.js'
-import type { ServiceAccess } from './service-client.js'
 import { VoteQuorum } from './votequorum.js'
 
 /** Opens the connection to the node, with the handle as its listener. */
 export type AttachEngine = (listener: EngineListener) => EngineConnection
-/** Called when an embedded node has formed its first ring. */
-type StartHook = (cluster: ClusterHandle, services: ServiceAccess) => void
+
+/** The default of Node.js, and one for each built-in service and its connection. */
+const LISTENERS_MAX = 32
+
+/** Acknowledged writes of a built-in service are lost, or may be. */
+export interface StateLostEvent {
+  /** Such as `maps` or `queues`. */
+  readonly service: string
+  readonly message: string
+}
 
 export interface ClusterEvents {
   /** The ring has changed. */
   ring: [event: RingEvent]
   /** The node has stopped. The argument is the reason, unless the application called `close`. */
   end: [error: Error | undefined]
+  /** For example, all nodes that held a state in memory only have restarted. */
+  stateLost: [event: StateLostEvent]
 }
 
 /** Closed process groups of this node. */
@@ -40,6 +49,7 @@ export interface ProcessGroups {
   join(name: string, options?: JoinOptions): Promise<Group>
   /**
    * Names of all groups in the cluster. Bytes that are not valid UTF-8 appear as U+DC80 to U+DCFF; `join` accepts them.
+   * An embedded node leaves out the groups of built-in services that are not in use.
    */
   groups(): Promise<readonly string[]>
   /** All members of a group, on all nodes. This process need not be a member. */
@@ -61,22 +71,21 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   readonly #context = new ClusterContext()
   readonly #directory: GroupDirectory
   readonly #engine: EngineConnection
-  readonly #onStart: StartHook | undefined
   readonly #groups = new Set<Group<SafeGroupEvent>>()
   #ring: RingEvent = { type: 'ring', ring: { nodeId: 0, seq: 0 }, members: [] }
   #end: { readonly error: Error | undefined } | undefined
   #closing: Promise<void> | undefined
 
   /** Created by `startNode` and `connect`. */
-  constructor(attach: AttachEngine, onStart?: StartHook) {
+  constructor(attach: AttachEngine) {
     super()
-    this.#onStart = onStart
+    this.setMaxListeners(LISTENERS_MAX)
     this.cpg = {
       join: ((name: string, options?: JoinOptions | SafeJoinOptions) =>
         this.#join(name, options ?? {})) as ProcessGroups['join'],
-      groups: () => this.#directory.groups(),
+      groups: async () => this.#listed(await this.#directory.groups(), group => group),
       members: name => this.#directory.members(name),
-      processes: () => this.#directory.processes(),
+      processes: async () => this.#listed(await this.#directory.processes(), ({ group }) => group),
     }
     this.#engine = attach({
       rung: this.#serviceGroups,
@@ -155,6 +164,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
 
   async #close(): Promise<void> {
     const { departure } = this.#context
+    this.#markClosed()
     const release = departure.refuse()
     const needed = this.#end === undefined ? departure.groupNames : []
     if (needed.length > 0) {
@@ -167,6 +177,17 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     this.#closeGroups([])
     if (this.#end === undefined) await this.#engine.stop()
     await release()
+  }
+
+  #listed<Item>(items: readonly Item[], groupOf: (item: Item) => string): readonly Item[] {
+    const unlisted = this.#context.unlistedGroups()
+    return items.filter(item => !unlisted.includes(groupOf(item)))
+  }
+
+  #markClosed(): void {
+    this.#context.departure.isClosed = true
+    // Coordination services close with the cluster, even if the server keeps running.
+    this.#context.serverSocket = undefined
   }
 
   #closeGroups(except: readonly string[]): void {
@@ -202,16 +223,13 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   #ringChanged(ring: RingIdentity, members: readonly number[]): void {
-    const isFirst = this.#ring.ring.seq === 0
-    if (isFirst && this.engine !== 'daemon') this.#onStart?.(this, this.#engine.services)
     this.#ring = { type: 'ring', ring, members }
     this.emit('ring', this.#ring)
   }
 
   #ended(error: Error | undefined): void {
     this.#end = { error }
-    // Coordination services close with the cluster, even if the server keeps running.
-    this.context.serverSocket = undefined
+    this.#markClosed()
     this.#closeServices(error)
     for (const group of this.#groups) group.cut(error ?? new ClosedError('the cluster'))
     this.emit('end', error)

@@ -27,6 +27,16 @@ export function startTimer(ms: number | undefined, act: () => void): NodeJS.Time
   return ms === undefined || ms === 0 || ms > MAX_TIMER_MS ? undefined : setTimeout(act, ms)
 }
 
+/** Resolves when the work has settled, or after that time. */
+export async function settledWithin(ms: number, work: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise(resolve => {
+    timer = setTimeout(resolve, ms)
+  })
+  await Promise.race([work.catch(() => {}), late])
+  clearTimeout(timer)
+}
+
 /** Rejects with the signal's reason if that aborts first. */
 export async function unlessAborted<Value>(signal: AbortSignal, work: Promise<Value>): Promise<Value> {
   let stop = () => {}

@@ -5,7 +5,6 @@ import type { LogSink } from '../../base/log-types.js'
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { DrivenNode } from '../../engine/node/types.js'
-import { GroupWatch } from '../../engine/services/cpg/group-watch.js'
 import { createDeathNotice, deliverDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
 import { LocalPrograms } from '../../runtime/executive/local-programs.js'
@@ -109,7 +108,6 @@ export function createDgramConnection(
       programs: tell =>
         new LocalPrograms({
           services: node.services,
-          ownLibraries: [new GroupWatch(node.cpg)],
           port: node.layer.port,
           tellTime: () => node.advance(performance.now()),
           tell,

@@ -1,8 +1,9 @@
-// Signals that end a program with nodes in it. In: what each node does at the end. Out: the nodes leave the ring, and
-// then the program ends by the same signal. Without this the other nodes would wait for the token in vain. A program
-// with a handler of its own decides by itself.
+// Signals that end a program with nodes in it. In: what each node does at the end. Out: the nodes hand their state
+// over and leave the ring, and then the program ends by the same signal. Without this the other nodes would wait for
+// the token in vain. A program with a handler of its own decides by itself.
 
 import { isMainThread } from 'node:worker_threads'
+import { settledWithin } from '../core/wait-options.js'
 
 /** Leaves the ring; may take its time. */
 type Farewell = () => unknown
@@ -13,7 +14,14 @@ const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const
 const FAREWELL_MS = 2000
 
 const farewells = new Set<Farewell>()
+const handOvers = new Set<Farewell>()
 let ending = false
+
+/** Runs before the nodes leave the ring, and limits its own time. Returns the function that cancels it. */
+export function handOverAtSignal(handOver: Farewell): () => void {
+  handOvers.add(handOver)
+  return () => handOvers.delete(handOver)
+}
 
 export function leaveAtSignal(farewell: Farewell): void {
   // Only the main thread gets signals.
@@ -46,9 +54,16 @@ function received(signal: NodeJS.Signals): void {
     return
   }
   ending = true
-  const late = new Promise(resolve => setTimeout(resolve, FAREWELL_MS))
-  Promise.race([Promise.allSettled([...farewells].map(async farewell => farewell())), late]).then(() => {
-    ignore()
-    process.kill(process.pid, signal)
-  })
+  end(signal)
+}
+
+async function end(signal: NodeJS.Signals): Promise<void> {
+  await runAll(handOvers)
+  await settledWithin(FAREWELL_MS, runAll(farewells))
+  ignore()
+  process.kill(process.pid, signal)
+}
+
+function runAll(steps: ReadonlySet<Farewell>): Promise<unknown> {
+  return Promise.allSettled([...steps].map(async step => step()))
 }

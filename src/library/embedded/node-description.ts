@@ -40,7 +40,10 @@ export interface NodeDescription {
    * `{ transport: 'knet', secauth: 'on', key }`.
    */
   readonly totem?: Readonly<Record<string, string | number>>
-  /** Keys of the quorum section; `provider: 'corosync_votequorum'` enables votes. */
+  /**
+   * Keys of the quorum section. `provider: 'corosync_votequorum'` enables votes. With `shared_state: 'follow'`, locks,
+   * maps and queues follow the cluster's quorum instead of a fixed majority.
+   */
   readonly quorum?: Readonly<Record<string, string | number>>
 }
 

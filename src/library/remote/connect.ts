@@ -6,6 +6,7 @@ import type { LogRecord } from '../../runtime/log/record.js'
 import { checkAmount, checkFunction, checkOptions, checkText } from '../core/arguments.js'
 import { ClusterConfiguration } from '../core/cfg.js'
 import { ConfigurationMap } from '../core/cmap.js'
+import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
 import { ClosedError } from '../core/errors.js'
 import type { AttachEngine, ClusterHandle } from '../core/handle.js'
 import { Quorum } from '../core/quorum.js'
@@ -16,6 +17,8 @@ import { DaemonConnection, type RingWatch } from './daemon-connection.js'
 export interface ConnectOptions extends DaemonAddress {
   /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
   readonly maxQueuedBytes?: number
+  /** How long `close` may take to hand the replicas of this process over to other nodes (8000 ms). */
+  readonly handOverMs?: number
   /** Receives the library's log messages. The daemon has a log of its own. */
   readonly log?: (record: LogRecord) => void
 }
@@ -35,6 +38,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
     sockets: checkText,
     timeoutMs: checkAmount,
     maxQueuedBytes: checkAmount,
+    handOverMs: checkHandOver,
     log: checkFunction,
   })
   const daemon = daemonOptions(options)
@@ -56,6 +60,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
   const { context } = cluster
   context.hasNodelist = listed.length > 0
   context.logger = options.log ?? undefined
+  context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   context.loopHold = daemon.hold
   context.serverSocket = serverSocket(daemon.prefix ?? '')
   connection?.start()

@@ -7,7 +7,6 @@ import type { WireGeneration } from '../../base/wire/generation.js'
 import { ClusterNode } from '../../engine/node/node.js'
 import type { NodeConfig, NodeMembership } from '../../engine/node/types.js'
 import type { ConfigurationRead } from '../../engine/services/cfg/types.js'
-import { GroupWatch } from '../../engine/services/cpg/group-watch.js'
 import { LogFilter } from '../log/filter.js'
 import type { RemoteLog } from '../log/remote.js'
 import { IntervalHistogram } from '../observe/interval-histogram.js'
@@ -113,7 +112,6 @@ export class Executive {
     this.#programs = setup.ipc === undefined ? undefined : servePrograms(setup.ipc, this.#node, this.#loop, log.log)
     this.#local = new LocalPrograms({
       services: this.#node.services,
-      ownLibraries: [new GroupWatch(this.#node.cpg)],
       port: this.#node.layer.port,
       tellTime: () => this.#node.advance(this.#loop.clock()),
       tell: message => main.tellProgram(message),

@@ -22,8 +22,6 @@ export type FromService =
 
 export interface LocalProgramsOptions {
   readonly services: readonly Service[]
-  /** What programs of the host do not have. */
-  readonly ownLibraries: readonly LibraryInterface[]
   readonly port: GatePort
   /** Called before each request: services set timers by the time that they were last told. */
   readonly tellTime: () => void
@@ -80,7 +78,6 @@ export class LocalPrograms {
     this.#options = options
     this.#gate = new LibraryGate(options.port)
     for (const { library } of options.services) if (library !== undefined) this.#libraries.set(library.name, library)
-    for (const library of options.ownLibraries) this.#libraries.set(library.name, library)
   }
 
   take(message: ToService): void {

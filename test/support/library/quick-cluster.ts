@@ -222,6 +222,10 @@ export class QuickCluster extends EventEmitter {
     return this.node.id
   }
 
+  get members(): readonly number[] {
+    return this.node.component.nodes.map(({ id }) => id)
+  }
+
   /** The program has time: `below` says for how many events of each group. */
   service(below: (n: number) => number): void {
     for (const group of this.#groups) group.service(below(8))

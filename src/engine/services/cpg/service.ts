@@ -91,8 +91,6 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly library: CpgLibrary
   readonly port: RingPort
   readonly reusableHandles: boolean
-  /** Called for each group that somebody joins, with its name. */
-  joined: ((group: Uint8Array) => void) | undefined
   readonly stats: CpgStats = { malformed: 0, unknownNode: 0, delivered: 0 }
   readonly #log: LogSink
 
@@ -510,7 +508,6 @@ export class CpgService implements Service, LocalConnectionHost {
         connection.listener.membershipChanged(change)
       }
     }
-    if (joined.length > 0) this.joined?.(group.name)
     for (const connection of this.#connections) {
       if (!connection.wantsInitialConfiguration) continue
       connection.wantsInitialConfiguration = false

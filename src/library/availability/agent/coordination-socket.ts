@@ -2,6 +2,7 @@
 // In: the node's cluster handle. Out: a socket, and the environment variable that names it.
 
 import { join } from 'node:path'
+import { runningStatus } from '../../coordination/backend/service-replica.js'
 import type { OpenService } from '../../coordination/server.js'
 import { CoordinationServer } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -23,6 +24,7 @@ export class CoordinationSocket {
       path: this.#path,
       mode: OWN_USER_ONLY,
       replicaOf: openService,
+      status: async () => ({ services: runningStatus(cluster) }),
       log: line => cluster.context.log('warning', line),
     })
   }

@@ -4,9 +4,10 @@
 
 import { ClosedError } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
-import type { ReplicaDriver } from '../../replication/driver.js'
 import { connectionCommand, connectionEndCommand, type MachineFollower } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
+import { grantsResumed } from './grant-keeper.js'
+import type { InterimDriver as ReplicaDriver } from './interim-driver.js'
 
 const RETRY_MS = 1000
 
@@ -14,12 +15,16 @@ export interface StateFollower extends MachineFollower {
   /** A later state has replaced the current one. */
   replaced(snapshot: Uint8Array): void
   activeChanged(isActive: boolean): void
+  /** Acknowledged writes are lost, or may be. */
+  lost(message: string): void
   ended(): void
 }
 
 export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
   driver: ReplicaDriver<unknown> | undefined
+  /** This process has applied a command of a client on any node. */
+  hasApplied = false
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -45,10 +50,17 @@ export class ServedClients implements MachineFollower {
 
   async submit(connection: number, number: number, command: Uint8Array): Promise<void> {
     if (this.driver === undefined) throw new ClosedError(`the service of ${this.#service}`)
-    await relayCommand(this.driver, connectionCommand(connection, number, command))
+    try {
+      await relayCommand(this.driver, connectionCommand(connection, number, command))
+    } catch (error) {
+      // Clients of older releases repeat a paused lock request at once.
+      await grantsResumed(error)
+      throw error
+    }
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
+    this.hasApplied = true
     for (const follower of this.#followers) follower.applied(owner, number, command)
   }
 
@@ -65,6 +77,10 @@ export class ServedClients implements MachineFollower {
   activeChanged(isActive: boolean): void {
     for (const follower of this.#followers) follower.activeChanged(isActive)
     this.#reportDisconnected()
+  }
+
+  lost(message: string): void {
+    for (const follower of this.#followers) follower.lost(message)
   }
 
   /** The replica has closed. */

@@ -19,7 +19,7 @@ import {
   SERVER_VERSION,
   type ServerFrame,
 } from './server-frames.js'
-import type { ServiceBackend } from './service-backend.js'
+import type { ServiceBackend, StateIdentity } from './service-backend.js'
 
 export interface ServerConnectionOptions<Result> {
   /** The connection closes with it. */
@@ -32,6 +32,8 @@ export interface ServerConnectionOptions<Result> {
   /** A later state has replaced the current one. */
   readonly replaced: () => void
   readonly changed: (state: ReplicaState) => void
+  /** Acknowledged writes are lost, or may be. */
+  readonly lost?: (message: string) => void
   /** Not called before `open` has returned; `open` rejects instead. */
   readonly ended: (error: Error) => void
 }
@@ -52,6 +54,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   #last = -1
   #closedBy: Error | undefined
   state: ReplicaState = 'joining'
+  identity: StateIdentity | undefined
 
   /**
    * Undefined if no server listens on the socket. 'ending' if the connection was accepted and then closed without a
@@ -148,6 +151,12 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
       case 'applied':
         this.#apply(frame)
         break
+      case 'identity':
+        this.identity = frame
+        break
+      case 'lost':
+        this.#options.lost?.(frame.message)
+        break
       case 'left':
         machine.left(frame.owners)
         break
@@ -161,6 +170,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   #apply({ owner, number, command }: ServerFrame & { kind: 'applied' }): void {
+    if (this.identity?.isUsed === false) this.identity = { ...this.identity, isUsed: true }
     const isOwn = owner.nodeId === this.#self?.nodeId && owner.pid === this.#self.pid
     const waiting = isOwn ? this.#settle(this.#submitted, number) : undefined
     try {

@@ -30,6 +30,8 @@ import {
 import { OWNER } from '../state/tickets.js'
 
 export const SERVER_VERSION = 1
+/** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
+export const STATUS_QUERY = '?status'
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
@@ -71,6 +73,10 @@ const SERVER_FRAMES = {
   synced: [21, recordOf({ number: U53 })],
   failed: [22, recordOf({ number: U53, error: ERROR })],
   begun: [23, recordOf({ isNeeded: FLAG })],
+  // Older clients skip the following frames.
+  identity: [24, recordOf({ stateId: TEXT, isUsed: FLAG, isDurable: FLAG })],
+  lost: [25, recordOf({ message: TEXT })],
+  status: [26, recordOf({ json: TEXT })],
 } as const
 
 const FRAME = variantOf({ ...CLIENT_FRAMES, ...SERVER_FRAMES })

@@ -1,29 +1,32 @@
-// The replicated state of one coordination service, such as locks or maps. It starts at the first use, and again after
-// it has closed. It connects to the coordination server if this host has one, and otherwise runs a majority replica in
-// this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the replica's status.
+// The replicated state of one coordination service, such as locks or maps. It starts with the node or at the first use,
+// and again after it has closed. It connects to the coordination server if this host has one, and otherwise runs a
+// replica in this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import { invokeCallback } from '../../core/callbacks.js'
+import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { createAlgorithm } from '../../replication/algorithm.js'
-import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
-import { submitCommand, syncReplica } from '../../replication/commands.js'
-import { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { ConnectedMachine, directCommand, type OwnedMachine } from '../state/connections.js'
+import { ConnectedMachine, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
+import { withBackupPause } from './backup-pause.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
+import { keepGrants } from './grant-keeper.js'
+import type { InterimDriver as ReplicaDriver } from './interim-driver.js'
+import { isLockService, LocalReplica } from './local-replica.js'
 import { ServedClients } from './served-clients.js'
 import { ServerConnection } from './server-connection.js'
-import type { ServiceBackend } from './service-backend.js'
+import type { ServiceBackend, StateIdentity } from './service-backend.js'
+import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from './service-status.js'
+import { storageOf } from './service-storage.js'
 
 const RESTART_MS = 1000
-/** While a coordination server exits, a client looks for the next one this often, and for this long. */
+/** While a coordination server restarts, a client looks for the next one this often, and for this long. */
 const SERVER_RETRY_MS = 50
 const SERVER_TIMEOUT_MS = 10_000
 const PARTITIONED = 'this node is cut off from the majority'
-const RECOVERY_HINT = 'continue without (corosync-services --begin, or beginShared() of the cluster)'
 
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */
@@ -37,7 +40,26 @@ export interface StateListener {
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
 
-export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
+/** The services that this process has loaded, by name. */
+export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceReplica> {
+  return cluster.context.feature('service replicas', () => new Map())
+}
+
+/** The groups of services that this process runs, and that no node has used. */
+export function unusedGroups(cluster: ClusterHandle): readonly string[] {
+  return [...loadedReplicas(cluster)].flatMap(([service, replica]) => {
+    const group = `${SHARED_GROUP_PREFIX}${service}`
+    return replica.isInUse ? [] : [group, `replicas of ${group}`]
+  })
+}
+
+/** The status of the services that this process runs. */
+export function runningStatus(cluster: ClusterHandle): readonly ServiceStatus[] {
+  const services = [...loadedReplicas(cluster).values()].flatMap(replica => replica.status ?? [])
+  return services.sort((a, b) => a.service.localeCompare(b.service))
+}
+
+export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver {
   /** Used if this process is a coordination server. */
   readonly clients: ServedClients
   readonly #cluster: ClusterHandle
@@ -56,6 +78,17 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
   #restartTimer: NodeJS.Timeout | undefined
   #isClosing = false
   #awaitingClose: (() => void)[] = []
+  /** The application or a client has called it. A replica that only runs for other nodes logs no warnings. */
+  #isUsed = false
+  /** Why it has closed or could not start. */
+  #failure: Error | undefined
+  /** The application has closed the cluster, or another process has taken over. */
+  #isStopped = false
+  /** The state that the last backend had, until it is compared with that of the next one. */
+  #previous: StateIdentity | undefined
+  /** The last replica has closed its directory. */
+  #released: Promise<unknown> = Promise.resolve()
+  #connected: ConnectedMachine<Result> | undefined
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
@@ -64,6 +97,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     this.#service = service
     this.#create = create
     this.#listener = listener
+    loadedReplicas(cluster).set(service, this)
+    cluster.context.departure.add(this)
   }
 
   /** The local state, which may be stale. */
@@ -87,6 +122,30 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     return this.clients.driver
   }
 
+  get identity(): StateIdentity | undefined {
+    return this.#ready?.identity
+  }
+
+  /** Undefined if this process does not run the service. */
+  get status(): ServiceStatus | undefined {
+    const service = this.#service
+    const { driver } = this
+    if (driver !== undefined) {
+      const storage = storageOf(this.#cluster)
+      const facts = { isExpected: storage.isResponsibleFor(service), failure: storage.failureOf(service) }
+      return replicaStatus(service, driver, facts)
+    }
+    if (this.#ready !== undefined) return clientStatus(service, this.#ready)
+    if (this.#backend === undefined && !this.#keepsRunning) return undefined
+    return unavailableStatus(service, this.#failure?.message ?? 'the service is starting')
+  }
+
+  /** The state of the replica in this process, with the connections of all servers. */
+  snapshot(): Uint8Array {
+    if (this.#connected === undefined) throw new ClosedError(`the service of ${this.#service}`)
+    return this.#connected.snapshot()
+  }
+
   isOwn({ owner: { nodeId, pid } }: Ticket): boolean {
     return nodeId === this.#self.nodeId && pid === this.#self.pid
   }
@@ -95,7 +154,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
   submit(command: Uint8Array, placed?: () => void): Promise<Result> {
     const ready = this.#ready
     // No command may overtake those that wait.
-    if (ready === undefined || ready.state === 'closed' || this.#waiting > 0) {
+    if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
       return this.#submitWhenOpen(command, placed)
     }
     return ready.submit(command, placed)
@@ -105,7 +164,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     this.#waiting++
     let backend: ServiceBackend<Result>
     try {
-      backend = await this.#open()
+      backend = await this.#use()
     } finally {
       this.#waiting--
     }
@@ -115,19 +174,19 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
   /** For commands that release something: a closed replica holds nothing, and need not start again for them. */
   async submitIfOpen(command: Uint8Array, placed?: () => void): Promise<void> {
     // Through `submit`, so that a release does not overtake the request that it cancels.
-    if (this.#backend !== undefined && !this.#isClosing) await this.submit(command, placed)
+    if (this.#backend !== undefined && !this.#isClosing && !this.#isStopped) await this.submit(command, placed)
   }
 
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   async sync(): Promise<Machine> {
     // rule: sync-before-read
-    await (await this.#open()).sync()
+    await (await this.#use()).sync()
     return this.machine
   }
 
   /** Resolves when the state machine has a state, which may be stale. */
   async open(): Promise<Machine> {
-    const backend = await this.#open()
+    const backend = await this.#use()
     // Without a state, this waits for a majority until the quorum timeout.
     if (backend.state !== 'active' && backend.state !== 'readonly') await backend.sync()
     return this.machine
@@ -143,26 +202,86 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     return driver !== undefined && forceReplicaQuorum(driver)
   }
 
-  /** Holds the state for the clients on other nodes, and restarts after errors, until the cluster closes. */
+  /** Like `hold`, for a service that is in use. */
   keepRunning(): void {
-    if (!this.#keepsRunning) {
-      this.#cluster.once('end', () => {
-        this.#keepsRunning = false
-        clearTimeout(this.#restartTimer)
-      })
-    }
-    this.#keepsRunning = true
-    this.#open().catch(error => this.#restartLater(error))
+    this.#markUsed()
+    this.hold()
   }
 
+  /**
+   * Holds the state for the clients on other nodes, and restarts after errors, until the cluster closes. Resolves when
+   * the first attempt has ended.
+   */
+  async hold(): Promise<void> {
+    if (this.#isStopped) return
+    this.#keepsRunning = true
+    await this.#open().catch(error => this.#restartLater(error))
+  }
+
+  /** Hands over and closes for good, because another process of this node takes over. */
+  async stop(): Promise<void> {
+    const { handOverMs, absentMs } = this.#cluster.context.departure
+    this.#isStopped = true
+    this.#keepsRunning = false
+    await this.#backend?.catch(() => {})
+    await this.handOver(handOverMs, absentMs)
+    await this.driver?.close()
+  }
+
+  // The departure of the cluster handle.
+
+  get groupNames(): readonly string[] {
+    return this.driver?.groupNames ?? []
+  }
+
+  get isExclusive(): boolean {
+    return isLockService(this.#service) || this.#service === 'amf'
+  }
+
+  /** The application loses its locks before other nodes can get them. */
+  refuse(): void {
+    this.#isStopped = true
+    if (this.#ready !== undefined) this.#notifyClosed(new ClosedError(`the service of ${this.#service}`))
+  }
+
+  async handOver(timeoutMs: number, absentMs: number): Promise<void> {
+    await this.driver?.handOver(timeoutMs, this.isInUse ? absentMs : 0)
+    if (this.isExclusive) this.#setActive(false, 'this process is exiting')
+  }
+
+  async release(): Promise<void> {
+    await this.#backend?.catch(() => {})
+    await this.driver?.release()
+    await this.#released
+  }
+
+  // Starting and closing.
+
   #restartLater(error: unknown): void {
-    if (!this.#keepsRunning || error instanceof ClosedError) return
+    if (!this.#keepsRunning || error instanceof ClosedError || this.#cluster.context.departure.isClosed) return
     clearTimeout(this.#restartTimer)
-    this.#restartTimer = setTimeout(() => this.keepRunning(), RESTART_MS).unref()
+    this.#restartTimer = setTimeout(() => this.hold(), RESTART_MS).unref()
+  }
+
+  /** By any node. Lock services also commit commands of their own, which do not count. */
+  get isInUse(): boolean {
+    if (this.#isUsed || this.clients.hasApplied) return true
+    return !isLockService(this.#service) && this.identity?.isUsed === true
+  }
+
+  #markUsed(): void {
+    this.#isUsed = true
+    if (this.driver !== undefined) storageOf(this.#cluster).noteUse()
+  }
+
+  #use(): Promise<ServiceBackend<Result>> {
+    if (!this.#isUsed) this.#markUsed()
+    return this.#open()
   }
 
   async #open(): Promise<ServiceBackend<Result>> {
     while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
+    if (this.#isStopped) throw Object.assign(new ClosedError('the cluster'), { applied: 'no' })
     this.#backend ??= this.#start()
     return this.#backend
   }
@@ -172,11 +291,14 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     this.#machine = machine
     try {
       this.#ready = (await this.#connectToServer(machine)) ?? (await this.#startReplica(machine))
-      return this.#ready
     } catch (error) {
       this.#backend = undefined
+      this.#failure = error as Error
       throw error
     }
+    this.#failure = undefined
+    this.#compareWithPrevious()
+    return this.#ready
   }
 
   /** Undefined if this host has no coordination server. */
@@ -194,45 +316,55 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
         },
         replaced: () => this.#listener.replaced(),
         changed: state => this.#changed(state),
+        lost: message => this.#lost(message, false),
         ended: error => this.#closed(error),
       })
-      if (connection !== 'ending') return connection
-      if (waitedMs >= SERVER_TIMEOUT_MS) throw new ConnectionLostError(`the host of shared services does not answer`)
+      if (connection instanceof ServerConnection) return connection
+      if (connection === undefined && !(await this.#isOnDiskOnly())) return undefined
+      if (waitedMs >= SERVER_TIMEOUT_MS) {
+        const reason =
+          connection === undefined ? `has the ${this.#service} on disk, and is not running` : 'does not reply'
+        throw new ConnectionLostError(`the coordination server (corosync-services) ${reason}`)
+      }
       await pause(SERVER_RETRY_MS)
     }
   }
 
+  /** The servers have the state on disk, and none runs. A replica in this process would start an empty one. */
+  async #isOnDiskOnly(): Promise<boolean> {
+    if (this.#previous?.isDurable !== true || isLockService(this.#service)) return false
+    const members = await this.#cluster.cpg.members(`${SHARED_GROUP_PREFIX}${this.#service}`).catch(() => [])
+    return members.length === 0
+  }
+
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
     const cluster = this.#cluster
-    checkNodelist(cluster, 'what programs share needs')
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     const machine = new ConnectedMachine(state, this.clients, () => {
       this.#listener.replaced()
       this.clients.replaced(state)
     })
-    const configured = await configuredVoters(cluster, true)
-    const driver = new ReplicaDriver(cluster, `${SHARED_GROUP_PREFIX}${this.#service}`, {
-      create: output =>
-        createAlgorithm(cluster, { machine, quorum: 'majority', configured, recoveryHint: RECOVERY_HINT }, output),
+    await this.#released
+    const replica = await LocalReplica.start<Result>(cluster, {
+      service: this.#service,
+      machine: withBackupPause(machine, () => this.#isActive),
       onChange: status => this.#changed(status),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
+      onLost: message => this.#lost(message, true),
+      isInUse: () => this.isInUse,
     })
-    await driver.join()
-    this.clients.driver = driver
-    return {
-      get state() {
-        return driver.algorithm.state
-      },
-      // Only the command for a closed connection has no result.
-      submit: (command, placed) => submitCommand(driver, directCommand(command), placed) as Promise<Result>,
-      sync: () => syncReplica(driver),
-    }
+    this.clients.driver = replica.driver
+    this.#connected = machine
+    keepGrants(cluster, machine.gate, replica.driver)
+    if (this.#isUsed) this.#markUsed()
+    return replica
   }
 
   #changed(state: ReplicaState): void {
     // `#closed` follows.
     if (state === 'closed') this.#isClosing = true
-    this.#setActive(state === 'active')
+    this.#setActive(state === 'active' && !this.#isStopped)
+    if (state === 'active') this.#compareWithPrevious()
   }
 
   #setActive(isActive: boolean, reason = PARTITIONED): void {
@@ -242,15 +374,44 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> {
     this.clients.activeChanged(isActive)
   }
 
+  /** This process may be the only one that knows of the earlier state. Locks have ended with the last backend anyway. */
+  #compareWithPrevious(): void {
+    const previous = this.#previous
+    const current = previous === undefined ? undefined : this.identity
+    if (previous === undefined || current === undefined) return
+    this.#previous = undefined
+    if (!previous.isUsed || current.stateId === previous.stateId || isLockService(this.#service)) return
+    const cause = previous.isDurable ? 'it was replaced' : 'it was in memory only, and its replicas have restarted'
+    this.#lost(`The state of the service '${this.#service}' is not the one that this process knew: ${cause}.`, false)
+  }
+
+  #lost(message: string, isLogged: boolean): void {
+    const cluster = this.#cluster
+    const { context } = cluster
+    this.#previous = undefined
+    if (!isLogged) context.log('error', message)
+    if (context.logger === undefined && cluster.listenerCount('stateLost') === 0) process.emitWarning(message)
+    this.clients.lost(message)
+    invokeCallback(() => cluster.emit('stateLost', { service: this.#service, message }))
+  }
+
   #closed(error: Error): void {
     this.#isClosing = false
     for (const resolve of this.#awaitingClose.splice(0)) resolve()
+    this.#previous = this.identity ?? this.#previous
+    this.#released = Promise.allSettled([this.driver?.release()])
+    this.#failure = error
     this.#backend = undefined
     this.#ready = undefined
+    this.#connected = undefined
     this.clients.driver = undefined
+    this.#notifyClosed(error)
+    this.#restartLater(error)
+  }
+
+  #notifyClosed(error: Error): void {
     this.#setActive(false, error.message)
     this.#listener.closed(error)
     this.clients.close()
-    this.#restartLater(error)
   }
 }

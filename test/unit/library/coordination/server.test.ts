@@ -359,7 +359,8 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     const replica = new ServiceReplica(cluster, 'maps', create, listener)
     const pass = async () => {
       t.mock.timers.tick(100)
-      await new Promise(resolve => setImmediate(resolve))
+      // An attempt takes several turns to read the configuration.
+      for (let turn = 0; turn < 10; turn++) await new Promise(resolve => setImmediate(resolve))
     }
     for (let i = 0; i < 5; i++) {
       replica.keepRunning()

@@ -1,0 +1,44 @@
+// The replicas that the availability agent holds. It keeps the manager's state on disk, and that of all other services
+// until a coordination server with the same folder starts. In: the agent's connection to the daemon. Out: replicas.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { askServerStatus } from '../../library/coordination/backend/server-requests.js'
+import { storageOf } from '../../library/coordination/backend/service-storage.js'
+import type { ClusterHandle } from '../../library/core/handle.js'
+import { holdServicesOnVoter, SERVICE_NAMES, serviceReplica } from '../../library/services.js'
+import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
+
+const MANAGER = 'amf'
+const POLL_MS = 500
+
+/** Resolves when it is decided where the manager's state is. Call it before any service is used. */
+export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
+  const { context } = cluster
+  const socket = context.serverSocket
+  const folder = await nodeFolderOf(cluster)
+  const askServer = async (): Promise<'absent' | 'successor' | 'other'> => {
+    const status = socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => undefined))
+    if (!status) return 'absent'
+    if (status === 'older' || status.folder !== folder) return 'other'
+    // Without directories, the server must get the state from the agent first.
+    return folder === undefined && status.services.some(({ storage }) => storage === 'unknown') ? 'other' : 'successor'
+  }
+  const server = await askServer()
+  // An agent that was started by hand is a client like any other.
+  if (server !== 'absent' && !(await hasDaemonAgent(cluster))) return
+  context.serverSocket = undefined
+  if (folder === undefined) storageOf(cluster).useMemory()
+  else storageOf(cluster).useFolder(folder)
+  if (server === 'successor') return
+
+  const others = SERVICE_NAMES.filter(name => name !== MANAGER)
+  const holdUntilServed = async (): Promise<void> => {
+    await holdServicesOnVoter(cluster, others)
+    do await pause(POLL_MS, undefined, { ref: false })
+    while (!context.departure.isClosed && (await askServer()) !== 'successor')
+    if (context.departure.isClosed) return
+    context.log('notice', 'The coordination server takes over the shared state of this node from the agent.')
+    await Promise.all(others.map(async name => (await serviceReplica(cluster, name))?.stop()))
+  }
+  holdUntilServed().catch(({ message }: Error) => context.log('error', `Cannot hold the shared state: ${message}.`))
+}

@@ -1,0 +1,46 @@
+// `corosync-services --ready`: waits until this node has the state of all services and another node may stop. In: a
+// time limit. Out: a line, or a failure that names what is missing.
+
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import type { Cluster } from '../../library/cluster.js'
+import { connect } from '../../library/connect.js'
+import { ConfiguredNodes } from '../../library/core/configured-nodes.js'
+import { WaitTimeoutError } from '../../library/core/errors.js'
+import { completeStatus, statusOnServer, untilReady, whatIsMissing } from '../../library/readiness.js'
+import { SERVICE_NAMES } from '../../library/services.js'
+import { Failure, type Terminal } from '../tool.js'
+
+const NOT_READY = 2
+
+export async function waitUntilReady(waitMs: number, terminal: Terminal): Promise<void> {
+  const cluster = await connect()
+  try {
+    await untilReady(() => findMissing(cluster), { waitMs })
+    terminal.out('ready')
+  } catch (error) {
+    throw error instanceof WaitTimeoutError ? new Failure(`corosync-services: ${error.message}`, NOT_READY) : error
+  } finally {
+    await cluster.close()
+  }
+}
+
+async function findMissing(cluster: Cluster): Promise<string | undefined> {
+  const status = await statusOnServer(cluster)
+  if (typeof status === 'object') return whatIsMissing(status)
+  if (status === undefined) {
+    const { lists } = await ConfiguredNodes.of(cluster)
+    if (lists?.voters.includes(cluster.nodeId) === false) return undefined
+    if (!(await isHeldByOthers(cluster))) return 'no coordination server (corosync-services serve) runs on this node'
+  }
+  return whatIsMissing(await completeStatus(cluster))
+}
+
+/** Other processes of this node, such as the availability agent, run every service that runs anywhere. */
+async function isHeldByOthers(cluster: Cluster): Promise<boolean> {
+  const groups = SERVICE_NAMES.map(name => `${SHARED_GROUP_PREFIX}${name}`)
+  const others = (await cluster.cpg.processes()).filter(
+    ({ group, nodeId, pid }) => groups.includes(group) && !(nodeId === cluster.nodeId && pid === process.pid),
+  )
+  const held = others.filter(({ nodeId }) => nodeId === cluster.nodeId).map(({ group }) => group)
+  return held.length > 0 && others.every(({ group }) => held.includes(group))
+}

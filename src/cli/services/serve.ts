@@ -1,0 +1,68 @@
+// `corosync-services serve`: runs the coordination server until a signal arrives or the daemon exits. In: a connection
+// to the daemon, options. Out: a socket, metrics in the configuration map, and a notification of systemd.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { ServiceManager } from '../../daemon/service-manager.js'
+import type { Cluster } from '../../library/cluster.js'
+import { loadedReplicas } from '../../library/coordination/backend/service-replica.js'
+import { storageOf } from '../../library/coordination/backend/service-storage.js'
+import { CoordinationServer } from '../../library/coordination/server.js'
+import { serviceStatus } from '../../library/readiness.js'
+import { holdServices, keepReplica } from '../../library/services.js'
+import { Failure, type Terminal } from '../tool.js'
+import { deleteSharedCounts, publishSharedCounts } from './shared-counts.js'
+import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
+
+const PROGRAM = 'corosync-services'
+/** How often the metrics are updated. */
+const PUBLISH_MS = 2000
+
+export interface ServeOptions {
+  readonly socket: string | undefined
+  /** The permissions of the socket. */
+  readonly mode: number
+  /** Empty for memory only. */
+  readonly stateDir: string | undefined
+}
+
+/** The caller closes the cluster afterwards, which hands the state over. */
+export async function serve(cluster: Cluster, options: ServeOptions, terminal: Terminal): Promise<void> {
+  const path = options.socket ?? cluster.context.serverSocket
+  if (path === undefined) throw new Failure(`${PROGRAM}: --socket is missing`)
+  // This process is the server, so it holds the replicas itself.
+  cluster.context.serverSocket = undefined
+  const stopped = new AbortController()
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stopped.abort())
+  let lost: Error | undefined
+  cluster.once('end', error => {
+    lost = error
+    stopped.abort()
+  })
+  const folder = await nodeFolderOf(cluster, options.stateDir)
+  if (folder === undefined) storageOf(cluster).useMemory()
+  else storageOf(cluster).useFolder(folder, (await hasDaemonAgent(cluster)) ? ['amf'] : [])
+  const server = new CoordinationServer({
+    path,
+    mode: options.mode,
+    replicaOf: service => keepReplica(cluster, service),
+    status: async () => ({ folder, services: await serviceStatus(cluster) }),
+    log: line => terminal.err(`${PROGRAM}: ${line}`),
+  })
+  await server.listen().catch(error => {
+    throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)
+  })
+  try {
+    await holdServices(cluster)
+    terminal.out(`serves programs at ${path}`)
+    new ServiceManager(process.env, process.pid).ready()
+    while (!stopped.signal.aborted) {
+      // Metrics are no reason to exit.
+      await publishSharedCounts(cluster, loadedReplicas(cluster)).catch(() => {})
+      await pause(PUBLISH_MS, undefined, { signal: stopped.signal }).catch(() => {})
+    }
+  } finally {
+    await server.close()
+  }
+  if (lost !== undefined) throw new Failure(`${PROGRAM}: ${lost.message}`)
+  await deleteSharedCounts(cluster).catch(() => {})
+}

@@ -1,0 +1,61 @@
+// Single requests to the coordination server of this host, each on a connection of its own. In: the server's socket.
+// Out: its reply.
+
+import { connect } from 'node:net'
+import { ConnectionLostError } from '../../core/errors.js'
+import {
+  type ClientFrame,
+  decodeFrame,
+  encodeFrame,
+  FrameReader,
+  SERVER_FRAME_BYTES_MAX,
+  SERVER_VERSION,
+  type ServerFrame,
+  STATUS_QUERY,
+} from './server-frames.js'
+import type { ServiceStatus } from './service-status.js'
+
+export interface ServerStatus {
+  /** The folder of the node's services. Absent if the server keeps them in memory only. */
+  readonly folder?: string | undefined
+  readonly services: readonly ServiceStatus[]
+}
+
+/** The first frame of the reply. Undefined if no server listens on that socket. */
+export function askServer(path: string, request: ClientFrame, signal?: AbortSignal): Promise<ServerFrame | undefined> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(path)
+    const frames = new FrameReader(SERVER_FRAME_BYTES_MAX)
+    const abort = (): unknown => socket.destroy()
+    signal?.addEventListener('abort', abort)
+    let isThere = false
+    socket.on('connect', () => {
+      isThere = true
+      socket.write(encodeFrame(request))
+    })
+    socket.on('data', chunk => {
+      try {
+        for (const bytes of frames.take(chunk)) {
+          const frame = decodeFrame(bytes) as ServerFrame | undefined
+          if (frame !== undefined) resolve(frame)
+        }
+      } catch (error) {
+        reject(new ConnectionLostError(`the coordination server sent an invalid reply: ${(error as Error).message}`))
+        socket.destroy()
+      }
+    })
+    socket.on('error', () => {})
+    socket.on('close', () => {
+      signal?.removeEventListener('abort', abort)
+      if (isThere) reject(new ConnectionLostError('the coordination server did not reply'))
+      else resolve(undefined)
+    })
+  })
+}
+
+/** 'older' for a server of a release that reports no status. Undefined if no server listens on that socket. */
+export async function askServerStatus(path: string, signal?: AbortSignal): Promise<ServerStatus | 'older' | undefined> {
+  const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: STATUS_QUERY }, signal)
+  if (reply === undefined) return undefined
+  return reply.kind === 'status' ? (JSON.parse(reply.json) as ServerStatus) : 'older'
+}

@@ -1,0 +1,129 @@
+// Opens the directories of a node's coordination services. In: the node's folder, or why it has none. Out: directories,
+// and one warning if a voter has to run without them.
+
+import { existsSync, readdirSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { CsError } from '../../../base/cs-errors.js'
+import { ConfiguredNodes } from '../../core/configured-nodes.js'
+import { ClusterError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { ReplicaDirectory } from '../../replication/storage/directory.js'
+import { openServiceDirectory } from '../../replication/storage/open.js'
+import { serviceFolderName } from './service-directories.js'
+
+/** Another process of this host may hold a directory while it hands over. */
+const BUSY_MS = 15_000
+const BUSY_RETRY_MS = 50
+
+export function storageOf(cluster: ClusterHandle): ServiceStorage {
+  return cluster.context.feature('service storage', () => new ServiceStorage(cluster))
+}
+
+export class ServiceStorage {
+  readonly #cluster: ClusterHandle
+  #path: string | undefined
+  /** Services whose directory belongs to another process of this node. */
+  #except: readonly string[] = []
+  /** Why there is no directory, unless the user has chosen that. */
+  #lack: string | undefined = 'no coordination server (corosync-services serve) runs on it'
+  /** Why the directory of a service could not be opened. */
+  readonly #failures = new Map<string, string>()
+  #hasWarned = false
+
+  constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+  }
+
+  /** The folder of this node. Undefined if state is kept in memory only. */
+  get path(): string | undefined {
+    return this.#path
+  }
+
+  /** Call this or `useMemory` before any service starts. */
+  useFolder(path: string, except: readonly string[] = []): void {
+    this.#path = path
+    this.#except = except
+    this.#lack = undefined
+    const others = foldersOfSameNode(path, this.#cluster.nodeId)
+    if (others.length === 0 || existsSync(path)) return
+    const advice = `If the cluster was renamed, stop this node and rename that folder to ${basename(path)}.`
+    const message = `${path} is new, and does not have the state in ${others.join(', ')}. ${advice}`
+    this.#cluster.context.log('warning', message)
+  }
+
+  /** `lack` says why there is no folder. Without it, the user has chosen memory, and there is no warning. */
+  useMemory(lack?: string): void {
+    this.#lack = lack
+  }
+
+  /** True if this process is meant to keep the service on disk. */
+  isResponsibleFor(service: string): boolean {
+    return this.#path !== undefined && !this.#except.includes(service)
+  }
+
+  failureOf(service: string): string | undefined {
+    return this.#failures.get(service)
+  }
+
+  /** Undefined if the service has to run without a directory. Never rejects. */
+  async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
+    if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
+    const path = join(this.#path, serviceFolderName(service))
+    const { lists } = await ConfiguredNodes.of(this.#cluster)
+    const isVoter = lists?.voters.includes(this.#cluster.nodeId) ?? true
+    if (this.#cluster.context.departure.isClosed) return undefined
+    // A reload can give a daemon a vote. A former voter counts until its removal is committed.
+    if (!isVoter && this.#cluster.engine !== 'daemon' && !existsSync(path)) return undefined
+    try {
+      const directory = await this.#openWhenFree(group, path, batchMs)
+      this.#failures.delete(service)
+      return directory
+    } catch (error) {
+      if (this.#cluster.context.departure.isClosed) return undefined
+      const { message } = error as Error
+      this.#failures.set(service, message)
+      this.#warn(message, true)
+      return undefined
+    }
+  }
+
+  /** This process holds a state that is in use. A node that uses no service needs no directory. */
+  noteUse(): void {
+    if (this.#lack !== undefined) this.#warn(this.#lack, false)
+  }
+
+  async #openWhenFree(group: string, path: string, batchMs: number): Promise<ReplicaDirectory> {
+    const cluster = this.#cluster
+    const until = performance.now() + (cluster.engine === 'daemon' ? BUSY_MS : 0)
+    for (;;) {
+      try {
+        return await openServiceDirectory(cluster, group, path, { batchMs })
+      } catch (error) {
+        const isBusy = error instanceof ClusterError && error.number === CsError.BUSY
+        if (!isBusy || performance.now() >= until || cluster.context.departure.isClosed) throw error
+      }
+      await pause(BUSY_RETRY_MS)
+    }
+  }
+
+  #warn(reason: string, isAlert: boolean): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const { context } = this.#cluster
+    const message = `This node keeps locks, maps, queues and other shared state in memory only: ${reason.replace(/\.$/, '')}.`
+    const warn = (): void => (isAlert ? context.alert('warning', message) : context.log('warning', message))
+    ConfiguredNodes.of(this.#cluster).then(configured => configured.whenVoting('memory only', warn))
+  }
+}
+
+/** The folders that the same node id has under other cluster names. */
+function foldersOfSameNode(path: string, nodeId: number): readonly string[] {
+  try {
+    const names = readdirSync(dirname(path))
+    return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
+  } catch {
+    // Opening the directories reports that.
+    return []
+  }
+}

@@ -1,0 +1,71 @@
+// The status of all coordination services of this node, and waiting until they are ready. In: a cluster handle. Out:
+// the status of each service, from the coordination server of this host or from the replicas of this process.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import { askServerStatus } from './coordination/backend/server-requests.js'
+import { runningStatus } from './coordination/backend/service-replica.js'
+import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
+import { checkOptions } from './core/arguments.js'
+import { ClosedError, WaitTimeoutError } from './core/errors.js'
+import type { ClusterHandle } from './core/handle.js'
+import { unlessAborted, WAIT_CHECKS, type WaitOptions } from './core/wait-options.js'
+import { holdServices, runningServices, SERVICE_NAMES, servicesLoaded } from './services.js'
+
+const POLL_MS = 25
+/** How long the coordination server may take to report its status. */
+const REPLY_MS = 2000
+
+/** Undefined if this host has no coordination server. */
+export async function statusOnServer(cluster: ClusterHandle): Promise<readonly ServiceStatus[] | 'older' | undefined> {
+  const { departure, serverSocket } = cluster.context
+  if (departure.isClosed) throw new ClosedError('the cluster')
+  if (serverSocket === undefined) return undefined
+  try {
+    const status = await askServerStatus(serverSocket, AbortSignal.timeout(REPLY_MS))
+    return typeof status === 'object' ? status.services : status
+  } catch (error) {
+    return SERVICE_NAMES.map(service => unavailableStatus(service, (error as Error).message))
+  }
+}
+
+/** Without a coordination server: the services that this process runs. */
+export async function serviceStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
+  const status = await statusOnServer(cluster)
+  if (typeof status === 'object') return status
+  await servicesLoaded(cluster)
+  return runningStatus(cluster)
+}
+
+/** Like `serviceStatus`. A client that gets no status from a server first opens the services of the other nodes. */
+export async function completeStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
+  const status = await statusOnServer(cluster)
+  if (typeof status === 'object') return status
+  if (cluster.engine === 'daemon') holdServices(cluster, await runningServices(cluster))
+  await servicesLoaded(cluster)
+  return runningStatus(cluster)
+}
+
+export function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
+  return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options)
+}
+
+/** Undefined if all services are ready. */
+export function whatIsMissing(services: readonly ServiceStatus[]): string | undefined {
+  const waiting = services.filter(({ isReady }) => !isReady)
+  if (waiting.length === 0) return undefined
+  return linesByText(waiting.map(({ service, notReadyReason = '' }) => [service, notReadyReason])).join('; ')
+}
+
+/** Calls `findMissing` until it returns undefined. Rejects with WaitTimeoutError, or with the reason of the signal. */
+export async function untilReady(findMissing: () => Promise<string | undefined>, options: WaitOptions): Promise<void> {
+  checkOptions(options, WAIT_CHECKS)
+  const { signal, waitMs } = options
+  const until = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
+  for (;;) {
+    signal?.throwIfAborted()
+    const missing = await (signal ? unlessAborted(signal, findMissing()) : findMissing())
+    if (missing === undefined) return
+    if (performance.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
+    await pause(POLL_MS)
+  }
+}
