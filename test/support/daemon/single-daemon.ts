@@ -75,7 +75,12 @@ to_syslog: no
 ${more}`,
     )
     const child = new Child(process.execPath, [COROSYNC, '-f', '-c', file, '-l', join(folder, 'pid')], {
-      env: { PATH: process.env.PATH, COROSYNC_IPC_PREFIX: prefix, ...env },
+      env: {
+        PATH: process.env.PATH,
+        COROSYNC_IPC_PREFIX: prefix,
+        COROSYNC_SERVICES_SOCKET: join(folder, 'services.sock'),
+        ...env,
+      },
     })
     return new SingleDaemon(folder, child, prefix)
   }

@@ -1,13 +1,14 @@
 // corosync-services on a daemon of this machine's loopback.
 
 import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
-import { type Cluster, connect } from '../../../src/index.js'
+import { type Cluster, connect, type StateLostEvent } from '../../../src/index.js'
 import {
   SA_AIS_OK,
   SA_CKPT_CHECKPOINT_CREATE,
@@ -18,6 +19,7 @@ import {
   saUseCluster,
 } from '../../../src/sa.js'
 import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { UnixReceiver } from '../../support/daemon/unix-receiver.js'
 import { Child } from '../../support/processes/child.js'
 import { freeTcpPort } from '../../support/processes/free-port.js'
 
@@ -62,6 +64,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
     assert.equal(await wrong('serve', 'a'), "corosync-services: unexpected argument: 'a'")
     assert.equal(await wrong('serve', '--mode=rw'), "corosync-services: --mode must be like 660, not 'rw'")
+    assert.equal(await wrong('--timeout=1'), 'corosync-services: --timeout needs --ready')
+    assert.match((await wrong('--ready', '--timeout=soon'))!, /--timeout must be a number of seconds .* not 'soon'/)
+    assert.match((await wrong('serve', '--memory-only', '--state-dir=/x'))!, /--state-dir contradicts --memory-only/)
     const nowhere = join(daemon.folder, 'none/x')
     assert.match(
       (await wrong('serve', '--socket', nowhere))!,
@@ -99,6 +104,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'map orders: 1 entry',
       'channel news: 1 program, 1 retained event',
       'checkpoint state: 1 section, opened 1 time',
+      'storage: memory only: .+',
     ]
     assert.match(stdout, new RegExp(`^${wanted.join('\n')}\n$`))
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
@@ -138,6 +144,86 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     host.kill('SIGTERM')
     assert.equal((await host.ended).code, 0, host.stderr)
     while ((await metrics()).length > 0) await pause(50)
+  })
+})
+
+describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+  /** A daemon, and a client of its coordination server. */
+  async function host(t: TestContext, name: string, more = '') {
+    const prefix = `corosync-services-${name}-${process.pid}-`
+    const daemon = await SingleDaemon.start(prefix, { totem: 'cluster_name: shop', more })
+    const servers: Child[] = []
+    await daemon.child.until(READY)
+    const cluster = await connect({ prefix, handOverMs: 0 })
+    cluster.context.serverSocket = daemon.environment.COROSYNC_SERVICES_SOCKET
+    const notifications = new UnixReceiver(join(daemon.folder, 'notify'))
+    t.after(async () => {
+      await cluster.close()
+      await Promise.all(servers.map(server => server.stop()))
+      notifications.close()
+      await daemon.end()
+    })
+    const serve = async (...args: readonly string[]): Promise<Child> => {
+      const env = { ...daemon.environment, NOTIFY_SOCKET: join(daemon.folder, 'notify') }
+      const server = new Child(process.execPath, [SERVICES, 'serve', ...args], { env })
+      servers.push(server)
+      while (!notifications.take().includes('READY=1')) {
+        assert.equal(server.process.exitCode, null, server.stderr)
+        await pause(10)
+      }
+      return server
+    }
+    return { daemon, cluster, serve }
+  }
+
+  it("keeps the state in the daemon's state directory, and reports readiness", async t => {
+    const { daemon, cluster, serve } = await host(t, 'disk')
+    const early = await daemon.run(SERVICES, '--ready', '--timeout=0')
+    assert.equal(early.code, 2)
+    assert.match(early.stderr, /not ready after 0 ms: no coordination server/)
+    const first = await serve()
+    assert.deepEqual(await daemon.run(SERVICES, '--ready'), { code: 0, stdout: 'ready\n', stderr: '' })
+    cluster.on('stateLost', ({ message }) => assert.fail(message))
+    await cluster.map('orders').set('4711', 1)
+    const watch = await cluster.map('orders').watch()
+    assert.equal((await daemon.run(SERVICES)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
+    assert.ok(existsSync(join(daemon.folder, 'state/services-shop-7/maps')))
+    await first.stop()
+    await assert.rejects(watch[Symbol.asyncIterator]().next(), /has ended/)
+    // The client waits for the next server, and does not start an empty state.
+    const value = cluster.map('orders').get('4711')
+    await serve()
+    assert.equal(await value, 1)
+  })
+
+  it('lets a client report a state in memory that a restart has lost', async t => {
+    const { cluster, serve } = await host(t, 'memory')
+    const first = await serve('--memory-only')
+    const events: StateLostEvent[] = []
+    cluster.on('stateLost', event => events.push(event))
+    await cluster.map('orders').set('4711', 1)
+    await cluster.queue('unused').info()
+    assert.deepEqual([...new Set((await cluster.serviceStatus()).map(({ storage }) => storage))], ['memory only'])
+    first.kill('SIGTERM')
+    assert.equal((await first.ended).code, 0, first.stderr)
+    await serve('--memory-only')
+    assert.equal(await cluster.map('orders').get('4711'), undefined)
+    await cluster.queue('unused').info()
+    assert.deepEqual(
+      events.map(({ service }) => service),
+      ['maps'],
+    )
+  })
+
+  it('takes the directories over from the availability agent', async t => {
+    const { daemon, cluster, serve } = await host(t, 'agent', 'amf {\nmode: enabled\n}')
+    assert.equal((await daemon.run(SERVICES, '--ready')).code, 0)
+    await cluster.map('orders').set('4711', 1)
+    await cluster.close()
+    const server = await serve()
+    assert.equal((await daemon.run(SERVICES, '--ready')).code, 0)
+    assert.equal((await daemon.run(SERVICES)).stdout, 'map orders: 1 entry\nstorage: on disk\n')
+    assert.equal(server.stderr, '')
   })
 })
 

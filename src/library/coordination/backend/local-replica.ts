@@ -5,15 +5,9 @@ import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js
 import type { ClusterHandle } from '../../core/handle.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import { submitCommand, syncReplica } from '../../replication/commands.js'
-import { ReplicaDriver as Driver } from '../../replication/driver.js'
+import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { GivenSnapshot, ReplicaState, StateMachine } from '../../replication/machine/types.js'
 import { directCommand } from '../state/connections.js'
-import {
-  HAS_LEVELS,
-  interim,
-  type InterimDriver as ReplicaDriver,
-  type InterimOptions as ReplicaDriverOptions,
-} from './interim-driver.js'
 import type { ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
 import { followQuorum, serviceVoters } from './service-voters.js'
@@ -44,9 +38,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
     const voters = await serviceVoters(cluster, service)
     const commitsInMemory = isLockService(service)
-    const directory = !HAS_LEVELS
-      ? undefined
-      : await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const directory = await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
     const setup = {
       machine,
       quorum: 'majority',
@@ -57,9 +49,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } as const
     let unfollow = (): void => {}
     try {
-      const driver = new Driver(cluster, group, {
+      const driver = new ReplicaDriver(cluster, group, {
         ...callbacks,
-        create: output => createAlgorithm(cluster, setup as never, output),
+        create: output => createAlgorithm(cluster, setup, output),
         directory,
         path: directory?.path,
         onEnd: error => {
@@ -69,7 +61,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       })
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
-      return new LocalReplica(interim(driver))
+      return new LocalReplica(driver)
     } catch (error) {
       unfollow()
       await directory?.close()

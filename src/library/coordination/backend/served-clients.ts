@@ -4,10 +4,10 @@
 
 import { ClosedError } from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
 import { connectionCommand, connectionEndCommand, type MachineFollower } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { grantsResumed } from './grant-keeper.js'
-import type { InterimDriver as ReplicaDriver } from './interim-driver.js'
 
 const RETRY_MS = 1000
 
@@ -23,8 +23,6 @@ export interface StateFollower extends MachineFollower {
 export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
   driver: ReplicaDriver<unknown> | undefined
-  /** This process has applied a command of a client on any node. */
-  hasApplied = false
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
@@ -60,7 +58,6 @@ export class ServedClients implements MachineFollower {
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
-    this.hasApplied = true
     for (const follower of this.#followers) follower.applied(owner, number, command)
   }
 

@@ -3,18 +3,19 @@
 // replica in this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { CsError } from '../../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
 import { invokeCallback } from '../../core/callbacks.js'
 import type { Leaver } from '../../core/departure.js'
-import { ClosedError, ConnectionLostError } from '../../core/errors.js'
+import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { ConnectedMachine, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
 import { withBackupPause } from './backup-pause.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
 import { keepGrants } from './grant-keeper.js'
-import type { InterimDriver as ReplicaDriver } from './interim-driver.js'
 import { isLockService, LocalReplica } from './local-replica.js'
 import { ServedClients } from './served-clients.js'
 import { ServerConnection } from './server-connection.js'
@@ -23,6 +24,8 @@ import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } fr
 import { storageOf } from './service-storage.js'
 
 const RESTART_MS = 1000
+/** A replica that was refused will be refused again, and each attempt may cost a state transfer. */
+const REFUSED_RESTART_MS = 60_000
 /** While a coordination server restarts, a client looks for the next one this often, and for this long. */
 const SERVER_RETRY_MS = 50
 const SERVER_TIMEOUT_MS = 10_000
@@ -39,6 +42,11 @@ export interface StateListener {
 
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
+
+/** The replica has diverged, or belongs to another cluster or release. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof ClusterError && error.number === CsError.BAD_OPERATION
+}
 
 /** The services that this process has loaded, by name. */
 export function loadedReplicas(cluster: ClusterHandle): Map<string, AnyServiceReplica> {
@@ -80,7 +88,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #awaitingClose: (() => void)[] = []
   /** The application or a client has called it. A replica that only runs for other nodes logs no warnings. */
   #isUsed = false
-  /** Why it has closed or could not start. */
+  /** Why it has closed or could not start, until it is active again. */
   #failure: Error | undefined
   /** The application has closed the cluster, or another process has taken over. */
   #isStopped = false
@@ -245,7 +253,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   async handOver(timeoutMs: number, absentMs: number): Promise<void> {
-    await this.driver?.handOver(timeoutMs, this.isInUse ? absentMs : 0)
+    await this.driver?.handOver(timeoutMs, absentMs)
     if (this.isExclusive) this.#setActive(false, 'this process is exiting')
   }
 
@@ -260,13 +268,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #restartLater(error: unknown): void {
     if (!this.#keepsRunning || error instanceof ClosedError || this.#cluster.context.departure.isClosed) return
     clearTimeout(this.#restartTimer)
-    this.#restartTimer = setTimeout(() => this.hold(), RESTART_MS).unref()
+    this.#restartTimer = setTimeout(() => this.hold(), isRefusal(error) ? REFUSED_RESTART_MS : RESTART_MS).unref()
   }
 
-  /** By any node. Lock services also commit commands of their own, which do not count. */
+  /** By any node. */
   get isInUse(): boolean {
-    if (this.#isUsed || this.clients.hasApplied) return true
-    return !isLockService(this.#service) && this.identity?.isUsed === true
+    return this.#isUsed || (this.driver?.algorithm.index ?? 0) > 0
   }
 
   #markUsed(): void {
@@ -296,7 +303,6 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       this.#failure = error as Error
       throw error
     }
-    this.#failure = undefined
     this.#compareWithPrevious()
     return this.#ready
   }
@@ -364,7 +370,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     // `#closed` follows.
     if (state === 'closed') this.#isClosing = true
     this.#setActive(state === 'active' && !this.#isStopped)
-    if (state === 'active') this.#compareWithPrevious()
+    if (state !== 'active') return
+    this.#failure = undefined
+    this.#compareWithPrevious()
   }
 
   #setActive(isActive: boolean, reason = PARTITIONED): void {
@@ -400,6 +408,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     for (const resolve of this.#awaitingClose.splice(0)) resolve()
     this.#previous = this.identity ?? this.#previous
     this.#released = Promise.allSettled([this.driver?.release()])
+    if (isRefusal(error) && error.message !== this.#failure?.message) {
+      this.#cluster.context.alert('error', `The service '${this.#service}' has stopped on this node: ${error.message}`)
+    }
     this.#failure = error
     this.#backend = undefined
     this.#ready = undefined

@@ -3,7 +3,7 @@
 
 import { nodesInWords } from '../../core/members.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
-import type { InterimDriver as ReplicaDriver } from './interim-driver.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ServiceBackend } from './service-backend.js'
 
 export interface ServiceStatus {

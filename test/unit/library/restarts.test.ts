@@ -1,0 +1,168 @@
+// Deploys and restarts of embedded nodes on the loopback: handover, readiness, directories and lost state.
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { ClosedError, type Cluster, type StartOptions, startNode, WaitTimeoutError } from '../../../src/index.js'
+import { nodeDirectoryPath } from '../../../src/library/coordination/backend/service-directories.js'
+import { Child } from '../../support/processes/child.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
+
+const DEPLOYED_NODE = fileURLToPath(new URL('../../support/library/deployed-node.js', import.meta.url))
+const WAIT = { waitMs: 30_000 }
+
+/** Nodes that close when the test ends. `nonVoters` are the last ones. */
+async function site(t: TestContext, count: number, nonVoters = 0) {
+  const port = await freeUdpPort()
+  const stateDir = mkdtempSync(join(tmpdir(), 'corosync-restarts-'))
+  const nodes = Array.from({ length: count }, (_, i) => ({
+    nodeId: i + 1,
+    address: `127.0.0.${i + 1}`,
+    sharedState: i < count - nonVoters,
+  }))
+  const started: Cluster[] = []
+  const warnings: string[] = []
+  t.after(async () => {
+    for (const cluster of started) cluster.context.departure.handOverMs = 0
+    await Promise.all(started.map(cluster => cluster.close()))
+    rmSync(stateDir, { recursive: true })
+  })
+  const optionsOf = (nodeId: number): StartOptions => ({
+    engine: 'dgram',
+    config: { nodeId, nodes, port, clusterName: 'shop', token: 2000 },
+  })
+  const start = async (nodeId: number, more: Partial<StartOptions> = {}): Promise<Cluster> => {
+    const cluster = await startNode({
+      ...optionsOf(nodeId),
+      log: ({ level, subsystem, message }) => {
+        if (subsystem === 'CPG' && (level === 'warning' || level === 'error')) warnings.push(`${nodeId}: ${message}`)
+      },
+      ...more,
+    })
+    started.push(cluster)
+    return cluster
+  }
+  const startAll = async (more: Partial<StartOptions> = {}): Promise<Cluster[]> => {
+    const clusters = await Promise.all(nodes.map(({ nodeId }) => start(nodeId, more)))
+    await Promise.all(clusters.map(cluster => cluster.ready(WAIT)))
+    return clusters
+  }
+  return { stateDir, warnings, optionsOf, start, startAll }
+}
+
+async function storageOf(cluster: Cluster): Promise<readonly string[]> {
+  return [...new Set((await cluster.serviceStatus()).map(({ storage }) => storage))]
+}
+
+describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
+  it('keep entries and jobs through a deploy without pauses', async t => {
+    const { start, startAll, warnings } = await site(t, 3)
+    const nodes = await startAll({ memoryOnly: true })
+    await nodes[1]!.map('carts').set('bob', ['nails'])
+    await nodes[2]!.queue('mails').put('welcome')
+    for (const i of [0, 2, 1]) {
+      await nodes[i]!.close()
+      nodes[i] = await start(i + 1, { memoryOnly: true })
+    }
+    assert.deepEqual(await nodes[1]!.map('carts').get('bob'), ['nails'])
+    assert.equal((await nodes[0]!.queue('mails').take()).value, 'welcome')
+    assert.deepEqual(await storageOf(nodes[0]!), ['memory only'])
+    assert.deepEqual(warnings, [])
+  })
+
+  it('serve an unused service with a majority, and name the node that a deploy must wait for', async t => {
+    const { startAll } = await site(t, 3)
+    const [one, two] = await startAll({ memoryOnly: true })
+    await two!.close()
+    await one!.queue('repairs').put(1)
+    await assert.rejects(one!.ready({ waitMs: 0 }), (error: Error) => {
+      assert.ok(error instanceof WaitTimeoutError)
+      assert.match(error.message, /maps, queues.*: node 2 must hold the state before another node may stop/)
+      return true
+    })
+    const stop = new AbortController()
+    const waiting = one!.ready({ signal: stop.signal })
+    stop.abort(new Error('enough'))
+    await assert.rejects(waiting, /enough/)
+  })
+
+  it('fail calls and give up locks as soon as close() is called', async t => {
+    const { startAll } = await site(t, 2)
+    const nodes = await startAll({ memoryOnly: true })
+    const [one] = nodes as [Cluster]
+    const lock = await one.lock('printer')
+    const closing = nodes.map(cluster => cluster.close())
+    assert.equal(lock.signal.aborted, true)
+    const calls = [one.map('m').set('a', 1), one.lock('b'), one.cpg.join('g'), one.quorum.isQuorate(), one.ready()]
+    await Promise.all(calls.map(call => assert.rejects(call, ClosedError)))
+    await Promise.all(closing)
+  })
+
+  it('hand over at SIGTERM while the application still writes', async t => {
+    const { optionsOf, start } = await site(t, 2)
+    const child = new Child(process.execPath, [DEPLOYED_NODE, JSON.stringify({ ...optionsOf(1), memoryOnly: true })])
+    t.after(() => child.stop())
+    const first = await start(2, { memoryOnly: true })
+    await child.until(/^20$/m, WAIT.waitMs)
+    await first.close()
+    const second = await start(2, { memoryOnly: true })
+    child.kill('SIGTERM')
+    assert.equal((await child.ended).signal, 'SIGTERM', child.stderr)
+    await start(1, { memoryOnly: true })
+    const acknowledged = Number(child.stdout.trim().split('\n').at(-1))
+    assert.ok((await second.map<number>('counters').get('count'))! >= acknowledged)
+  })
+})
+
+describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
+  it('continue with a majority after all have stopped', async t => {
+    const { start, startAll, stateDir, warnings } = await site(t, 4, 1)
+    const nodes = await startAll({ stateDir })
+    while ((await storageOf(nodes[0]!)).join() !== 'disk') await pause(10)
+    await nodes[3]!.map('carts').set('bob', 2)
+    const { fence } = await nodes[0]!.lock('printer')
+    await Promise.all(nodes.map(cluster => cluster.close()))
+    const folders = readdirSync(stateDir).filter(name => name.startsWith('services-'))
+    assert.deepEqual(folders.sort(), ['services-shop-1', 'services-shop-2', 'services-shop-3'])
+    assert.equal(statSync(join(stateDir, 'services-shop-1')).mode & 0o777, 0o700)
+    const [two] = await Promise.all([2, 3, 4].map(nodeId => start(nodeId, { stateDir })))
+    assert.equal(await two!.map('carts').get('bob'), 2)
+    assert.ok((await two!.lock('printer')).fence > fence)
+    assert.deepEqual(warnings, [])
+  })
+
+  it('warn once if it cannot be used, and run in memory', async t => {
+    const { startAll, stateDir, warnings } = await site(t, 1)
+    writeFileSync(join(stateDir, 'services-shop-1'), '')
+    const [node] = await startAll({ stateDir })
+    await node!.map('carts').set('bob', 3)
+    assert.equal(warnings.length, 1, warnings.join('\n'))
+    assert.match(warnings[0]!, /in memory only: .*services-shop-1\/.* cannot be used/)
+    assert.match((await node!.serviceStatus())[0]!.memoryOnlyReason!, /services-shop-1/)
+  })
+
+  it('warn about a missing one only when a service is used', async t => {
+    const { startAll, warnings } = await site(t, 1)
+    const [node] = await startAll()
+    assert.deepEqual([warnings, await node!.cpg.groups()], [[], []])
+    await node!.map('carts').set('bob', 4)
+    await node!.queue('mails').put(1)
+    assert.equal(warnings.length, 1, warnings.join('\n'))
+    assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
+  })
+
+  it('keep any cluster name inside it', () => {
+    assert.equal(nodeDirectoryPath('/s', '../a b', 7), '/s/services-..%2fa%20b-7')
+    assert.match(nodeDirectoryPath('/s', 'ä'.repeat(100), 7), /^\/s\/services-[0-9a-f]{64}-7$/)
+  })
+
+  it('refuse invalid options', async t => {
+    const { start } = await site(t, 1)
+    await assert.rejects(start(1, { handOverMs: -1 }), /handOverMs must be a whole number/)
+    await assert.rejects(start(1, { memoryOnly: 'yes' as never }), /memoryOnly must be true or false/)
+  })
+})
