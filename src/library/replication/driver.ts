@@ -192,7 +192,7 @@ export class ReplicaDriver<Result> implements Leaver {
       const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
       const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`
       context.log('error', `${what} The state may ${risk}.`)
-    } else if (result === 'last' && this.#options.isInUse?.()) {
+    } else if (result === 'last' && !control.status.isDurable && this.#options.isInUse?.()) {
       context.log('warning', `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
     }
   }

@@ -5,8 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { MajorityControl } from './machine/types.js'
 
 const POLL_MS = 5
-/** The announcement takes one rotation of the token. If the ring is broken, waiting longer than this is of no use. */
-const DEPARTURE_MS = 2000
+/** The longest wait for a message to pass through the ring, unless the state is at risk. The ring may be broken. */
+const ROTATION_MS = 2000
 
 /** `last`: no other replica has this memory-only state. `timed out`: members still lack the state. */
 export type HandoverResult = 'done' | 'last' | 'timed out'
@@ -24,32 +24,41 @@ export interface HandoverOptions {
 
 export async function handOver(replica: MajorityControl, options: HandoverOptions): Promise<HandoverResult> {
   const deadline = performance.now() + options.timeoutMs
+  // Unread events may say that the other holders have left.
+  if (!replica.hasDeparted) await waitFor(startProbe(options), deadline)
   await waitForReceivers(replica, options, deadline)
   const { handover } = replica
-  const until = Math.min(deadline, performance.now() + DEPARTURE_MS)
   replica.depart()
-  while (!replica.hasDeparted && performance.now() < until) await pause(1)
+  await waitFor(() => replica.hasDeparted, deadline)
   return handover === 'busy' ? 'timed out' : handover
+}
+
+async function waitFor(isDone: () => boolean, deadline: number): Promise<void> {
+  const until = Math.min(deadline, performance.now() + ROTATION_MS)
+  while (!isDone() && performance.now() < until) await pause(1)
+}
+
+/** Returns a test of whether the round trip is complete, and the events before it have been read. */
+function startProbe({ roundTrip }: HandoverOptions): () => boolean {
+  let isBack = false
+  roundTrip().then(async () => {
+    // The membership events come through another group.
+    isBack = await pause(POLL_MS, true)
+  })
+  return () => isBack
 }
 
 async function waitForReceivers(replica: MajorityControl, options: HandoverOptions, deadline: number): Promise<void> {
   const waitMs = replica.status.missingVoters.length > 0 ? options.absentMs : 0
   let absentUntil = performance.now() + waitMs
-  let probe: { isBack: boolean } | undefined
+  let probe: (() => boolean) | undefined
   for (let now = performance.now(); now < deadline; now = performance.now()) {
     const { handover } = replica
-    if (handover === 'done' || (handover === 'last' && (waitMs === 0 || probe?.isBack))) return
+    if (handover === 'done' || (handover === 'last' && (waitMs === 0 || probe?.()))) return
     if (handover === 'busy') {
       absentUntil = now + waitMs
       probe = undefined
-    } else if (now >= absentUntil && probe === undefined) {
-      const sent = { isBack: false }
-      probe = sent
-      // The events of the other group, which has the new members, are read within the next pause.
-      options.roundTrip().then(async () => {
-        sent.isBack = await pause(POLL_MS, true)
-      })
-    }
+    } else if (now >= absentUntil) probe ??= startProbe(options)
     await pause(POLL_MS)
   }
 }

@@ -27,6 +27,7 @@ import {
   decodeGroupMessage,
   encodeGroupMessage,
   GroupMessage,
+  type LeaveMessage,
   MarkerFlag,
   type OpenMessage,
   type StatusReport,
@@ -37,7 +38,7 @@ import { PendingCommands } from './pending-commands.js'
 import { isBackup, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog, statusReports } from './status.js'
-import { compareTerms, type Fingerprint, type LogPoint, type Term } from './term.js'
+import { compareTerms, type Fingerprint, type LogPoint, sameLog, type Term } from './term.js'
 import { isOneStep } from './voters.js'
 
 /**
@@ -50,7 +51,7 @@ export type VoterChangeAnswer = 'proposed' | 'not now' | 'not one step' | 'no re
 
 /**
  * `done`: closing now costs the group nothing that this replica could prevent. `busy`: members are about to get the
- * state. `last`: this replica has the only copy of a memory-only state.
+ * state. `last`: this replica has the only copy of commands that were committed in memory.
  */
 export type HandoverState = 'done' | 'busy' | 'last'
 
@@ -197,7 +198,8 @@ export class ConsensusCore implements ReplicaContext {
         return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
       return group.statusOf(member)?.report.remembers ?? false
     }
-    return log.isDurable || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
+    const isOnDisks = log.isDurable && !options.service?.commitsInMemory
+    return isOnDisks || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
   }
 
   /** Announces that this replica is closing. It sends nothing else from here on. */
@@ -216,7 +218,19 @@ export class ConsensusCore implements ReplicaContext {
   #announceDeparture(): void {
     if (this.#ring === undefined) return
     const { incarnation } = this.options.self
-    this.#control.push(encodeGroupMessage({ type: GroupMessage.LEAVE, incarnation, term: this.#ring }))
+    const { copies, log, remembers } = this.memory
+    const leave = { incarnation, term: this.#ring, isSure: remembers && copies.areAccountedFor, point: log.point }
+    this.#control.push(encodeGroupMessage({ type: GroupMessage.LEAVE, ...leave }))
+  }
+
+  #hearDeparture(sender: ReplicaId, { isSure, point }: LeaveMessage): void {
+    const { group, memory } = this
+    group.departs(sender)
+    memory.copies.remove(sender)
+    // A replica that has just received the state may not have committed anything yet, and cannot know the copies.
+    // rule: departure-passes-on-certainty
+    const hasAll = memory.remembers && (this.follows || sameLog(point, memory.log.point))
+    if (isSure && hasAll && this.isCertain) memory.copies.reset(group.staying)
   }
 
   // What the program wants.
@@ -374,8 +388,7 @@ export class ConsensusCore implements ReplicaContext {
     const sender = { nodeId, pid, incarnation: message.incarnation }
     if (!this.group.heard(sender)) return
     if (message.type === GroupMessage.LEAVE) {
-      this.group.departs(sender)
-      this.memory.copies.remove(sender)
+      this.#hearDeparture(sender, message)
       return
     }
     if (

@@ -99,7 +99,7 @@ export class Election {
     const { group, nodes, options, isCertain } = this.#context
     const { members } = group
     if (this.#hasProposed || !isCertain || members.length === 0) return
-    const { configured, voters, self, service, home } = options
+    const { configured, voters, self, service } = options
     const choice = chooseLog({
       members,
       statuses: this.#statuses,
@@ -107,7 +107,8 @@ export class Election {
       configured,
       voters,
       isOverdue: this.#timeouts > 0,
-      waitsForVoters: service !== undefined && home !== undefined && this.#timeouts < DURABLE_START_TIMEOUTS,
+      waitsForVoters:
+        service !== undefined && homesOf(this.statuses).length > 0 && this.#timeouts < DURABLE_START_TIMEOUTS,
       isQuorate: this.#context.isQuorate,
       isService: service !== undefined,
       commitsInMemory: service?.commitsInMemory,

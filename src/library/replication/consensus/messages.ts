@@ -16,7 +16,7 @@
 //   READY    39
 //   SYNC     40  number f64
 //   STORED   41  home 12, length f64
-//   LEAVE    42
+//   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
@@ -208,6 +208,9 @@ export interface CatchUpMarker extends Header {
 /** The sender is closing. It sends nothing else from here on, in any ring. */
 export interface LeaveMessage extends Header {
   readonly type: typeof GroupMessage.LEAVE
+  /** All copies of the sender's last committed entry are in this ring. */
+  readonly isSure: boolean
+  readonly point: LogPoint
 }
 
 export interface TransferChunk extends Header {
@@ -269,6 +272,10 @@ export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
       if (message.level === undefined || message.level === BASE_LEVEL) break
       fields.u32(message.level)
       fields.u32(message.mayHaveLost ? 1 : 0)
+      break
+    case GroupMessage.LEAVE:
+      fields.u32(message.isSure ? 1 : 0)
+      writePoint(fields, message.point)
       break
     case GroupMessage.CATCH_UP:
       fields.u32(message.counter)
@@ -391,8 +398,9 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return { type, ...header, counter, offset, total, data: fields.rest() }
     }
     case GroupMessage.READY:
-    case GroupMessage.LEAVE:
       return { type, ...header }
+    case GroupMessage.LEAVE:
+      return { type, ...header, isSure: fields.u32() !== 0, point: readPoint(fields) }
     case GroupMessage.CATCH_UP:
       return { type, ...header, counter: fields.u32(), target: readReplicaId(fields), base: readPoint(fields) }
     case GroupMessage.STORED:

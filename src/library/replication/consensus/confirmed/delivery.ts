@@ -375,6 +375,8 @@ export class ConfirmedDelivery {
     this.#waiting.push({ place: 0, members: participants })
     this.#confirmed = -1
     this.#passOn()
+    // A replica that has entered by an extension may count more nodes as absent than the opener does.
+    if (participants.some(({ nodeId }) => !this.#viewNodes.includes(nodeId))) this.#open(participants)
   }
 
   /** The view ends, and what waits is uncertain. */

@@ -60,7 +60,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
   { type: GroupMessage.READY, ...header },
   { type: GroupMessage.SYNC, ...header, number: 7 },
   { type: GroupMessage.STORED, ...header, home: { nodeId: 2, pid: 2, incarnation: 3 }, length: 2 ** 40 },
-  { type: GroupMessage.LEAVE, ...header },
+  { type: GroupMessage.LEAVE, ...header, isSure: true, point },
   { type: GroupMessage.CATCH_UP, ...header, counter: 7, target: { nodeId: 1, pid: 2, incarnation: 3 }, base: point },
 ]
 
