@@ -1,0 +1,136 @@
+// Checkpoints on two nodes, and with files that have no nodelist (docs/two-nodes.md): power cuts, the restart of a
+// stale node, and a partition.
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-site.js'
+import { ServiceCluster } from '../support/testbed/service-cluster.js'
+import { interopSkip } from '../support/testbed/testbed.js'
+
+const MULTICAST = 'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
+const ARBITER = 3
+const DEVICE = `
+  device {
+    model: net
+    votes: 1
+    timeout: 2000
+    sync_timeout: 10000
+    net {
+      host: 10.77.0.${ARBITER}
+      algorithm: ffsplit
+      tls: off
+    }
+  }`
+
+async function manualsSite(): Promise<CheckpointSite> {
+  const cluster = await ServiceCluster.create(['ours', 'ours'])
+  writeOldFiles(cluster, () => MULTICAST)
+  return new CheckpointSite(cluster)
+}
+
+/** Node 2 runs the C daemon, so the decisions of both daemons are tested. */
+async function deviceSite(): Promise<CheckpointSite> {
+  const cluster = await ServiceCluster.create(['ours', 'c'], { quorum: DEVICE }, { moreHosts: 1 })
+  cluster.host(ARBITER).spawn('corosync-qnetd', ['-f', '-s', 'off'])
+  return new CheckpointSite(cluster, true)
+}
+
+describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
+  for (const [title, create, hasDevice] of [
+    ["on two nodes with the manuals' file", manualsSite, false],
+    ['on two nodes with a quorum device', deviceSite, true],
+  ] as const) {
+    describe(title, { concurrency: false }, () => {
+      let site: CheckpointSite
+      /** Both nodes have the text, and the votes of the device. */
+      const inSync = async (text: string) => {
+        for (const node of [1, 2]) {
+          if (hasDevice) await site.hasVotes(node, 3)
+          await site.reads(node, text)
+        }
+      }
+      before(async () => {
+        site = await create()
+        await site.boot(1, 2)
+        await site.write(1, 'first')
+        await inSync('first')
+      })
+      after(() => site?.cluster.down())
+
+      for (const [victim, survivor] of [
+        [1, 2],
+        [2, 1],
+      ] as const) {
+        it(`survive a power cut of node ${victim}`, async () => {
+          for (let i = 1; i <= 5; i++) await site.write(victim, `${victim}.${i}`)
+          await site.cutPower(victim)
+          assert.equal(await site.read(survivor), `${victim}.5`)
+          await site.write(survivor, `without-${victim}`)
+          await site.boot(victim)
+          assert.equal(await site.read(victim), `without-${victim}`)
+          await inSync(`without-${victim}`)
+          for (const node of [1, 2]) assert.doesNotMatch(site.log(node), /discard/i)
+        })
+      }
+
+      it('are not served by a node that stopped before the last write', async () => {
+        await site.shutDown(2)
+        await site.write(1, 'latest')
+        await site.cutPower(1)
+        await site.boot(2)
+        if (hasDevice) await site.hasVotes(2, 2)
+        assert.match(await site.ask(2, 'read'), /^error [56]$/)
+        await site.logs(2, /'corosync-ts sa checkpoints' wait/)
+        assert.match(await site.ask(2, 'write stale'), /^error [56]$/)
+      })
+
+      it('are served by the node that continued, even when it starts alone', async () => {
+        await site.cutPower(2)
+        await site.boot(1)
+        assert.equal(await site.read(1), 'latest')
+        await site.boot(2)
+        assert.equal(await site.read(2), 'latest')
+      })
+    })
+  }
+
+  describe('with two_node', () => {
+    it('continue on both sides of a partition, and the discarded writes are reported', async t => {
+      const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours'], { quorum: 'two_node: 1' }))
+      t.after(() => site.cluster.down())
+      await site.boot(1, 2)
+      await site.write(1, 'both')
+      await site.reads(2, 'both')
+      assert.match(site.cluster.log(1), /With two_node, both sides of a partition can continue/)
+      site.cluster.partition([1], [2])
+      await site.write(1, 'earlier')
+      await site.write(2, 'later')
+      site.cluster.heal()
+      await site.reads(1, 'later')
+      assert.equal(await site.read(2), 'later')
+      await site.logs(1, /sa checkpoints.*discard/i)
+      assert.doesNotMatch(site.log(2), /sa checkpoints'.*discarded \d/i)
+    })
+  })
+
+  describe('with a member list of three, whose nodes set their own ids', () => {
+    it('need a majority of the members', async t => {
+      const site = new CheckpointSite(await ServiceCluster.create(['ours', 'ours', 'ours']))
+      t.after(() => site.cluster.down())
+      const members = [1, 2, 3].map(node => `member {\n  memberaddr: 10.77.0.${node}\n}\n`).join('')
+      writeOldFiles(
+        site.cluster,
+        node => `nodeid: ${node}\ntransport: udpu\ninterface {\n  bindnetaddr: 10.77.0.0\n${members}}`,
+      )
+      await site.boot(1, 2, 3)
+      await site.write(1, 'three')
+      for (const node of [2, 3]) await site.reads(node, 'three')
+      await site.cutPower(1)
+      await site.write(2, 'two')
+      await site.cutPower(2)
+      assert.match(await site.ask(3, 'write one'), /^error/)
+      await site.boot(1)
+      assert.equal(await site.read(1), 'two')
+    })
+  })
+})

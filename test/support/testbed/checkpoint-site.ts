@@ -1,0 +1,127 @@
+// Hosts that each run a daemon, a coordination server and a client that keeps a checkpoint, and that can lose power.
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { SERVICE_TIMERS, type ServiceCluster } from './service-cluster.js'
+import { type HostProcess, until } from './testbed.js'
+
+const CLIENT = fileURLToPath(new URL('../saforum/checkpoint-process.js', import.meta.url))
+const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
+const CHANGE_MS = 40_000
+
+interface Running {
+  readonly server: HostProcess
+  readonly client: HostProcess
+  readonly all: readonly HostProcess[]
+}
+
+/** Replaces the files of all nodes with the example of the 1.x manual. `lines` go into its totem section. */
+export function writeOldFiles(cluster: ServiceCluster, lines: (node: number) => string, more = ''): void {
+  for (const node of cluster.nodes) {
+    const { configFile, logFile } = cluster.host(node)
+    writeFileSync(
+      configFile,
+      `compatibility: whitetank\ntotem {\n  version: 2\n  secauth: off\n  threads: 0\n${SERVICE_TIMERS}${lines(node)}\n}\n` +
+        `logging {\n  to_stderr: no\n  to_logfile: yes\n  logfile: ${logFile}\n  to_syslog: no\n}\n` +
+        `system {\n  sched_rr: no\n}\n${more}\n`,
+    )
+  }
+}
+
+export class CheckpointSite {
+  readonly cluster: ServiceCluster
+  readonly #hasDevice: boolean
+  readonly #running = new Map<number, Running>()
+
+  constructor(cluster: ServiceCluster, hasDevice = false) {
+    this.cluster = cluster
+    this.#hasDevice = hasDevice
+  }
+
+  /** Resolves when the processes of these nodes have started. */
+  async boot(...nodes: readonly number[]): Promise<void> {
+    await Promise.all(nodes.map(node => this.#boot(node)))
+  }
+
+  async #boot(node: number): Promise<void> {
+    const { cluster } = this
+    const host = cluster.host(node)
+    host.heal()
+    cluster.start(node)
+    await this.#until(`daemon ${node}`, () => cluster.log(node).includes('ready to provide service'))
+    const device = this.#hasDevice ? [host.spawn('corosync-qdevice', ['-f'])] : []
+    const server = host.spawn(process.execPath, [SERVICES, 'serve'], {
+      ...process.env,
+      STATE_DIRECTORY: join(host.directory, 'var'),
+    })
+    await until(`server ${node}`, CHANGE_MS, () => / at \/run\//.exec(server.stdout) ?? undefined, () => server.stderr)
+    const client = host.spawn(process.execPath, [CLIENT])
+    this.#running.set(node, { server, client, all: [client, server, ...device, cluster.daemon(node)] })
+  }
+
+  /** The link goes first, so that no other node is notified. */
+  async cutPower(node: number): Promise<void> {
+    this.cluster.host(node).cut()
+    await Promise.all(this.#running.get(node)!.all.map(each => each.stop('SIGKILL')))
+    this.#running.delete(node)
+  }
+
+  async shutDown(node: number): Promise<void> {
+    for (const each of this.#running.get(node)!.all) await each.stop()
+    this.#running.delete(node)
+  }
+
+  /** What the coordination server of the node has logged. */
+  log(node: number): string {
+    const { stdout = '', stderr = '' } = this.#running.get(node)?.server ?? {}
+    return stdout + stderr
+  }
+
+  /** One attempt; see checkpoint-process.ts. */
+  async ask(node: number, request: string): Promise<string> {
+    const { client } = this.#running.get(node)!
+    const from = client.stdout.length
+    client.child.stdin!.write(`${request}\n`)
+    await this.#until(`node ${node} to reply to "${request}"`, () => client.stdout.includes('\n', from))
+    return client.stdout.slice(from).trim()
+  }
+
+  /** Retries until the write is acknowledged. */
+  async write(node: number, text: string): Promise<void> {
+    await this.#until(`node ${node} to write`, async () => (await this.ask(node, `write ${text}`)).startsWith('ok'))
+  }
+
+  /** The result of the first read that succeeds. */
+  read(node: number): Promise<string> {
+    const read = async () => /^ok (.*)/.exec(await this.ask(node, 'read'))?.[1]
+    return until(`node ${node} to read`, CHANGE_MS, read, () => this.#logs())
+  }
+
+  /** Waits until the node has the text. */
+  async reads(node: number, text: string): Promise<void> {
+    await this.#until(`node ${node} to read "${text}"`, async () => (await this.ask(node, 'read')) === `ok ${text}`)
+  }
+
+  async logs(node: number, pattern: RegExp): Promise<void> {
+    await this.#until(`node ${node} to log ${pattern}`, () => pattern.test(this.log(node)))
+  }
+
+  /** Waits until the node counts this many votes, and has quorum. */
+  async hasVotes(node: number, total: number): Promise<void> {
+    const wanted = new RegExp(`^Quorate: +Yes$[^]*^Total votes: +${total}$`, 'm')
+    const status = () => this.cluster.host(node).run('corosync-quorumtool', ['-s'])
+    await this.#until(`${total} votes on node ${node}`, async () => wanted.test((await status()).stdout))
+  }
+
+  async #until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
+    const look = async () => (await isDone()) || undefined
+    await until(what, CHANGE_MS, look, () => this.#logs(), 20)
+  }
+
+  #logs(): string {
+    const tail = (node: number, { client }: Running) =>
+      `\nnode ${node}: ${client.stdout.slice(-40)}${client.stderr}${this.log(node).slice(-1500)}${this.cluster.log(node).slice(-500)}`
+    return [...this.#running].map(([node, running]) => tail(node, running)).join('')
+  }
+}
