@@ -7,7 +7,8 @@ import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-sit
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
 
-const MULTICAST = 'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
+const MULTICAST =
+  'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
 const ARBITER = 3
 const DEVICE = `
   device {

@@ -36,11 +36,11 @@ export class ListedNodesMap {
   serve(cluster: Cluster): void {
     const map = this
     const cmap = {
-      async *entries(): AsyncGenerator<readonly [string, MapValue]> {
+      async *entries(prefix: string): AsyncGenerator<readonly [string, MapValue]> {
         for (let i = 0; i < map.#entries.length; i++) {
           map.beforeKey()
           const entry = map.#entries[i]
-          if (entry !== undefined) yield entry
+          if (entry?.[0].startsWith(prefix)) yield entry
         }
       },
       async track(): Promise<AsyncIterable<unknown>> {

@@ -55,7 +55,12 @@ export class CheckpointSite {
       ...process.env,
       STATE_DIRECTORY: join(host.directory, 'var'),
     })
-    await until(`server ${node}`, CHANGE_MS, () => / at \/run\//.exec(server.stdout) ?? undefined, () => server.stderr)
+    await until(
+      `server ${node}`,
+      CHANGE_MS,
+      () => / at \/run\//.exec(server.stdout) ?? undefined,
+      () => server.stderr,
+    )
     const client = host.spawn(process.execPath, [CLIENT])
     this.#running.set(node, { server, client, all: [client, server, ...device, cluster.daemon(node)] })
   }
