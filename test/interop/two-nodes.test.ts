@@ -2,7 +2,9 @@
 // stale node, and a partition.
 
 import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
+import { TickingSite } from '../support/availability/ticking-site.js'
 import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-site.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
 import { interopSkip } from '../support/testbed/testbed.js'
@@ -133,5 +135,23 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       await site.boot(1)
       assert.equal(await site.read(1), 'two')
     })
+  })
+})
+
+describe('the availability manager', { skip: interopSkip() }, () => {
+  it("starts an application with the manuals' file", async t => {
+    const cluster = await ServiceCluster.create(['ours', 'ours'])
+    t.after(() => cluster.down())
+    writeOldFiles(cluster, () => MULTICAST, 'amf {\n  mode: enabled\n}')
+    // Without a nodelist, the model names the hosts.
+    const model = TickingSite.configure(cluster.testbed.directory)
+    writeFileSync(
+      model,
+      readFileSync(model, 'utf8').replaceAll(/safAmfNode = n(\d) \{/g, '$&\nsaAmfNodeClmNode = host$1'),
+    )
+    process.env.COROSYNC_AMF_CONFIG_FILE = model
+    for (const node of cluster.nodes) cluster.start(node)
+    const { node } = await new TickingSite(cluster).next()
+    assert.match(cluster.log(node), /the manager follows the cluster's quorum/)
   })
 })
