@@ -75,7 +75,7 @@ function letsOneContinue(setup: SharedStateSetup): boolean {
   return hasProvider(setup) && (Boolean(hasArbiter) || splitCause(setup) !== undefined)
 }
 
-/** What services of these kinds can lose if they follow the quorum. */
+/** The risks for services of these kinds if they follow the quorum, as text. */
 export function lossText(setup: SharedStateSetup, kinds: readonly ServiceKind[]): string {
   const cause = splitCause(setup)
   if (cause === undefined) {
