@@ -9,7 +9,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import type { QuorumDecision, QuorumTrackEvent } from '../../core/quorum.js'
 
 /** Ring 0 stands for every ring. */
-export type DecisionListener = (ringSeq: number, isQuorate: boolean) => void
+type DecisionListener = (ringSeq: number, isQuorate: boolean) => void
 
 const EVERY_RING = 0
 

@@ -16,7 +16,7 @@ import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
-import { type DecisionListener, QuorumDecisions } from './quorum-decisions.js'
+import { QuorumDecisions } from './quorum-decisions.js'
 
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
@@ -58,12 +58,12 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
 /** Call this before the driver joins, and the returned function when the replica has closed. */
 export async function followQuorum(
   cluster: ClusterHandle,
-  driver: ReplicaDriver<unknown> & { quorumChanged?: DecisionListener },
+  driver: ReplicaDriver<unknown>,
   { configured, followsQuorum }: ServiceVoters,
 ): Promise<() => void> {
   if (!followsQuorum) return () => {}
   if (configured instanceof ReplicaNodes) configured.driver = driver
-  return QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) => driver.quorumChanged?.(ringSeq, isQuorate))
+  return QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) => driver.quorumChanged(ringSeq, isQuorate))
 }
 
 /** Undefined if the nodes could not be read from the configuration map. */
