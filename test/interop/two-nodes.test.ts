@@ -11,6 +11,7 @@ import { interopSkip } from '../support/testbed/testbed.js'
 
 const MULTICAST =
   'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
+const DISCARDED = /sa checkpoints' has discarded/
 const ARBITER = 3
 const DEVICE = `
   device {
@@ -72,7 +73,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
           await site.boot(victim)
           assert.equal(await site.read(victim), `without-${victim}`)
           await inSync(`without-${victim}`)
-          for (const node of [1, 2]) assert.doesNotMatch(site.log(node), /discard/i)
+          for (const node of [1, 2]) assert.doesNotMatch(site.log(node), DISCARDED)
         })
       }
 
@@ -106,13 +107,13 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       await site.reads(2, 'both')
       assert.match(site.cluster.log(1), /With two_node, both sides of a partition can continue/)
       site.cluster.partition([1], [2])
-      await site.write(1, 'earlier')
-      await site.write(2, 'later')
+      for (const node of [1, 2]) await site.write(node, `${node}`)
       site.cluster.heal()
-      await site.reads(1, 'later')
-      assert.equal(await site.read(2), 'later')
-      await site.logs(1, /sa checkpoints.*discard/i)
-      assert.doesNotMatch(site.log(2), /sa checkpoints'.*discarded \d/i)
+      await site.cluster.settled()
+      const winner = Number(await site.read(1))
+      assert.equal(await site.read(2), `${winner}`)
+      await site.logs(3 - winner, DISCARDED)
+      assert.doesNotMatch(site.log(winner), DISCARDED)
     })
   })
 

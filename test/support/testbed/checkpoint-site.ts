@@ -1,7 +1,6 @@
 // Hosts that each run a daemon, a coordination server and a client that keeps a checkpoint, and that can lose power.
 
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { SERVICE_TIMERS, type ServiceCluster } from './service-cluster.js'
 import { type HostProcess, until } from './testbed.js'
@@ -51,10 +50,7 @@ export class CheckpointSite {
     cluster.start(node)
     await this.#until(`daemon ${node}`, () => cluster.log(node).includes('ready to provide service'))
     const device = this.#hasDevice ? [host.spawn('corosync-qdevice', ['-f'])] : []
-    const server = host.spawn(process.execPath, [SERVICES, 'serve'], {
-      ...process.env,
-      STATE_DIRECTORY: join(host.directory, 'var'),
-    })
+    const server = host.spawn(process.execPath, [SERVICES, 'serve'])
     await until(
       `server ${node}`,
       CHANGE_MS,
