@@ -42,6 +42,8 @@ export interface ReplicaDriverOptions<Result> {
   readonly onDiscarded?: (lost: Discarded) => void
   /** Acknowledged commands are lost, or may be. The message has been logged. */
   readonly onLost?: (message: string) => void
+  /** As in the options of the algorithm. */
+  readonly commitsInMemory?: boolean
   /** False suppresses the warning that the replicas wait. */
   readonly isInUse?: () => boolean
 }
@@ -96,6 +98,11 @@ export class ReplicaDriver<Result> implements Leaver {
       messages.diskTroubled(error)
     }
     const lost: ReplicaOutput['lost'] = loss => {
+      // A state that commits in memory, as locks do, continues like this after every stop of all nodes.
+      if (loss.kind === 'recovered' && this.#options.commitsInMemory && this.status.isDurable) {
+        cluster.context.log('notice', `The replicas '${this.name}' continue from their directories.`)
+        return
+      }
       const message = lossMessage(this.name, loss)
       cluster.context.log('error', message)
       onLost?.(message)
