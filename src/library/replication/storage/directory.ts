@@ -225,7 +225,10 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   startImage(log: number, length: number): (image: ReplicaImage) => void {
     // A rewrite after a disk error has a new number, too, but it is the same log.
-    if (this.#firstLog + log !== this.#lastLog && !this.#isRewriting) this.#isReplaced = true
+    if (this.#firstLog + log !== this.#lastLog && !this.#isRewriting) {
+      this.#isReplaced = true
+      this.#committed = 0
+    }
     this.#lastLog = this.#firstLog + log
     if (this.#isIdle) return () => {}
     const turn = { number: ++this.#lastNumber, log: this.#lastLog, length, isReplaced: this.#isReplaced }

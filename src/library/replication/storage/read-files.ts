@@ -1,17 +1,17 @@
 // Reads what an earlier replica has left in a directory of the current version, and writes nothing. In: the files. Out:
 // the replica's memory, and the state of its last log file. Throws Damage if anything is missing that was on disk.
 
-import type { ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
+import type { LogBound, ReplicaImage, SavedReplica, StoredEntry } from '../consensus/journal.js'
 import type { Term } from '../consensus/term.js'
 import { Damage, parseFile } from './damage.js'
 import { listedFiles, logFile, MANIFEST_FILE, PROMISE_FILE, stateFile } from './file-names.js'
 import type { StorageFiles } from './files.js'
 import { examineTail, type LogContent, type LogTail, parseLog } from './log-file.js'
 import { MirroredRecord } from './mirrored-record.js'
-import { decodeImage, type LogBound, MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
+import { decodeImage, MANIFEST, type Manifest, PROMISE, reaches } from './records.js'
 
 export interface FoundFiles {
-  readonly saved: SavedReplica & { readonly unreadable?: LogBound | undefined; readonly isDamaged?: boolean }
+  readonly saved: SavedReplica
   /** Of the log. */
   readonly length: number
   readonly promise: MirroredRecord<Term>

@@ -2,9 +2,9 @@
 // state. Bytes to objects and back, without files.
 
 import { FieldReader, type FieldWriter } from '../../codecs/fields.js'
-import type { ReplicaImage, StoredEntry } from '../consensus/journal.js'
-import { readEntry, writeEntry } from '../consensus/log.js'
-import { type ReplicaId, readReplicaId, writeReplicaId } from '../consensus/replica-id.js'
+import type { LogBound, ReplicaImage, StoredEntry } from '../consensus/journal.js'
+import { type EntryKindCode, type LogEntry, writeEntry } from '../consensus/log.js'
+import { NO_REPLICA, type ReplicaId, readReplicaId, sameReplica, writeReplicaId } from '../consensus/replica-id.js'
 import { compareTerms, NO_TERM, readTerm, type Term, writeTerm } from '../consensus/term.js'
 import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PAGE_BYTES } from './blocks.js'
 
@@ -12,6 +12,7 @@ import { type Block, BlockKind, type BlockKindCode, decodeBlock, encodeBlock, PA
 const ENTRY_LEAST_BYTES = 64
 /** Of the state, in one block. */
 const DATA_BYTES = 1 << 20
+const NONE: readonly never[] = []
 
 /** A batch identifier with its block header. */
 export const BATCH_ID_BYTES = 64
@@ -21,12 +22,6 @@ export interface Identity {
   readonly home: ReplicaId
   /** Of the state. */
   readonly name: string
-}
-
-/** The end of a log, or an upper bound of it. */
-export interface LogBound {
-  readonly term: Term
-  readonly length: number
 }
 
 /** True if a log that ends at `end` is at least as good as one that ends at `bound`. */
@@ -210,14 +205,42 @@ export function encodeEntries({ syncedBytes, entries }: EntryBlock): Uint8Array 
 }
 
 export function decodeEntries(content: Uint8Array): EntryBlock | undefined {
-  return decode(content, fields => {
+  // Commands are views of one copy of their batch, so a state machine that keeps one does not keep the whole file.
+  return decode(new Uint8Array(content), fields => {
+    const readEntry = entryReader(fields, content.length)
     const syncedBytes = fields.u53()
     let index = fields.u53()
     const entries = fields.list(ENTRY_LEAST_BYTES, () => {
-      return { committed: fields.u53(), entry: readEntry(fields), index: index++ }
+      return { committed: fields.u53(), entry: readEntry(), index: index++ }
     })
     return { syncedBytes, entries }
   })
+}
+
+/**
+ * Reads what `writeEntry` writes. A start may read a million entries, so equal parts are shared between them. `bytes`,
+ * the size of the input, limits the length of a list.
+ */
+function entryReader(fields: FieldReader, bytes: number): () => LogEntry {
+  let term = NO_TERM
+  let from = NO_REPLICA
+  const readVoter = (): number => fields.u32()
+  const readMember = (): ReplicaId => readReplicaId(fields)
+  const readList = <T>(read: () => T): readonly T[] => {
+    const count = fields.u32()
+    return count === 0 ? NONE : Array.from({ length: Math.min(count, bytes) }, read)
+  }
+  return () => {
+    const kind = fields.u32() as EntryKindCode
+    const nextTerm = readTerm(fields)
+    if (compareTerms(nextTerm, term) !== 0) term = nextTerm
+    const nextFrom = readMember()
+    if (!sameReplica(nextFrom, from)) from = nextFrom
+    const number = fields.u53()
+    const data = fields.bytes()
+    const voters = readList(readVoter)
+    return { kind, term, from, number, data, voters, members: readList(readMember) }
+  }
 }
 
 /** Version 1 only. */
