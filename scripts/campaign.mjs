@@ -39,6 +39,11 @@ await runNamed(
       file: 'dist/test/support/availability/amf-campaign.js',
       usage: HISTORIES_USAGE,
     },
+    {
+      name: 'power-cuts',
+      what: 'acknowledged writes across power cuts of a qemu guest with three nodes',
+      file: 'dist/test/support/power-cuts/campaign.js',
+    },
     { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
   ],
   RING,
