@@ -70,6 +70,7 @@ describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
     }
     assert.deepEqual(await nodes[1]!.map('carts').get('bob'), ['nails'])
     assert.equal((await nodes[0]!.queue('mails').take()).value, 'welcome')
+    await nodes[0]!.ready(WAIT)
     assert.deepEqual(await storageOf(nodes[0]!), ['memory only'])
     assert.deepEqual(warnings, [])
   })

@@ -253,7 +253,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   async handOver(timeoutMs: number, absentMs: number): Promise<void> {
-    await this.driver?.handOver(timeoutMs, absentMs)
+    await this.driver?.handOver(timeoutMs, this.isInUse ? absentMs : 0)
     if (this.isExclusive) this.#setActive(false, 'this process is exiting')
   }
 
