@@ -80,8 +80,10 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
       joins.push(replica.hold())
   }
   const state = loadingOf(cluster)
-  const loading = Promise.all(names.map(hold))
-  state.done = Promise.allSettled([state.done, loading]).then(() => {})
+  const loading = Promise.all(names.map(hold)).catch(({ message }: Error) =>
+    cluster.context.alert('error', `Cannot load a built-in service: ${message}`),
+  )
+  state.done = Promise.all([state.done, loading]).then(() => {})
   return settledWithin(
     JOIN_MS,
     loading.then(() => Promise.all(joins)),

@@ -28,6 +28,8 @@ import {
   type SafetyEvent,
 } from '../../base/wire/cpg-safety-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
+import { readText } from '../../base/wire/text.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import type { IpcClient } from '../../runtime/ipc/client.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
@@ -55,6 +57,13 @@ const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
 /** A message up to this length fits into the queue of a C daemon, unless it follows a longer one. */
 const SHORT_BYTES = 16 << 10
+/**
+ * These groups only show which processes are replicas of a built-in service. With full-sized connections, the
+ * coordination server would fill the 64 MiB of /dev/shm that a container has by default.
+ */
+const ROSTER_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
+/** Holds a membership event with thousands of members. */
+const ROSTER_MESSAGE_BYTES = 128 << 10
 /** How long the last words to the daemon may take. */
 const FINALIZE_MS = 1000
 
@@ -108,7 +117,9 @@ export class IpcMemberConnection implements MemberConnection {
     if (this.#refusal !== undefined) return this.#refusal
     try {
       if ((flags & JOIN_SAFELY) !== 0 && !(await this.#asksSafety())) return CsError.NOT_SUPPORTED
-      this.#client = await openConnection('cpg', this.#options, {
+      const isRoster = readText(name, 0, name.length).startsWith(ROSTER_PREFIX)
+      const options = isRoster ? { ...this.#options, maxMessage: ROSTER_MESSAGE_BYTES } : this.#options
+      this.#client = await openConnection('cpg', options, {
         event: (buf, off, len) => this.#event(buf, off, len),
         lost: error => this.#lost(error),
       })

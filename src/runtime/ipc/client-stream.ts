@@ -33,6 +33,8 @@ export class ClientStream {
   readonly serverPid: number
   readonly #received = Buffer.alloc(ConnectionResponse.bytes)
   #receivedBytes = 0
+  /** The requested message size. */
+  #wanted = 0
   #owner: StreamOwner | undefined
   #settle: (response: Connected | IpcError) => void = () => {}
   #failure: Error | undefined
@@ -62,8 +64,9 @@ export class ClientStream {
   }
 
   /** Requests a connection. On failure it closes, and rejects with IpcError: the server's error, or ETIMEDOUT. */
-  async shakeHands(timeoutMs: number): Promise<Connected> {
-    this.#socket.write(encodeConnectionRequest(MAX_MESSAGE))
+  async shakeHands(timeoutMs: number, maxMessage = MAX_MESSAGE): Promise<Connected> {
+    this.#wanted = maxMessage
+    this.#socket.write(encodeConnectionRequest(maxMessage))
     const response = await new Promise<Connected | IpcError>(resolve => {
       const timer = setTimeout(() => resolve(new IpcError(Errno.ETIMEDOUT, 'the daemon does not answer')), timeoutMs)
       this.#settle = outcome => {
@@ -105,7 +108,7 @@ export class ClientStream {
       this.#settle(new IpcError(Errno.EBADMSG, 'the daemon sent more than a connection response'))
     } else {
       this.#receivedBytes += buffer.copy(this.#received, this.#receivedBytes, 0, count)
-      if (this.#receivedBytes === ConnectionResponse.bytes) this.#settle(offered(this.#received))
+      if (this.#receivedBytes === ConnectionResponse.bytes) this.#settle(offered(this.#received, this.#wanted))
     }
     return true
   }
@@ -118,12 +121,12 @@ export class ClientStream {
   }
 }
 
-function offered(bytes: Uint8Array): Connected | IpcError {
+function offered(bytes: Uint8Array, wanted: number): Connected | IpcError {
   const response = decodeConnectionResponse(bytes)
   if (response === undefined) return new IpcError(Errno.EBADMSG, 'the daemon sent an invalid connection response')
   if ('error' in response) return refusal(-response.error)
   const { maxMessage } = response
-  if (maxMessage < MAX_MESSAGE || maxMessage > MAX_MESSAGE_LIMIT) {
+  if (maxMessage < wanted || maxMessage > MAX_MESSAGE_LIMIT) {
     return new IpcError(Errno.EBADMSG, `the daemon offered an invalid message size of ${maxMessage} bytes`)
   }
   return response

@@ -27,6 +27,8 @@ export interface IpcAddress {
 export interface IpcClientOptions extends IpcAddress {
   /** Time limit for the handshake. */
   readonly handshakeTimeoutMs?: number
+  /** The message size to request (1 MiB). A connection takes three times that in shared memory. */
+  readonly maxMessage?: number
   readonly hold?: LoopHold
 }
 
@@ -98,7 +100,7 @@ export class IpcClient {
    */
   static async connect(service: string, options: IpcClientOptions, listener: IpcClientListener): Promise<IpcClient> {
     const stream = new ClientStream(service, options.prefix ?? '', options.directory, options.hold)
-    const connected = await stream.shakeHands(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS)
+    const connected = await stream.shakeHands(options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS, options.maxMessage)
     try {
       const open = connected.type === ConnectionType.SOCKET ? await openDatagrams() : openSharedMemory
       return new IpcClient(service, stream, connected, listener, open)
