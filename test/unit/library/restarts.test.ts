@@ -132,6 +132,8 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     assert.equal(statSync(join(stateDir, 'services-shop-1')).mode & 0o777, 0o700)
     const [two] = await Promise.all([2, 3, 4].map(nodeId => start(nodeId, { stateDir })))
     assert.equal(await two!.map('carts').get('bob'), 2)
+    // The first grant would wait for a lock holder on the missing node.
+    await start(1, { stateDir })
     assert.ok((await two!.lock('printer')).fence > fence)
     assert.deepEqual(warnings, [])
   })

@@ -52,6 +52,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       const driver = new ReplicaDriver(cluster, group, {
         ...callbacks,
         create: output => createAlgorithm(cluster, setup, output),
+        commitsInMemory,
         directory,
         path: directory?.path,
         onEnd: error => {
