@@ -7,15 +7,10 @@ import { ClusterHandle } from '../../core/handle.js'
 import { RefCounted } from '../../core/ref-counted.js'
 import { connectHandle } from '../../remote/connect.js'
 import type { SaSession } from './session.js'
-import { warn } from './warnings.js'
 
 let chosen: ClusterHandle | undefined
 const own = new RefCounted(async () => {
-  const cluster = await connectHandle(ClusterHandle, {
-    log: ({ level, message }) => {
-      if (level === 'warning' || level === 'error') warn(message)
-    },
-  })
+  const cluster = await connectHandle(ClusterHandle)
   const connection = { cluster, isOver: false, users: 0, hasState: false, close: () => cluster.close() }
   cluster.once('end', () => {
     connection.isOver = true

@@ -1,4 +1,4 @@
-// The SA Forum API has only error codes and no log, so reasons and reports of lost data become process warnings.
+// The SA Forum API has only error codes and no log, so the reason for an error becomes a process warning.
 
 /** A client that retries a call in a loop gets one warning in this time. */
 const REPEAT_MS = 60_000
