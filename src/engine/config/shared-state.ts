@@ -61,7 +61,7 @@ function hasProvider(setup: SharedStateSetup): boolean {
 }
 
 /** The setting that lets both sides of a partition be quorate, if there is one. */
-function splitCause(setup: SharedStateSetup): string | undefined {
+export function splitCause(setup: SharedStateSetup): string | undefined {
   if (!hasProvider(setup)) return 'Without a quorum provider'
   if (setting(setup, 'quorum.provider') !== 'corosync_votequorum') return 'With YKD'
   if (Number(setting(setup, 'quorum.two_node') ?? 0) !== 0) return 'With two_node'

@@ -126,6 +126,11 @@ export function recordOf<Fields extends Shape>(shape: Fields): FieldCodec<Record
   }
 }
 
+export interface VariantCodec<Rows extends VariantRows> extends FieldCodec<VariantOf<Rows>> {
+  /** Returns a test whether an encoded value is of one of these kinds. It reads only the tag. */
+  hasKind(...kinds: readonly (keyof Rows)[]): (bytes: Uint8Array) => boolean
+}
+
 /**
  * A tagged union, such as the commands of a service. Each row is `kind: [tag, record]`: the u32 tag precedes the record
  * on the wire, and `kind` identifies it in the value. `describeUnknown` gives the error message for any other tag.
@@ -133,13 +138,17 @@ export function recordOf<Fields extends Shape>(shape: Fields): FieldCodec<Record
 export function variantOf<Rows extends VariantRows>(
   rows: Rows,
   describeUnknown: (tag: number) => string = () => INVALID_TAG,
-): FieldCodec<VariantOf<Rows>> {
+): VariantCodec<Rows> {
   const variants = Object.entries(rows).map(([kind, [tag, record]]) => ({ kind, tag, record }))
   const byKind = new Map(variants.map(variant => [variant.kind, variant]))
   const byTag = new Map(variants.map(variant => [variant.tag, variant]))
   if (byTag.size < byKind.size) throw new Error('two variants have the same tag')
   return {
     minBytes: 4,
+    hasKind: (...kinds) => {
+      const tags = new Set(kinds.map(kind => rows[kind]![0]))
+      return bytes => tags.has(new FieldReader(bytes).u32())
+    },
     write: (fields, value) => {
       const { tag, record } = byKind.get(value.kind as string)!
       fields.u32(tag)

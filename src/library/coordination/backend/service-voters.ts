@@ -10,6 +10,7 @@ import {
   refusalText,
   type ServiceKind,
   type SharedStateSetup,
+  splitCause,
 } from '../../../engine/config/shared-state.js'
 import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'
 import { ClusterError } from '../../core/errors.js'
@@ -21,6 +22,8 @@ import { QuorumDecisions } from './quorum-decisions.js'
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
   readonly followsQuorum: boolean
+  /** Both sides of a partition can continue, so a merge has to choose between their writes. */
+  readonly canSplit?: boolean
 }
 
 function kindOf(service: string): ServiceKind {
@@ -46,7 +49,11 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
   }
   if (rule === 'majority') return { configured, followsQuorum: false }
   logOnce(cluster, 'notice', `The service '${service}' follows the cluster's quorum. ${lossText(setup, [kind])}`)
-  return { configured: listsVoters(setup) ? configured : new ReplicaNodes(cluster.nodeId), followsQuorum: true }
+  return {
+    configured: listsVoters(setup) ? configured : new ReplicaNodes(cluster.nodeId),
+    followsQuorum: true,
+    canSplit: splitCause(setup) !== undefined,
+  }
 }
 
 /** False if the configuration does not provide for the service, such as maps with an old multicast file. */

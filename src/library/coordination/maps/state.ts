@@ -91,6 +91,7 @@ export function expireEntriesCommand(entries: readonly SharedEntry[]): Uint8Arra
 }
 
 export class MapTable {
+  readonly isBookkeeping = COMMAND.hasKind('expire')
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   readonly #changed: MapOutput
   readonly #onRestarted: (replicas: readonly Owner[]) => void

@@ -145,6 +145,7 @@ export function clearQueueCommand(queue: string): Uint8Array {
 }
 
 export class QueueTable {
+  readonly isBookkeeping = COMMAND.hasKind('take', 'return', 'renew', 'expire')
   readonly stored = { bytes: 0, growthOf }
   readonly #output: QueueOutput
   readonly #queues = new Map<string, Queue>()

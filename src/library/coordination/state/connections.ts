@@ -39,6 +39,8 @@ export interface OwnedMachine<Result> {
    * true if the call has changed the state.
    */
   restarted?(replicas: readonly Owner[]): boolean
+  /** True for a command that stores no data, such as opening a handle. It does not make its side win a merge. */
+  isBookkeeping?(command: Uint8Array): boolean
   /** Present if the size limit applies. */
   readonly stored?: StateSize
   /** Present in lock services. */
@@ -125,6 +127,15 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
 
   featureLevelChanged(level: number): void {
     this.#level = level
+  }
+
+  isBookkeeping(bytes: Uint8Array): boolean {
+    const fields = new FieldReader(bytes)
+    const connection = fields.u32()
+    if (connection === GATE_CONNECTION) return true
+    if (connection !== 0) fields.u53()
+    const command = fields.rest()
+    return command.length === 0 || (this.#machine.isBookkeeping?.(command) ?? false)
   }
 
   /** Returns undefined for commands of the gate, and for the command that closes a connection. */

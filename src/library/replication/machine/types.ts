@@ -41,6 +41,8 @@ export interface StateMachine<Result, Snapshot = Uint8Array> {
   featureLevelChanged?(level: number): void
   /** @internal The state continues, but committed commands may have been lost. Called in log order on all replicas. */
   recovered?(): void
+  /** @internal True for a command that stores no data. It does not make its side of a partition win a merge. */
+  isBookkeeping?(command: Uint8Array): boolean
 }
 
 /** What `snapshot` may return. */

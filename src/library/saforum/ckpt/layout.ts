@@ -47,6 +47,7 @@ const COMMAND = variantOf({
   overwrite: [10, recordOf({ checkpoint: U53, section: VIEW, data: VIEW, clock: U53 })],
   expire: [11, recordOf({ deadlines: listOf(U53) })],
 })
+export const isCheckpointBookkeeping = COMMAND.hasKind('open', 'close', 'keep', 'activate', 'expire')
 
 const DEADLINE = recordOf({ number: U53, owner: OWNER, ttlMs: U53 })
 const SECTION = recordOf({

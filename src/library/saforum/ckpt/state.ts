@@ -12,6 +12,7 @@ import {
   decodeCheckpointCommand,
   decodeCheckpoints,
   encodeCheckpoints,
+  isCheckpointBookkeeping,
   type SavedCheckpoint,
   type SavedDeadline,
 } from './layout.js'
@@ -89,6 +90,7 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 }
 
 export class CheckpointTable {
+  readonly isBookkeeping = isCheckpointBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** By the number of the deadline. A departure has no time of day, so a retention that it began is missing. */
   readonly retainedSince = new Map<number, number>()

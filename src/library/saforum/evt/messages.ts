@@ -96,6 +96,7 @@ const COMMAND = variantOf(
   unknownCommand,
 )
 export type EvtCommand = Decoded<typeof COMMAND>
+export const isEvtBookkeeping = COMMAND.hasKind('open', 'changeOpens', 'expire')
 
 /** An event in a snapshot. */
 export const RETAINED_EVENT: FieldCodec<ServiceEvent> = mapped(

@@ -21,6 +21,7 @@ import {
   type EvtCommand,
   eventIdOf,
   eventOf,
+  isEvtBookkeeping,
   RETAINED_EVENT,
   type ServiceEvent,
 } from './messages.js'
@@ -76,6 +77,7 @@ const SNAPSHOT = versioned(
 const NOT_FOUND: EvtAnswer = { isDone: false, channel: 0, event: 0n }
 
 export class ChannelTable {
+  readonly isBookkeeping = isEvtBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   readonly #output: ChannelOutput
   readonly #channels = new Map<number, Channel>()

@@ -19,6 +19,7 @@ import {
   U64,
   variantOf,
 } from '../../codecs/codecs.js'
+import { FieldReader } from '../../codecs/fields.js'
 
 /** The number of priority areas of a queue; 0 is the highest priority. */
 export const MSG_PRIORITIES = 4
@@ -141,6 +142,15 @@ const HEADER = recordOf({
 export type MsgHeader = Decoded<typeof HEADER>
 
 const COMMAND = recordOf({ header: HEADER, body: BODY })
+
+/** A discarded `get` only means that its message is delivered again. */
+const isBookkeepingBody = BODY.hasKind('open', 'get', 'cancel', 'expire', 'abandon', 'expireQueues')
+
+export function isMsgBookkeeping(command: Uint8Array): boolean {
+  const fields = new FieldReader(command)
+  HEADER.read(fields)
+  return isBookkeepingBody(fields.rest())
+}
 
 export function encodeMsgCommand(header: MsgHeader, body: MsgBody): Uint8Array {
   return encodeWith(COMMAND, { header, body })

@@ -6,6 +6,7 @@ import { decodeWith, encodeWith, listOf, recordOf, U32, U53, versioned } from '.
 import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
 import {
   decodeMsgCommand,
+  isMsgBookkeeping,
   MSG_LIMITS,
   type MsgAnswer,
   type MsgBody,
@@ -64,6 +65,7 @@ const SNAPSHOT = versioned(
 )
 
 export class MsgTable {
+  readonly isBookkeeping = isMsgBookkeeping
   /** Counts the messages in queues. Queues and groups have limits of their own. */
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
   /** By the id of the queue. A departure has no time of day, so a queue that it closed is missing. */

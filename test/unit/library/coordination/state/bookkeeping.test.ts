@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import {
+  ConnectedMachine,
+  connectionCommand,
+  connectionEndCommand,
+  directCommand,
+  FIRST_CONNECTION,
+} from '../../../../../src/library/coordination/state/connections.js'
+import { encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt/layout.js'
+import { CheckpointTable } from '../../../../../src/library/saforum/ckpt/state.js'
+import { encodeMsgCommand, isMsgBookkeeping } from '../../../../../src/library/saforum/msg/commands.js'
+
+it('only commands that store no data are bookkeeping, whichever client sends them', () => {
+  const ignore = () => {}
+  const table = new CheckpointTable({ began: ignore, ended: ignore })
+  const machine = new ConnectedMachine(table, { applied: ignore, left: ignore }, ignore)
+  const close = encodeCheckpointCommand({ kind: 'close', numbers: [1], clock: 0 })
+  const unlink = encodeCheckpointCommand({ kind: 'unlink', name: 'state' })
+  for (const wrap of [directCommand, (command: Uint8Array) => connectionCommand(FIRST_CONNECTION, 1, command)]) {
+    assert.deepEqual([machine.isBookkeeping(wrap(close)), machine.isBookkeeping(wrap(unlink))], [true, false])
+  }
+  assert.equal(machine.isBookkeeping(connectionEndCommand(FIRST_CONNECTION)), true)
+})
+
+it('the kind of a message command is found behind its header, and a malformed command does not throw', () => {
+  const header = { number: 1, epoch: 1, connection: 1, clock: 1, taken: [4, 5] }
+  assert.equal(isMsgBookkeeping(encodeMsgCommand(header, { kind: 'expire', request: 1 })), true)
+  const unlink = encodeMsgCommand(header, { kind: 'unlink', name: 'queue' })
+  assert.equal(isMsgBookkeeping(unlink), false)
+  for (let length = 0; length < unlink.length; length++) {
+    for (const bytes of [unlink.subarray(0, length), new Uint8Array(length).fill(0xff)]) {
+      assert.doesNotThrow(() => isMsgBookkeeping(bytes))
+    }
+  }
+})
