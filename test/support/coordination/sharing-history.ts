@@ -118,6 +118,11 @@ export class SharingHistory {
         if (this.#prng.chance(this.#faultRate)) await this.#fail()
         await this.#step()
       }
+      if (this.#prng.chance(0.5)) {
+        // The clients finish without a quorum, so no later release makes up for one that was dropped.
+        this.#isOver = true
+        await this.#cutOff()
+      }
       await this.#repair()
     } finally {
       this.#time.uninstall()
