@@ -130,8 +130,11 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   const obstacle = verdict === 'may have lost' ? undefined : verdict
   // Disks take a moment, too.
   if (obstacle?.kind === 'disk' && !isOverdue) return none('answers', obstacle.nodes)
-  // Neither an unused state nor the copy of a non-voter is worth the wait for an administrator.
-  const isDispensable = knowing.every(status => status.report.isUnused || !isVoter(status))
+  // An unused state, the copy of a non-voter and an interrupted recovery are not worth the wait for an administrator.
+  const isDispensable = knowing.every(
+    status =>
+      status.report.isUnused || !isVoter(status) || /* rule: repeat-interrupted-recovery */ status.report.isRecovering,
+  )
   if (obstacle?.kind === 'memory' && input.isService && !isDurable && /* rule: restart-unused-state */ isDispensable) {
     return chooseWithoutMemory(input, answers, silent)
   }

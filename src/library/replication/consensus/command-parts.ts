@@ -9,21 +9,30 @@ import { type ReplicaId, replicaNumber } from './replica-id.js'
 /** Longest part: programs without privileges cannot send much more in one piece to a daemon. */
 export const PART_BYTES = 128 * 1024
 
-/** First byte of an entry. */
-const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3 } as const
+/** First byte of an entry. BOOKKEEPING is a whole command that stores no data; it needs feature level 2. */
+const Part = { WHOLE: 0, FIRST: 1, NEXT: 2, LAST: 3, BOOKKEEPING: 4 } as const
 
 /** Replica, count of parts. */
 const UNFINISHED_LEAST_BYTES = 12
 
 /** The entries of a command. */
-export function splitCommand(command: Uint8Array, partBytes = PART_BYTES): readonly Uint8Array[] {
-  if (command.length <= partBytes) return [entryOf(Part.WHOLE, command)]
+export function splitCommand(command: Uint8Array, partBytes = PART_BYTES, storesNoData = false): readonly Uint8Array[] {
+  if (command.length <= partBytes) return [entryOf(storesNoData ? Part.BOOKKEEPING : Part.WHOLE, command)]
   const entries: Uint8Array[] = []
   for (let at = 0; at < command.length; at += partBytes) {
     const part = at === 0 ? Part.FIRST : at + partBytes >= command.length ? Part.LAST : Part.NEXT
     entries.push(entryOf(part, command.subarray(at, at + partBytes)))
   }
   return entries
+}
+
+export function isBookkeeping(entry: Uint8Array): boolean {
+  return entry[0] === Part.BOOKKEEPING
+}
+
+/** The same entry as replicas of the base level read it. */
+export function atBaseLevel(entry: Uint8Array): Uint8Array {
+  return isBookkeeping(entry) ? entryOf(Part.WHOLE, entry.subarray(1)) : entry
 }
 
 function entryOf(part: number, bytes: Uint8Array): Uint8Array {
@@ -43,7 +52,7 @@ export class CommandParts {
   take(from: ReplicaId, entry: Uint8Array): Uint8Array | 'more' | 'void' {
     const bytes = entry.subarray(1)
     const kind = entry[0]
-    if (kind === Part.WHOLE) return bytes
+    if (kind === Part.WHOLE || kind === Part.BOOKKEEPING) return bytes
     const replica = replicaNumber(from)
     if (kind === Part.FIRST) this.#unfinished.set(replica, [])
     const parts = this.#unfinished.get(replica)

@@ -14,6 +14,7 @@
 
 import { FieldReader } from '../../codecs/fields.js'
 import { nextTerm, type Obstacle } from './choice.js'
+import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
 import { BASE_LEVEL } from './features.js'
@@ -38,7 +39,7 @@ import { PendingCommands } from './pending-commands.js'
 import { isBackup, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog, statusReports } from './status.js'
-import { compareTerms, type Fingerprint, type LogPoint, sameLog, type Term } from './term.js'
+import { compareLogs, compareTerms, type Fingerprint, type LogPoint, sameLog, type Term } from './term.js'
 import { isOneStep } from './voters.js'
 
 /**
@@ -188,7 +189,9 @@ export class ConsensusCore implements ReplicaContext {
     const others = group.staying.filter(
       member => compareAddresses(member, options.self) !== 0 && !group.isOutdated(member, log.features.level),
     )
-    const isElecting = this.#election !== undefined && (this.obstacle?.kind ?? 'answers') === 'answers'
+    const waitsFor = this.obstacle?.kind ?? 'answers'
+    const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
+    const isElecting = this.#election !== undefined && (waitsFor === 'answers' || (waitsFor === 'disk' && !isOnDisks))
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
     if (this.#term !== undefined && !this.follows) return 'done'
     // rule: hand-over-before-leaving
@@ -196,9 +199,9 @@ export class ConsensusCore implements ReplicaContext {
     const hasCopy = (member: ReplicaAddress): boolean => {
       if (this.follows)
         return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
-      return group.statusOf(member)?.report.remembers ?? false
+      const report = group.statusOf(member)?.report
+      return report?.remembers === true && !report.hasRestarted && compareLogs(report.point, log.point) >= 0
     }
-    const isOnDisks = log.isDurable && !options.service?.commitsInMemory
     return isOnDisks || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
   }
 
@@ -299,7 +302,9 @@ export class ConsensusCore implements ReplicaContext {
     const { incarnation } = this.options.self
     const { number, data } = command
     if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
-    return { type: GroupMessage.COMMAND, incarnation, term, number, data }
+    // The level is that of this term, because a command may be sent again after a new state has started.
+    const isBase = this.options.service !== undefined && this.memory.log.features.level === BASE_LEVEL
+    return { type: GroupMessage.COMMAND, incarnation, term, number, data: isBase ? atBaseLevel(data) : data }
   }
 
   /** Some time has passed, and this replica does not follow a log, or waits for disks: these may never answer. */

@@ -5,6 +5,7 @@ import { FieldWriter } from '../../codecs/fields.js'
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
 import { type CatchUpMarker, GroupMessage, MarkerFlag, type TransferChunk } from './messages.js'
+import { type ReplicaId, sameReplica } from './replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from './term.js'
 import { DEFAULT_CHUNK_BYTES, MAX_SNAPSHOT_BYTES, OutgoingState } from './transfer.js'
 import { encodeMissed, encodeTransferHistory } from './transfer-history.js'
@@ -18,6 +19,8 @@ export class Donor {
   #isGiving = false
   #outgoing: OutgoingState | undefined
   #transfers = 0
+  /** Each of these has had its one offer of missed entries in this term. */
+  readonly #offered: ReplicaId[] = []
 
   constructor(context: ReplicaContext, term: Term) {
     this.#context = context
@@ -41,7 +44,8 @@ export class Donor {
     const counter = ++this.#transfers | (log.isUnused ? 0 : MarkerFlag.IN_USE)
     for (const status of group.needy(level)) {
       const base = this.#baseOf(status)
-      if (base === undefined) continue
+      if (base === undefined || this.#offered.some(replica => sameReplica(replica, status.replica))) continue
+      this.#offered.push(status.replica)
       send({ type: GroupMessage.CATCH_UP, ...this.#header, counter, target: status.replica, base })
       return
     }

@@ -5,6 +5,7 @@
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { Attendance, type AttendanceChange } from './attendance.js'
+import { isBookkeeping } from './command-parts.js'
 import { BASE_LEVEL, LogFeatures } from './features.js'
 import {
   REPLICA_ID_BYTES,
@@ -93,7 +94,7 @@ const SESSION_LEAST_BYTES = 16
 export class ReplicaLog {
   features = new LogFeatures()
   terms = new TermIndex()
-  /** The term of the last command. */
+  /** The term of the last command that stores data. */
   #written: Term = NO_TERM
   /** The index of the last committed command; 0 if there is none. */
   #writtenAt = 0
@@ -144,6 +145,12 @@ export class ReplicaLog {
     return this.features.durableAt > this.#committed
   }
 
+  /** The log continues as another state after a possible loss, and nothing is known to be committed since. */
+  get isRecovering(): boolean {
+    const first = this.#tail[this.#votersAt - this.#committed - 1]
+    return first?.kind === EntryKind.OPEN && first.number === 1
+  }
+
   /** How many of the committed entries the other log has too. */
   committedIn(other: ReplicaLog): number {
     return this.terms.commonLength(this.#committed, other.terms, other.#point.length)
@@ -156,13 +163,18 @@ export class ReplicaLog {
   writesMissingIn(other: ReplicaLog, isFromDisk: boolean): number {
     const length = isFromDisk ? this.#point.length : this.#committed
     const common = this.terms.commonLength(length, other.terms, other.#point.length)
+    const firstMissing = this.terms.termAt(common + 1)
+    if (firstMissing !== undefined && compareTerms(firstMissing, this.#written) > 0) return 0
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
-    const lastWrite = isFromDisk && inTail >= 0 ? this.#committed + inTail + 1 : this.#writtenAt
+    // The other log has all that was committed in the terms that it knows, unless its own replicas have reported a loss.
+    const mayBeCommitted = isFromDisk && inTail >= 0 && !other.terms.includes(this.#written)
+    const lastWrite = mayBeCommitted ? this.#committed + inTail + 1 : this.#writtenAt
     return Math.max(0, lastWrite - common)
   }
 
-  /** True if both logs should be equal at the end of this one, and their checksums differ there. */
+  /** True if all of this log is committed, and the other log has another checksum at its end. */
   differsFrom(other: ReplicaLog): boolean {
+    if (this.#tail.length > 0) return false
     const { term, length, fingerprint } = this.#point
     const otherTerm = other.terms.termAt(length)
     const checksum = other.#point.length === length ? other.#point.fingerprint : other.terms.checksumAt(length)
@@ -301,7 +313,7 @@ export class ReplicaLog {
     return true
   }
 
-  #take({ kind, term, from, number, voters, members }: LogEntry): boolean {
+  #take({ kind, term, from, number, data, voters, members }: LogEntry): boolean {
     switch (kind) {
       case EntryKind.OPEN:
         this.#openedAt = this.#point.length + 1
@@ -317,7 +329,7 @@ export class ReplicaLog {
       case EntryKind.SYNC:
         if (number <= this.lastNumber(from)) return false
         this.#remember(replicaNumber(from), number)
-        if (kind === EntryKind.COMMAND) this.#written = term
+        if (kind === EntryKind.COMMAND && !isBookkeeping(data)) this.#written = term
         return true
       case EntryKind.ANNOUNCE:
         if (number !== this.#votersAt || this.#announced !== undefined) return false

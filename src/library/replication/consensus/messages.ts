@@ -76,6 +76,7 @@ const StatusFlag = {
   BECOMING_DURABLE: 2048,
   DAMAGED: 4096,
   IN_SYNC: 8192,
+  RECOVERING: 16384,
 } as const
 const LEVEL_SHIFT = 24
 
@@ -127,6 +128,8 @@ export interface StatusReport extends Header {
   readonly isTakeover: boolean
   /** See `ReplicaLog.isBecomingDurable`. */
   readonly isBecomingDurable: boolean
+  /** See `ReplicaLog.isRecovering`. */
+  readonly isRecovering: boolean
   /** Its directory has replaced a damaged one. */
   readonly isDamaged: boolean
   /** For a state that follows the cluster's quorum: no minority can have taken over without the sender. */
@@ -326,6 +329,7 @@ function writeStatus(fields: FieldWriter, status: StatusReport): void {
       (status.isUnused ? StatusFlag.UNUSED : 0) |
       (status.hasRestarted ? StatusFlag.RESTARTED : 0) |
       (status.isTakeover ? StatusFlag.TAKEOVER : 0) |
+      (status.isRecovering ? StatusFlag.RECOVERING : 0) |
       (status.isBecomingDurable ? StatusFlag.BECOMING_DURABLE : 0) |
       (status.isDamaged ? StatusFlag.DAMAGED : 0) |
       (status.isInSync ? StatusFlag.IN_SYNC : 0) |
@@ -441,6 +445,7 @@ function readStatus(fields: FieldReader, header: Header): StatusReport {
     isUnused: (flags & StatusFlag.UNUSED) !== 0,
     hasRestarted: (flags & StatusFlag.RESTARTED) !== 0,
     isTakeover: (flags & StatusFlag.TAKEOVER) !== 0,
+    isRecovering: (flags & StatusFlag.RECOVERING) !== 0,
     isBecomingDurable: (flags & StatusFlag.BECOMING_DURABLE) !== 0,
     isDamaged: (flags & StatusFlag.DAMAGED) !== 0,
     isInSync: (flags & StatusFlag.IN_SYNC) !== 0,

@@ -353,6 +353,8 @@ export class OpenTerm {
     if (!sameReplica(target, options.self) || this.#follows || !memory.remembers) return
     if (point.length !== base.length || compareTerms(point.term, base.term) !== 0) return
     if (sameLog(point, base)) this.#expect(sender, counter, true)
+    // With agreed delivery, uncommitted entries may come after a gap. The next request gets a snapshot.
+    else if (/* rule: only-committed-entries-diverge */ memory.log.tail.length > 0) this.#context.reportStatus()
     else halt('diverged')
   }
 

@@ -51,7 +51,21 @@ export function isBackup(report: StatusReport): boolean {
   return restoredAtOf(report) > 0 && report.voters.length === 0
 }
 
-function supersedes(a: ReplicaStatus, b: ReplicaStatus, { isService, followsQuorum }: PrecedenceRules): boolean {
+/** All voters of this replica's state are here, and none of them has it. */
+function isOrphaned({ report }: ReplicaStatus, answers: readonly ReplicaStatus[]): boolean {
+  const hasState = (other: StatusReport) => other.remembers && sameFingerprint(other.stateId, report.stateId)
+  return report.voters.every(voter => {
+    const reports = answers.filter(({ replica }) => replica.nodeId === voter).map(status => status.report)
+    return reports.length > 0 && !reports.some(hasState)
+  })
+}
+
+function supersedes(
+  a: ReplicaStatus,
+  b: ReplicaStatus,
+  answers: readonly ReplicaStatus[],
+  { isService, followsQuorum }: PrecedenceRules,
+): boolean {
   const [first, second] = [a.report, b.report]
   if (sameFingerprint(first.stateId, second.stateId)) return false
   const byRestore = restoredAtOf(first) - restoredAtOf(second)
@@ -60,14 +74,21 @@ function supersedes(a: ReplicaStatus, b: ReplicaStatus, { isService, followsQuor
   if (outlasts(first, second)) return true
   if (outlasts(second, first)) return false
   if (followsQuorum) return winsMerge(first, second)
-  const isOfNonVoter = !second.isDurable && isVoter(a) && !isVoter(b) && first.point.term.era >= second.point.term.era
+  if (!isService || !isVoter(a) || isVoter(b)) return false
+  // The voters may have started again without their ring numbers, so the non-voter's terms may be the later ones.
   // rule: state-of-voters-wins
-  return isService === true && isOfNonVoter
+  if (!second.isDurable) return first.point.term.era >= second.point.term.era || isOrphaned(b, answers)
+  const areUnrelated =
+    first.details !== undefined &&
+    second.details !== undefined &&
+    !sameFingerprint(first.details.root, second.details.root)
+  // rule: directory-of-non-voter-yields
+  return first.isDurable && areUnrelated && isOrphaned(b, answers)
 }
 
 export function withoutSuperseded(answers: readonly ReplicaStatus[], rules: PrecedenceRules): readonly ReplicaStatus[] {
   const remembering = answers.filter(({ report }) => report.remembers)
-  const losers = remembering.filter(b => remembering.some(a => supersedes(a, b, rules)))
+  const losers = remembering.filter(b => remembering.some(a => supersedes(a, b, answers, rules)))
   // The rules are not transitive. If they leave nothing, the terms decide.
   if (losers.length === remembering.length) return answers
   return answers.map(status =>

@@ -18,14 +18,37 @@ type ReportedLog = Pick<
   | 'homes'
   | 'isUnused'
   | 'isBecomingDurable'
+  | 'isRecovering'
   | 'details'
 >
 
 export function reportedLog(log: ReplicaLog, unreadable?: LogBound): ReportedLog {
-  const { stateId, point, voters, votersMayChange, isDurable, homes, isUnused, isBecomingDurable, written } = log
+  const {
+    stateId,
+    point,
+    voters,
+    votersMayChange,
+    isDurable,
+    homes,
+    isUnused,
+    isBecomingDurable,
+    isRecovering,
+    written,
+  } = log
   const { level, restoredAt, root } = log.features
   const details = level > BASE_LEVEL || unreadable ? { level, restoredAt, root, written, unreadable } : undefined
-  return { stateId, point, voters, votersMayChange, isDurable, homes, isUnused, isBecomingDurable, details }
+  return {
+    stateId,
+    point,
+    voters,
+    votersMayChange,
+    isDurable,
+    homes,
+    isUnused,
+    isBecomingDurable,
+    isRecovering,
+    details,
+  }
 }
 
 /** Usually one report. Replicas that predate feature levels need a second one, without details, to send the state. */

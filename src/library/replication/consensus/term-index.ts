@@ -24,6 +24,10 @@ export class TermIndex {
     if (this.#starts.length > TERMS_MAX) this.#starts.shift()
   }
 
+  includes(term: Term): boolean {
+    return this.#starts.some(start => compareTerms(start.term, term) === 0)
+  }
+
   /** Undefined if the index is older than the known terms. */
   termAt(index: number): Term | undefined {
     return this.#starts.findLast(({ at }) => at <= index)?.term

@@ -271,7 +271,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     placed?: () => void,
   ): void {
     if (this.#refuses(reject)) return
-    const numbers = splitCommand(data, this.#options.partBytes).map(part => this.#core.submit(part))
+    const { partBytes, machine, service } = this.#options
+    const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
+    const numbers = splitCommand(data, partBytes, storesNoData).map(part => this.#core.submit(part))
     const last = numbers.at(-1)!
     this.#submissions.set(last, { first: numbers[0]!, last, resolve, reject, placed })
     this.#options.output.wake()

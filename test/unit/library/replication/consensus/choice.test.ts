@@ -46,6 +46,7 @@ function status(nodeId: number, row: Row): ReplicaStatus {
       hasRestarted: false,
       isTakeover: false,
       isBecomingDurable: false,
+      isRecovering: false,
       isDamaged: false,
       isInSync: false,
       isDurable: false,

@@ -38,6 +38,7 @@ const SAMPLES: readonly AnyGroupMessage[] = [
     hasRestarted: false,
     isTakeover: true,
     isBecomingDurable: false,
+    isRecovering: false,
     isDamaged: true,
     isInSync: false,
     details: undefined,
