@@ -2,21 +2,21 @@
 // that can happen to them does. What breaks when a rule is missing: replica-rules/.
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { createReplicaCounts, runReplicaSeed } from '../../src/sim/replicas/campaign.js'
+import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
 import { REPLICA_SIGHTS } from '../../src/sim/replicas/judge.js'
 
 const HISTORIES = 150
 
 describe('replicas that answer when committed', () => {
   it('have one history, and continue when all is repaired', () => {
-    const counts = createReplicaCounts()
+    const counts = createReplicaCounts(HISTORY_KINDS.replicas)
     const faults: string[] = []
     for (let seed = 1; seed <= HISTORIES; seed++) {
-      const fault = runReplicaSeed(seed, counts)
+      const fault = countHistory(HISTORY_KINDS.replicas.run(seed), counts)
       if (fault !== undefined) faults.push(fault)
     }
     assert.deepEqual(faults, [])
-    for (const sight of REPLICA_SIGHTS) assert.ok(counts.sights[sight] > 0, `no history with: ${sight}`)
+    for (const sight of REPLICA_SIGHTS) assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
     assert.ok(counts.answers > 50 * HISTORIES, `${counts.answers} answers`)
   })
 })

@@ -13,6 +13,7 @@ import {
 } from '../../sim/faults.js'
 import { LARGEST_RING, SMALLEST_RING } from '../../sim/fuzz/plan.js'
 import { TEMPERS } from '../../sim/fuzz/session.js'
+import { HISTORY_KINDS } from '../../sim/replicas/campaign.js'
 import {
   generateScenario,
   LARGEST_CLUSTER,
@@ -42,7 +43,6 @@ const DEFAULT_SHRINK_MINUTES = 10
 const DEFAULT_PACKETS = 1_000_000
 const DEFAULT_LOAD_BYTES = 1000
 const DEFAULT_VOTEQUORUM_STATE_FILE = '.campaign/votequorum.json'
-const DEFAULT_REPLICAS_STATE_FILE = '.campaign/replicas.json'
 const DEFAULT_HISTORIES = 100_000
 const DEFAULT_SCENARIOS = 300
 
@@ -52,6 +52,7 @@ const USAGE = `usage: corosync-sim run [--seeds A..B] [options]     run scenario
        corosync-sim fuzz [--packets N] [options]    attack a ring with forged packets
        corosync-sim votequorum [options]            compare votequorum with its reference model
        corosync-sim replicas [SEED] [options]       look for committed commands that replicas lose
+       corosync-sim operator [SEED] [options]       the same during restarts, upgrades, restores and disk damage
        corosync-sim check TRACE...                  check recordings of real rings
        corosync-sim record --group G --out FILE     record a group of this host's daemon, as one of its members
 
@@ -92,10 +93,10 @@ options of votequorum:
   --scenarios N       seeds 1 to N on whole nodes, with faults (${DEFAULT_SCENARIOS})
   --minutes M         stop after M minutes
   --resume [FILE]     continue from the state in FILE (${DEFAULT_VOTEQUORUM_STATE_FILE}), and update it
-options of replicas (not with SEED, which prints one history):
+options of replicas and operator (not with SEED, which prints one history):
   --histories N       seeds 1 to N (${DEFAULT_HISTORIES})
   --minutes M         stop after M minutes
-  --resume [FILE]     continue from the state in FILE (${DEFAULT_REPLICAS_STATE_FILE}), and update it
+  --resume [FILE]     continue from the state in FILE (.campaign/COMMAND.json), and update it
 options of record (SIGTERM and SIGINT stop it cleanly, SIGUSR2 stops only its messages):
   --load N            send N messages per second (0)
   --bytes M           send messages of up to M bytes (1000)
@@ -129,10 +130,11 @@ async function dispatch(argv: readonly string[]): Promise<number> {
   if (argv[0] === 'votequorum' && !argv.includes('--help') && !argv.includes('-h')) {
     return runVotequorum(votequorumOptions(argv.slice(1)), line => process.stdout.write(`${line}\n`))
   }
-  if (argv[0] === 'replicas' && !argv.includes('--help') && !argv.includes('-h')) {
+  if ((argv[0] === 'replicas' || argv[0] === 'operator') && !argv.includes('--help') && !argv.includes('-h')) {
     const print = (line: string) => process.stdout.write(`${line}\n`)
-    const options = replicasOptions(argv.slice(1))
-    return typeof options === 'number' ? tellReplicas(options, print) : runReplicas(options, print)
+    const options = replicasOptions(argv[0], argv.slice(1))
+    const kind = HISTORY_KINDS[argv[0]]
+    return typeof options === 'number' ? tellReplicas(kind, options, print) : runReplicas(kind, options, print)
   }
   const { values, positionals } = readArguments(argv)
   const [command, ...rest] = positionals
@@ -364,13 +366,13 @@ function readVotequorumArguments(args: readonly string[]) {
 }
 
 /** Or the seed of one history. */
-function replicasOptions(args: readonly string[]): ReplicasOptions | number {
-  const { values, positionals } = readReplicasArguments(args)
+function replicasOptions(command: string, args: readonly string[]): ReplicasOptions | number {
+  const { values, positionals } = readReplicasArguments(command, args)
   const { histories, minutes, resume } = values
   const [seed, ...more] = positionals
-  if (more.length > 0) throw new UsageError(`replicas: unexpected argument '${more[0]}'`)
+  if (more.length > 0) throw new UsageError(`${command}: unexpected argument '${more[0]}'`)
   if (seed !== undefined) {
-    refuse(values, 'replicas SEED', ['histories', 'minutes', 'resume'])
+    refuse(values, `${command} SEED`, ['histories', 'minutes', 'resume'])
     return whole('the seed', seed, 0, Number.MAX_SAFE_INTEGER)
   }
   return {
@@ -380,11 +382,11 @@ function replicasOptions(args: readonly string[]): ReplicasOptions | number {
   }
 }
 
-function readReplicasArguments(args: readonly string[]) {
+function readReplicasArguments(command: string, args: readonly string[]) {
   try {
     const text = { type: 'string' } as const
     return parseArgs({
-      args: withDefaultFile(args, DEFAULT_REPLICAS_STATE_FILE),
+      args: withDefaultFile(args, `.campaign/${command}.json`),
       allowPositionals: true,
       options: { histories: text, minutes: text, resume: text },
     })

@@ -2,10 +2,8 @@
 // options. Out: a line per fault, progress, what was seen; the count is kept in a file, so that it can be stopped and
 // resumed.
 
-import { createReplicaCounts, type ReplicaCounts, runReplicaSeed } from '../../sim/replicas/campaign.js'
-import { REPLICA_SIGHTS } from '../../sim/replicas/judge.js'
-import { runReplicaHistory } from '../../sim/replicas/run.js'
-import { readStateFile, writeStateFile } from './state-file.js'
+import { countHistory, createReplicaCounts, type HistoryKind, type ReplicaCounts } from '../../sim/replicas/campaign.js'
+import { readStateFile, StateFileError, writeStateFile } from './state-file.js'
 
 export interface ReplicasOptions {
   /** Seeds 1 to this. */
@@ -28,15 +26,15 @@ const PROGRESS_INTERVAL_MS = 10_000
 const FAULTS_KEPT = 100
 
 /** The exit status: 0 when nothing was found. */
-export function runReplicas(options: ReplicasOptions, print: (line: string) => void): number {
+export function runReplicas(kind: HistoryKind, options: ReplicasOptions, print: (line: string) => void): number {
   const { histories, minutes, resume } = options
-  const state = readState(resume)
+  const state = readState(kind, resume)
   const { counts } = state
   const began = Date.now()
   const before = counts.faults
   let told = began
   while (state.nextSeed <= histories && Date.now() - began < minutes * 60_000) {
-    const fault = runReplicaSeed(state.nextSeed++, counts)
+    const fault = countHistory(kind.run(state.nextSeed++), counts)
     if (fault !== undefined) {
       if (state.faults.length < FAULTS_KEPT) state.faults.push(fault)
       print(fault)
@@ -48,18 +46,21 @@ export function runReplicas(options: ReplicasOptions, print: (line: string) => v
   }
   if (resume !== undefined) writeStateFile(resume, state)
   print(`${counts.histories} histories, ${counts.committed} entries committed, ${counts.faults} faults`)
-  print(`histories with: ${REPLICA_SIGHTS.map(sight => `${sight} ${counts.sights[sight]}`).join(', ')}`)
+  print(`histories with: ${kind.sights.map(sight => `${sight} ${counts.sights[sight]}`).join(', ')}`)
   return counts.faults > before ? 1 : 0
 }
 
 /** Prints what happens in one history. */
-export function tellReplicas(seed: number, print: (line: string) => void): number {
-  const { fault } = runReplicaHistory(seed, print)
+export function tellReplicas(kind: HistoryKind, seed: number, print: (line: string) => void): number {
+  const { fault } = kind.run(seed, print)
   print(fault ?? `seed ${seed}: nothing is lost`)
   return fault === undefined ? 0 : 1
 }
 
-function readState(file: string | undefined): ReplicasState {
+function readState(kind: HistoryKind, file: string | undefined): ReplicasState {
   const state = file === undefined ? undefined : readStateFile<ReplicasState>(file, 'nextSeed')
-  return state ?? { version: 1, nextSeed: 1, counts: createReplicaCounts(), faults: [] }
+  if (state !== undefined && !kind.sights.some(sight => sight in state.counts.sights)) {
+    throw new StateFileError(`${file} holds the progress of another command of corosync-sim`)
+  }
+  return state ?? { version: 1, nextSeed: 1, counts: createReplicaCounts(kind), faults: [] }
 }

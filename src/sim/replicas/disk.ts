@@ -42,9 +42,12 @@ export class SimDirectory implements ReplicaStorage {
   #writes: Write[] = []
   #reader: StorageReader | undefined
   #isBroken = false
+  /** Entries in the last write; 0 if something else was written since. */
+  #lastBatch = 0
 
-  constructor(home: ReplicaId) {
+  constructor(home: ReplicaId, restored?: { readonly length: number; readonly image: ReplicaImage }) {
     this.home = home
+    this.#current = { ...this.#current, ...restored }
   }
 
   get isFree(): boolean {
@@ -74,6 +77,16 @@ export class SimDirectory implements ReplicaStorage {
     this.#reader?.rewrite()
   }
 
+  /** The last entry in the files that count; undefined if they have only an image. */
+  get lastEntry(): StoredEntry | undefined {
+    return this.#current.entries.at(-1)
+  }
+
+  /** The image that counts. */
+  get image(): ReplicaImage | undefined {
+    return this.#current.image
+  }
+
   get waiting(): number {
     return this.#writes.length
   }
@@ -85,13 +98,25 @@ export class SimDirectory implements ReplicaStorage {
     this.#promises = []
     this.#writes = []
     if (this.#next?.log === this.#current.log) this.#current.entries.push(...this.#next.entries)
+    else if (this.#next !== undefined) this.#lastBatch = 0
     this.#next = undefined
   }
 
   /** As many writes are done, and promises. */
-  write(count: number): void {
-    for (const write of this.#writes.splice(0, count)) this.#write(write)
-    if (count > 0) this.#keepPromises()
+  write(count: number, withPromises = count > 0): void {
+    const writes = this.#writes.splice(0, count)
+    if (writes.length > 0) this.#lastBatch = writes.length - 1 - writes.findLastIndex(({ kind }) => kind !== 'entry')
+    for (const write of writes) this.#write(write)
+    if (withPromises) this.#keepPromises()
+  }
+
+  /** Of a closed directory: removes the entries of the last write, and returns them. */
+  dropLastBatch(): readonly StoredEntry[] {
+    const files = this.#current
+    const dropped = files.entries.splice(files.entries.length - this.#lastBatch)
+    files.length -= dropped.length
+    this.#lastBatch = 0
+    return dropped
   }
 
   #keepPromises(): void {

@@ -1,0 +1,296 @@
+// A cluster of nodes with one replica of a service each, on the idealised ring. In: what an operator or a fault does to
+// a node, and turns in which every node makes some progress. No call blocks: a start or a stop takes several turns.
+
+import type { NodeLists } from '../../../library/core/configured-nodes.js'
+import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
+import type { Prng } from '../../prng.js'
+import { type BusHost, SafeBus } from '../bus.js'
+import { CommitViolation } from '../judge.js'
+import { OperatorJudge } from './judge.js'
+import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
+import type { ClusterPlan } from './plan.js'
+import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
+import { QuorumProvider } from './quorum-provider.js'
+
+/** A node that starts has a ring of its own for at most this long. */
+const MERGE_TURNS = TURNS_PER_SECOND / 2
+/** Messages that a node handles in one turn, at most. */
+const MESSAGES_PER_TURN = 12
+/** Share of turns in which a process gets no time. */
+const STALL_RATE = 0.15
+
+export class ClusterNode {
+  readonly id: number
+  readonly host: BusHost
+  process: ServiceProcess | undefined
+  disk: NodeDisk | undefined
+  /** The release that starts here supports feature level 1 only, and has no directory. */
+  isOld = false
+  /** It starts without its directory, as a client does that finds no coordination server. */
+  ignoresDisk = false
+  /** Its replica is expected to stop with an error. */
+  isUnwelcome = false
+  /** Nodes on one side of a partition have the same number. */
+  side = 0
+  /** Set while its directory opens. */
+  starting: ReplicaId | undefined
+  /** Set during a hand-over. */
+  stopping: { readonly steps: ReturnType<ServiceProcess['handOver']>; readonly keepsDaemon: boolean } | undefined
+  /** Until then, a node that has just started does not find the others. */
+  aloneUntil = 0
+
+  constructor(host: BusHost) {
+    this.id = host.nodeId
+    this.host = host
+  }
+
+  /** Nothing of its replica runs, and its directory is closed. */
+  get isStopped(): boolean {
+    return this.process === undefined && this.starting === undefined && !this.disk?.isInUse
+  }
+}
+
+export class OperatedCluster {
+  readonly plan: ClusterPlan
+  readonly judge: OperatorJudge
+  readonly nodes: readonly ClusterNode[]
+  readonly tell: (line: string) => void
+  /** The configuration file of all nodes. */
+  lists: NodeLists
+  /** Whether clients write and read. */
+  hasLoad = true
+  turns = 0
+  /** Hand-overs that ran out of time. */
+  timeouts = 0
+  readonly #prng: Prng
+  readonly #bus: SafeBus
+  readonly #createDisk: DiskFactory
+  readonly #quorum: QuorumProvider | undefined
+  #incarnations = 0
+  #writes = 0
+  /** The rings may differ from what the network allows. */
+  #mustReform = false
+
+  constructor(plan: ClusterPlan, prng: Prng, createDisk: DiskFactory, tell: (line: string) => void) {
+    this.plan = plan
+    this.tell = tell
+    this.judge = new OperatorJudge(tell)
+    this.lists = { nodes: plan.nodes, voters: plan.voters }
+    this.#prng = prng
+    this.#bus = new SafeBus(prng, plan.nodes.length)
+    this.#createDisk = createDisk
+    this.#quorum = plan.quorum && new QuorumProvider(plan.quorum, prng)
+    this.nodes = this.#bus.hosts.map(host => new ClusterNode(host))
+    for (const node of this.nodes) {
+      node.host.isUp = false
+      node.isOld = plan.setup === 'upgrade'
+      this.replaceDisk(node)
+    }
+  }
+
+  get voters(): readonly ClusterNode[] {
+    return this.nodes.filter(({ id }) => this.lists.voters.includes(id))
+  }
+
+  get processes(): readonly ServiceProcess[] {
+    return this.nodes.flatMap(({ process }) => process ?? [])
+  }
+
+  // What an operator or a fault does.
+
+  /** Gives a stopped node an empty or restored directory, if the plan has one for it. */
+  replaceDisk(node: ClusterNode, restored?: RestoredLog): void {
+    if (this.plan.onDisk.includes(node.id)) node.disk = this.#createDisk(this.#prng, restored)
+  }
+
+  startDaemon(node: ClusterNode): void {
+    const { host } = node
+    if (host.isUp) return
+    host.isUp = true
+    // Ring numbers are stored beside the replica's directory.
+    if (this.plan.isEmbedded && node.disk === undefined) host.ringSeq = 1
+    node.aloneUntil = this.turns + this.#prng.int(MERGE_TURNS)
+    this.#mustReform = true
+  }
+
+  start(node: ClusterNode): void {
+    if (!node.isStopped) return
+    this.startDaemon(node)
+    node.starting = { nodeId: node.id, pid: 1, incarnation: ++this.#incarnations }
+    if (this.#usesDisk(node)) node.disk?.open(node.starting)
+  }
+
+  #usesDisk({ disk, isOld, ignoresDisk }: ClusterNode): boolean {
+    return disk !== undefined && !isOld && !ignoresDisk
+  }
+
+  /** As `close()` or SIGTERM do. */
+  stop(node: ClusterNode, keepsDaemon = !this.plan.isEmbedded): void {
+    const { process } = node
+    if (process === undefined || node.stopping !== undefined) return
+    this.tell(`${process.name} begins to stop`)
+    const { host } = node
+    const { ring } = host
+    const sent = ring?.messages.length ?? 0
+    const isRoundTripOver = () => host.safe.told >= (host.ring === ring ? sent : 1)
+    node.stopping = { steps: process.handOver(isRoundTripOver), keepsDaemon }
+  }
+
+  /** As SIGKILL does. */
+  kill(node: ClusterNode, keepsDaemon = !this.plan.isEmbedded): void {
+    this.tell(`the replica of node ${node.id} is killed`)
+    node.disk?.crash(false)
+    this.#remove(node, keepsDaemon)
+  }
+
+  cutPower(node: ClusterNode): void {
+    this.tell(`node ${node.id} loses power`)
+    node.disk?.crash(true)
+    this.#remove(node, false)
+  }
+
+  #remove(node: ClusterNode, keepsDaemon: boolean): void {
+    const { process, host } = node
+    node.process = undefined
+    node.starting = undefined
+    node.stopping = undefined
+    if (process !== undefined) this.#bus.leave(host, process)
+    if (keepsDaemon || !host.isUp) return
+    this.#bus.crash(host)
+    this.#mustReform = true
+  }
+
+  /** Nodes that are in none of the lists form one more side. Without arguments, the network is repaired. */
+  partition(...sides: readonly (readonly ClusterNode[])[]): void {
+    for (const node of this.nodes) node.side = 1 + sides.findIndex(side => side.includes(node))
+    if (this.#prng.chance(0.5)) this.#followNetwork()
+    else this.#mustReform = true
+  }
+
+  /** A lost token: the nodes of this node's ring form a new one. */
+  renewRing({ host }: ClusterNode): void {
+    const hosts = host.ring?.hosts
+    if (hosts?.every(({ ring }) => ring === host.ring)) this.#formRings([hosts])
+  }
+
+  /** The process stops for up to that many turns, and its node does not notice. */
+  stall({ process }: ClusterNode, turns: number): void {
+    if (process === undefined) return
+    process.stalledUntil = this.turns + this.#prng.int(turns)
+    this.tell(`${process.name} stalls for ${process.stalledUntil - this.turns} turns`)
+  }
+
+  write({ process }: ClusterNode, done?: (isAcknowledged: boolean) => void): void {
+    process?.write(`write ${++this.#writes}`, done)
+  }
+
+  // Time.
+
+  turn(): void {
+    this.turns++
+    if (this.#mustReform && this.#prng.chance(0.3)) this.#followNetwork()
+    for (const node of this.nodes) {
+      if (node.aloneUntil === this.turns) this.#mustReform = true
+      if (node.host.isUp) this.#runDaemon(node.host)
+      node.disk?.work()
+      if (node.starting !== undefined) this.#launch(node, node.starting)
+      else if (node.process !== undefined) this.#runProcess(node, node.process)
+    }
+    if (this.hasLoad && this.#prng.chance(this.plan.load)) this.#callAsClient()
+  }
+
+  #callAsClient(): void {
+    const prng = this.#prng
+    const node = prng.pick(this.nodes)
+    const { process } = node
+    if (process?.replica.state !== 'active' || node.stopping !== undefined) return
+    const roll = prng.float()
+    if (roll < 0.1) process.read()
+    else if (roll < 0.3 && this.plan.commitsInMemory && !process.isOld) process.flush()
+    else for (let i = roll > 0.95 ? 6 : 1; i > 0; i--) this.write(node)
+  }
+
+  #followNetwork(): void {
+    this.#mustReform = false
+    const groups = new Map<number, BusHost[]>()
+    for (const { id, host, side, aloneUntil } of this.nodes) {
+      const key = aloneUntil > this.turns ? -id : side
+      if (host.isUp) groups.set(key, [...(groups.get(key) ?? []), host])
+    }
+    const isFormed = (hosts: readonly BusHost[]) =>
+      hosts.every(({ ring }) => ring === hosts[0]!.ring && ring?.hosts.length === hosts.length)
+    this.#formRings([...groups.values()].filter(hosts => !isFormed(hosts)))
+  }
+
+  #formRings(groups: readonly (readonly BusHost[])[]): void {
+    this.#bus.reform(groups)
+    this.#quorum?.ringsChanged(this.#bus.hosts)
+    for (const hosts of groups) {
+      const ids = hosts.map(({ nodeId }) => nodeId).join(' ')
+      this.tell(`a ring of ${ids}${this.#quorum?.isQuorate(hosts[0]!) ? ', quorate' : ''}`)
+      // No rule protects a node that sleeps through a whole ring and is quorate in the next one.
+      if (this.#quorum !== undefined) for (const host of hosts) host.receive(0)
+    }
+    // The device's vote may also move to a ring that has not changed.
+    for (const node of this.nodes) this.#decideQuorum(node)
+  }
+
+  #decideQuorum({ host, process }: ClusterNode): void {
+    if (this.#quorum === undefined || host.ring === undefined) return
+    process?.decisions.push({ ringSeq: host.ring.id.seq, isQuorate: this.#quorum.isQuorate(host) })
+  }
+
+  #runDaemon(host: BusHost): void {
+    const bus = this.#bus
+    const count = this.#prng.int(MESSAGES_PER_TURN)
+    for (let i = 0; i < count && bus.number(host); i++);
+    for (let i = 0; i < 2 * count && bus.receive(host); i++);
+    for (let i = 0; i < 2 * count && bus.tell(host); i++);
+  }
+
+  #launch(node: ClusterNode, self: ReplicaId): void {
+    const directory = node.disk?.directory
+    if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
+    const { plan, judge } = this
+    const configuration = () => this.lists
+    node.starting = undefined
+    node.process = new ServiceProcess({ self, plan, judge, isOld: node.isOld, directory, configuration })
+    this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
+    this.#bus.join(node.host, node.process)
+    this.#decideQuorum(node)
+  }
+
+  #runProcess(node: ClusterNode, process: ServiceProcess): void {
+    const prng = this.#prng
+    if (prng.chance(STALL_RATE) || process.stalledUntil > this.turns) return
+    if (process.decisions.length > 0 && prng.chance(0.3)) process.handleDecision()
+    if (process.inbox.length > 0) for (let i = prng.int(3 * MESSAGES_PER_TURN); i > 0; i--) process.handleEvent()
+    process.runTimers()
+    for (let bytes = process.replica.take(); bytes !== undefined; bytes = process.replica.take()) {
+      this.#bus.send(node.host, process, bytes)
+    }
+    if (process.failure !== undefined) this.#failed(node, process)
+    else if (node.stopping !== undefined) this.#handOver(node, process)
+  }
+
+  #failed(node: ClusterNode, { name, failure }: ServiceProcess): void {
+    if (!node.isUnwelcome) throw new CommitViolation(`${name} stops with an error: ${failure}`)
+    this.tell(`${name} is refused: ${failure}`)
+    this.judge.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
+    this.#exit(node, true)
+  }
+
+  #handOver(node: ClusterNode, process: ServiceProcess): void {
+    const { steps, keepsDaemon } = node.stopping!
+    const { done, value: isInTime } = steps.next()
+    if (!done) return
+    if (!isInTime) this.timeouts++
+    this.tell(`${process.name} exits${isInTime ? '' : ', because its hand-over has timed out'}`)
+    this.#exit(node, keepsDaemon)
+  }
+
+  #exit(node: ClusterNode, keepsDaemon: boolean): void {
+    if (node.disk?.directory !== undefined) node.disk.close()
+    this.#remove(node, keepsDaemon)
+  }
+}

@@ -1,0 +1,153 @@
+// The directory of one node, as the operator sees it, and a model of it. The model has the three outcomes that the real
+// storage has for damage: none, an unreadable last batch, and a directory that is replaced. Tests also run the real
+// storage behind this interface, so opening and closing may take several turns.
+
+import type { ReplicaImage, SavedReplica, StoredEntry } from '../../../library/replication/consensus/journal.js'
+import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
+import { compareTerms } from '../../../library/replication/consensus/term.js'
+import type { StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { Prng } from '../../prng.js'
+import { SimDirectory } from '../disk.js'
+
+export interface RestoredLog {
+  readonly length: number
+  readonly image: ReplicaImage
+}
+
+export interface NodeDisk {
+  /** Defined once it has opened, until `close` or `crash`. */
+  readonly directory: StateDirectory | undefined
+  /** It is open, or still opening or closing. */
+  readonly isInUse: boolean
+  open(self: ReplicaId): void
+  /** One turn of the disk. */
+  work(): void
+  /** Writes what is queued first. */
+  close(): void
+  /** The process dies. A power cut also loses or tears what was not synced. */
+  crash(isPowerCut: boolean): void
+  /** Damages a directory that is not open, and says how. */
+  damage(): string
+}
+
+export type DiskFactory = (prng: Prng, restored?: RestoredLog) => NodeDisk
+
+/** Share of turns in which a disk writes; the seed chooses for each. */
+const DISK_SPEEDS = [1, 0.7, 0.25] as const
+const BATCH_MAX = 10
+/** Promises are in a file of their own, and may be slower than entries. */
+const PROMISE_RATE = 0.5
+/** Share of turns in which the log is compacted. */
+const RENEWAL_RATE = 0.003
+
+type AttachedCore = Parameters<StateDirectory['attach']>[0]
+
+export const modelDisk: DiskFactory = (prng, restored) => new ModelDisk(prng, restored)
+
+class ModelDisk implements NodeDisk {
+  directory: StateDirectory | undefined
+  readonly #prng: Prng
+  readonly #speed: number
+  #restored: RestoredLog | undefined
+  #files: SimDirectory | undefined
+  #core: AttachedCore | undefined
+  #wasClosedCleanly = false
+  #isDamaged = false
+  /** The last entry of the batch that was lost, and the image that it followed. */
+  #unreadable: { readonly last: StoredEntry; readonly image: ReplicaImage | undefined } | undefined
+
+  constructor(prng: Prng, restored: RestoredLog | undefined) {
+    this.#prng = prng
+    this.#speed = prng.pick(DISK_SPEEDS)
+    this.#restored = restored
+  }
+
+  get isInUse(): boolean {
+    return this.directory !== undefined
+  }
+
+  open(self: ReplicaId): void {
+    const files = this.#files ?? new SimDirectory(self, this.#restored)
+    this.#files = files
+    this.#restored = undefined
+    this.#wasClosedCleanly = false
+    this.#core = undefined
+    this.directory = {
+      home: files.home,
+      isSynced: true,
+      attach: core => {
+        this.#core = core
+      },
+      takeFound: () => ({ saved: this.#withDamage(files, files.open(this.#core!)) }),
+      promise: term => files.promise(term),
+      append: stored => files.append(stored),
+      startImage: (log, length) => files.startImage(log, length),
+    }
+  }
+
+  #withDamage(files: SimDirectory, saved: SavedReplica): SavedReplica {
+    this.#isDamaged &&= saved.image === undefined
+    this.#forgetBound(files)
+    return { ...saved, isDamaged: this.#isDamaged, unreadable: this.#unreadable && boundOf(this.#unreadable.last) }
+  }
+
+  /** The log has reached the bound again, or another log has replaced it. */
+  #forgetBound({ image, lastEntry }: SimDirectory): void {
+    if (this.#unreadable === undefined) return
+    if (image !== this.#unreadable.image || (lastEntry !== undefined && reaches(lastEntry, this.#unreadable.last))) {
+      this.#unreadable = undefined
+    }
+  }
+
+  work(): void {
+    const prng = this.#prng
+    if (this.directory === undefined || !prng.chance(this.#speed)) return
+    this.#files?.write(1 + prng.int(BATCH_MAX), prng.chance(PROMISE_RATE))
+    if (prng.chance(RENEWAL_RATE) && this.#unreadable === undefined && this.#files?.image) this.#core?.renewImage()
+  }
+
+  close(): void {
+    this.#files?.write(this.#files.waiting, true)
+    this.#files?.close()
+    this.directory = undefined
+    this.#wasClosedCleanly = true
+  }
+
+  crash(isPowerCut: boolean): void {
+    const files = this.#files
+    if (files === undefined || this.directory === undefined) return
+    const inFlight = this.#prng.int(Math.min(files.waiting, BATCH_MAX) + 1)
+    files.write(inFlight, this.#prng.chance(PROMISE_RATE))
+    files.close()
+    this.directory = undefined
+    if (isPowerCut && inFlight > 0 && this.#prng.chance(0.5)) this.#loseLastBatch(files)
+  }
+
+  damage(): string {
+    const files = this.#files
+    if (files === undefined) return 'nothing'
+    if (!this.#wasClosedCleanly && this.#prng.chance(0.6)) {
+      this.#loseLastBatch(files)
+      return 'the last batch'
+    }
+    this.#files = undefined
+    this.#unreadable = undefined
+    this.#isDamaged = true
+    return 'a file that it needs'
+  }
+
+  #loseLastBatch(files: SimDirectory): void {
+    this.#forgetBound(files)
+    const last = files.dropLastBatch().at(-1)
+    if (last === undefined || (this.#unreadable !== undefined && !reaches(last, this.#unreadable.last))) return
+    this.#unreadable = { last, image: files.image }
+  }
+}
+
+function boundOf({ entry, index }: StoredEntry): SavedReplica['unreadable'] {
+  return { term: entry.term, length: index }
+}
+
+function reaches(stored: StoredEntry, bound: StoredEntry): boolean {
+  return (compareTerms(stored.entry.term, bound.entry.term) || stored.index - bound.index) >= 0
+}

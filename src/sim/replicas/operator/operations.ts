@@ -1,0 +1,406 @@
+// What an operator does to a running cluster, and what goes wrong meanwhile. Each operation starts when all replicas
+// agree, and tells the judge which loss it excuses. Without an excuse, nothing may be lost and no recovery is forced.
+
+import { majorityOf } from '../../../library/replication/consensus/voters.js'
+import { restoredImage } from '../../../library/replication/majority/restored.js'
+import { CommitViolation } from '../judge.js'
+import type { ClusterNode } from './cluster.js'
+import type { Operator, Steps } from './operator.js'
+import { snapshotOf, TURNS_PER_SECOND } from './process.js'
+
+export type Operation = (operator: Operator) => Steps
+
+/** What is at stake if replicas die faster than others get the state. */
+function excuseCrashes(operator: Operator): void {
+  const { judge, plan } = operator.cluster
+  if (plan.quorum === 'both sides') judge.excuse('merge')
+  if (operator.isDurable) {
+    if (plan.commitsInMemory) judge.excuse('locks')
+    return
+  }
+  judge.excuse('memory')
+  operator.mayForce = true
+}
+
+/** The next node stops when the last one has started, a little later, or when it is ready. */
+export function* cleanRollingRestart(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const pace = prng.pick(['at once', 'at once', 'after a pause', 'when ready'] as const)
+  cluster.tell(`a clean rolling restart, ${pace}`)
+  cluster.judge.sights.add('clean rolling restart')
+  // Without a provider, a node that has just started is quorate on its own.
+  if (cluster.plan.quorum === 'both sides') cluster.judge.excuse('merge')
+  const { timeouts } = cluster
+  for (let rounds = 1 + prng.int(2); rounds > 0; rounds--) {
+    for (const node of prng.shuffled(cluster.nodes)) {
+      yield* operator.stop([node])
+      if (prng.chance(0.5)) yield* operator.pause()
+      yield* operator.start([node])
+      if (pace === 'after a pause') yield* operator.pause()
+      if (pace === 'when ready') yield* operator.awaitReady([node])
+      if (prng.chance(0.1)) cluster.renewRing(prng.pick(cluster.nodes))
+    }
+  }
+  if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out on a working network')
+}
+
+export function* killedRollingRestart(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const waitsForReady = prng.chance(0.5)
+  cluster.tell(`a rolling restart by SIGKILL${waitsForReady ? ', when ready' : ''}`)
+  cluster.judge.sights.add('killed rolling restart')
+  if (!waitsForReady || cluster.plan.quorum === 'both sides') excuseCrashes(operator)
+  for (const node of prng.shuffled(cluster.nodes)) {
+    cluster.kill(node)
+    yield* operator.pause()
+    yield* operator.start([node])
+    if (waitsForReady) yield* operator.awaitReady([node])
+    else yield* operator.pause()
+  }
+}
+
+/** All nodes stop or lose power. After that, a majority with their directories is enough, unless a batch was torn. */
+export function* restartOfAll(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, judge, plan } = cluster
+  const { isDurable } = operator
+  const how = prng.pick(['stop', 'kill', 'power cut'] as const)
+  cluster.tell(`a restart of all nodes: ${how}`)
+  excuseCrashes(operator)
+  // No replica is left that could block a new state.
+  operator.mayForce = false
+  yield* operator.pause()
+  if (how === 'stop') {
+    judge.sights.add('stop of all')
+    const { timeouts } = cluster
+    yield* operator.stop(nodes, false)
+    if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out while all nodes stop')
+  } else {
+    judge.sights.add('power cut')
+    for (const node of prng.shuffled(nodes)) {
+      if (how === 'kill') cluster.kill(node)
+      else cluster.cutPower(node)
+      yield* operator.wait(prng.int(3))
+    }
+  }
+  if (!isDurable || plan.quorum !== undefined) return
+  const majority = prng.shuffled(cluster.voters).slice(0, majorityOf(cluster.lists.voters))
+  yield* operator.start(majority)
+  if (how === 'stop') yield* operator.expectWrites(majority)
+  else if (!(yield* operator.tryWrites(majority, 4 * TURNS_PER_SECOND))) {
+    if (!majority.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
+      yield* operator.expectWrites(majority)
+    }
+    return
+  }
+  judge.sights.add('start with a majority')
+}
+
+/** Partitions, kills, stops and power cuts in any order. A minority of the voters, and all other nodes, have bad disks. */
+export function* storm(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, voters, plan } = cluster
+  cluster.tell('a storm')
+  excuseCrashes(operator)
+  const isSafe = operator.isDurable && plan.quorum === undefined
+  const sound = prng.shuffled(voters).slice(0, isSafe ? majorityOf(cluster.lists.voters) : voters.length)
+  const flaky = nodes.filter(node => !sound.includes(node))
+  for (let faults = 3 + prng.int(12); faults > 0; faults--) {
+    yield* fault(operator, flaky)
+    yield* operator.pause()
+  }
+}
+
+/** The network splits and heals again and again, so that terms and changes of voters are cut short. */
+export function* flappingNetwork(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, plan } = cluster
+  cluster.tell('a flapping network')
+  excuseCrashes(operator)
+  for (let splits = 2 + prng.int(6); splits > 0; splits--) {
+    cluster.partition(prng.shuffled(nodes).slice(0, 1 + prng.int(nodes.length - 1)))
+    yield* operator.pause()
+    if (prng.chance(0.5)) yield* operator.wait(TURNS_PER_SECOND / 3)
+    if (prng.chance(plan.quorum === undefined ? 0.2 : 0.4)) {
+      // The device's vote moves, and a node comes back with what it has on disk.
+      const victims = nodes.filter(() => prng.chance(0.5))
+      for (const node of victims) prng.chance(0.5) ? cluster.cutPower(node) : cluster.kill(node)
+      if (prng.chance(0.3)) cluster.partition()
+      yield* operator.pause()
+      yield* operator.start(prng.shuffled(nodes.filter(({ isStopped }) => isStopped)))
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+    }
+    cluster.partition()
+    yield* operator.pause()
+  }
+}
+
+/** After a power cut, clients start before the coordination servers. Their state in memory must give way. */
+export function* clientsFirst(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, judge, plan } = cluster
+  if (!operator.isDurable || plan.isEmbedded) return
+  cluster.tell('clients start before their servers')
+  excuseCrashes(operator)
+  judge.excuse('memory')
+  for (const node of nodes) cluster.cutPower(node)
+  for (const node of nodes) cluster.startDaemon(node)
+  const late = prng.pick(cluster.voters)
+  yield* replaceByClients(
+    operator,
+    nodes.filter(node => node !== late),
+  )
+  yield* operator.tryWrites(
+    nodes.filter(node => node !== late),
+    TURNS_PER_SECOND,
+  )
+  yield* operator.start([late])
+  yield* operator.pause()
+  yield* restoreServers(operator)
+}
+
+function* fault(operator: Operator, flaky: readonly ClusterNode[]): Steps {
+  const { cluster, prng } = operator
+  const { nodes } = cluster
+  const node = prng.pick(nodes)
+  const roll = prng.float()
+  if (roll < 0.3) cluster.partition(...[0, 1].map(() => nodes.filter(() => prng.chance(0.3))))
+  else if (roll < 0.37) cluster.partition()
+  else if (roll < 0.39) cluster.stall(node, 3 * TURNS_PER_SECOND)
+  else if (roll < 0.42) cluster.renewRing(node)
+  else if (roll < 0.5) cluster.kill(node)
+  else if (roll < 0.56) cluster.stop(node)
+  else if (roll < 0.64) cluster.cutPower(node)
+  else if (roll < 0.68) for (const each of nodes) cluster.cutPower(each)
+  else if (roll < 0.8 && flaky.length > 0) yield* damage(operator, prng.pick(flaky))
+  if (roll > 0.42) for (const each of nodes) if (prng.chance(0.7)) cluster.start(each)
+}
+
+function* damage(operator: Operator, node: ClusterNode): Steps {
+  const { cluster, prng } = operator
+  if (node.disk === undefined) return
+  if (node.process !== undefined && prng.chance(0.2)) yield* operator.stop([node])
+  else cluster.cutPower(node)
+  cluster.tell(`damage on node ${node.id}: ${node.disk.damage()}`)
+  cluster.judge.sights.add('directory damaged')
+  operator.hasLostDisk = true
+}
+
+/** A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away. */
+export function* damageAfterWrites(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { voters, lists } = cluster
+  if (!operator.isDurable || voters.length < 3) return
+  cluster.tell('damage to the only copy that the others can reach')
+  excuseCrashes(operator)
+  const writers = prng.shuffled(voters).slice(0, majorityOf(lists.voters))
+  const [victim, ...others] = writers as [ClusterNode, ...ClusterNode[]]
+  cluster.partition(writers)
+  yield* operator.pause()
+  cluster.hasLoad = false
+  yield* operator.expectWrites(writers)
+  yield* damage(operator, victim)
+  cluster.hasLoad = true
+  for (let visits = prng.int(3); visits > 0; visits--) {
+    // It begins to get what it has lost, and is interrupted.
+    yield* operator.start([victim])
+    yield* operator.pause()
+    cluster.cutPower(victim)
+  }
+  if (prng.chance(0.5)) cluster.partition(others)
+  else yield* replaceByClients(operator, others)
+  yield* operator.start([victim])
+  yield* operator.wait(2 * TURNS_PER_SECOND)
+  yield* restoreServers(operator)
+}
+
+/** The coordination servers of these nodes stop, and clients run replicas without a directory. */
+function* replaceByClients(operator: Operator, nodes: readonly ClusterNode[]): Steps {
+  for (const node of nodes) {
+    operator.cluster.kill(node)
+    node.ignoresDisk = true
+  }
+  operator.cluster.partition()
+  yield* operator.start(nodes)
+}
+
+function* restoreServers(operator: Operator): Steps {
+  for (const node of operator.cluster.nodes.filter(({ ignoresDisk }) => ignoresDisk)) {
+    operator.cluster.kill(node)
+    node.ignoresDisk = false
+    yield* operator.start([node])
+  }
+}
+
+/** The configuration names other voters, and the power fails during the change. */
+export function* changeOfVoters(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, plan } = cluster
+  const candidates = nodes.filter(({ disk }) => disk !== undefined || plan.onDisk.length === 0).map(({ id }) => id)
+  if (candidates.length < 3 || (!operator.isDurable && plan.onDisk.length > 0)) return
+  const voters = prng.shuffled(candidates).slice(0, 3 + prng.int(candidates.length - 2))
+  cluster.lists = { nodes: plan.nodes, voters: voters.sort((a, b) => a - b) }
+  cluster.tell(`the configuration names the voters ${voters.join(' ')}`)
+  cluster.judge.sights.add('voters changed')
+  if (!operator.isDurable) return
+  excuseCrashes(operator)
+  yield* operator.pause()
+  for (const node of nodes) cluster.cutPower(node)
+  cluster.partition(nodes.filter(() => prng.chance(0.5)))
+  yield* operator.start(nodes)
+  yield* operator.wait(2 * TURNS_PER_SECOND)
+}
+
+/** Old replicas are replaced one by one. The switch waits for the last voter, and faults may interrupt it. */
+export function* upgrade(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { judge } = cluster
+  cluster.tell('an upgrade')
+  judge.sights.add('upgrade')
+  const order = prng.shuffled(cluster.nodes)
+  const absent = cluster.voters.length > 2 && prng.chance(0.3) ? prng.pick(cluster.voters) : undefined
+  for (const node of order.filter(each => each !== absent)) {
+    yield* operator.awaitReady(cluster.nodes)
+    yield* operator.stop([node])
+    node.isOld = false
+    yield* operator.start([node])
+  }
+  if (absent !== undefined) {
+    yield* operator.awaitReady(cluster.nodes)
+    yield* operator.stop([absent])
+    yield* operator.expectWrites(cluster.nodes.filter(node => node !== absent))
+    yield* operator.pause()
+    if (cluster.processes.some(({ replica }) => replica.status.featureLevel > 1)) {
+      throw new CommitViolation(`the feature level rises while voter ${absent.id} is absent`)
+    }
+    absent.isOld = false
+    yield* operator.start([absent])
+  }
+  if (prng.chance(0.4)) return
+  // Around the moment of the switch.
+  yield* operator.waitFor(() => cluster.processes.every(({ replica }) => replica.state === 'active'))
+  yield* operator.wait(prng.int(12))
+  judge.excuse('memory')
+  operator.mayForce = true
+  for (let faults = 2 + prng.int(8); faults > 0; faults--) {
+    yield* fault(operator, [])
+    yield* operator.pause()
+  }
+}
+
+/** After the switch, one node starts the old release again. */
+export function* rollBack(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  if (cluster.voters.length < 3) return
+  const node = prng.pick(cluster.nodes)
+  cluster.tell(`node ${node.id} goes back to the old release`)
+  yield* operator.expect('the switch', () => cluster.processes.every(({ replica }) => replica.status.featureLevel > 1))
+  yield* operator.stop([node])
+  node.isOld = true
+  yield* expectRefusal(operator, node)
+  node.isOld = false
+}
+
+function* expectRefusal(operator: Operator, node: ClusterNode): Steps {
+  const { cluster } = operator
+  node.isUnwelcome = true
+  cluster.start(node)
+  yield* operator.expect(`node ${node.id} is refused`, () => node.isStopped)
+  node.isUnwelcome = false
+  yield* operator.expectWrites(cluster.nodes.filter(other => other !== node))
+}
+
+/** A backup under load is restored into empty directories. Then a node of the old cluster returns. */
+export function* backupAndRestore(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, judge } = cluster
+  if (!operator.isDurable) return
+  cluster.tell('a backup')
+  judge.sights.add('restore')
+  const { state } = prng.pick(cluster.processes)
+  yield* operator.pause()
+  const oldDisks = nodes.map(({ disk }) => disk)
+  for (const node of nodes) cluster.cutPower(node)
+  judge.restoredFrom(state)
+  const restored = restoredImage(snapshotOf(state), cluster.turns)
+  const first = prng.pick(cluster.voters)
+  const isEverywhere = prng.chance(0.5)
+  cluster.tell(`it is restored on ${isEverywhere ? 'all nodes' : `node ${first.id}`}`)
+  for (const node of nodes) cluster.replaceDisk(node, isEverywhere || node === first ? restored : undefined)
+  if (!cluster.plan.isEmbedded) for (const node of nodes) cluster.startDaemon(node)
+  for (const node of prng.shuffled(nodes)) {
+    yield* operator.start([node])
+    yield* operator.pause()
+  }
+  yield* operator.recover()
+
+  const node = prng.pick(nodes)
+  const { disk } = node
+  if (disk === undefined || cluster.voters.length < 3 || cluster.plan.quorum !== undefined) return
+  cluster.tell(`node ${node.id} starts with its directory of the old cluster`)
+  yield* operator.stop([node])
+  node.disk = oldDisks[node.id - 1]
+  yield* expectRefusal(operator, node)
+  node.disk = disk
+}
+
+/** A node loses power, and the others continue. It may then start while they are down. */
+export function* failover(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, judge, plan } = cluster
+  const victim = prng.pick(nodes)
+  const survivors = nodes.filter(node => node !== victim)
+  cluster.tell(`node ${victim.id} fails`)
+  yield* operator.wait(TURNS_PER_SECOND / 2)
+  if (prng.chance(0.5)) cluster.cutPower(victim)
+  else yield* operator.stop([victim])
+  yield* operator.expectWrites(survivors)
+  judge.sights.add('continued alone')
+  if (prng.chance(0.3)) return
+  for (const node of survivors) cluster.cutPower(node)
+  // It is quorate now, and lacks the writes of the others.
+  yield* operator.start([victim])
+  if (plan.quorum === 'both sides') judge.excuse('merge')
+  if (yield* operator.tryWrites([victim], 2 * TURNS_PER_SECOND)) {
+    if (plan.quorum === 'device')
+      throw new CommitViolation(`node ${victim.id} continues after a restart without a record`)
+  }
+  // Survivors that were a majority have made no record.
+  if (survivors.length > 1 || prng.chance(0.5)) return
+  cluster.cutPower(victim)
+  yield* operator.start(survivors)
+  // An unreadable last batch may make them wait.
+  if (!(yield* operator.tryWrites(survivors, 4 * TURNS_PER_SECOND))) {
+    if (!survivors.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
+      yield* operator.expectWrites(survivors)
+    }
+  }
+}
+
+/** A node without a vote is partitioned while all voters restart, perhaps with new disks. */
+export function* restartOfVoters(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { nodes, voters } = cluster
+  if (voters.length === nodes.length) return
+  cluster.tell('all voters restart')
+  excuseCrashes(operator)
+  operator.mayForce = false
+  const isPartitioned = prng.chance(0.7)
+  if (isPartitioned) cluster.partition(voters)
+  yield* operator.pause()
+  // A restored state would not give way, because that is how the old cluster is refused.
+  const isRestored = cluster.processes.some(({ replica }) => replica.status.restoredAt > 0)
+  const areDisksNew = operator.isDurable && isPartitioned && !isRestored && prng.chance(0.4)
+  if (areDisksNew) {
+    cluster.tell('their disks are replaced')
+    cluster.judge.excuse('forced')
+  }
+  for (const node of voters) {
+    cluster.kill(node, !areDisksNew && !cluster.plan.isEmbedded)
+    if (!areDisksNew) continue
+    cluster.replaceDisk(node)
+    node.host.ringSeq = 1
+  }
+  yield* operator.start(voters)
+  yield* operator.expectWrites(voters)
+}

@@ -1,0 +1,152 @@
+// The steps that all operations share: waiting, starting nodes, and checking that the cluster has recovered. A step is a
+// generator that yields once for each turn of the cluster.
+
+import type { Prng } from '../../prng.js'
+import { CommitViolation } from '../judge.js'
+import type { ClusterNode, OperatedCluster } from './cluster.js'
+import { type ServiceProcess, TURNS_PER_SECOND } from './process.js'
+
+export type Steps<Result = void> = Generator<void, Result, void>
+
+/** A cluster that has not recovered after this time never will. */
+const RECOVERY_TURNS = 15 * TURNS_PER_SECOND
+/** A forced recovery is void if a replica joins or leaves meanwhile. */
+const FORCED_RECOVERIES_MAX = 3
+const MILESTONES: readonly ((process: ServiceProcess) => unknown)[] = [
+  ({ replica }) => replica.state,
+  ({ replica }) => replica.voters,
+  ({ replica }) => replica.established.length,
+]
+
+export class Operator {
+  readonly cluster: OperatedCluster
+  readonly prng: Prng
+  /** The operation may leave the replicas blocked until a forced recovery. */
+  mayForce = false
+  /** The operation has replaced or damaged a directory. */
+  hasLostDisk = false
+
+  constructor(cluster: OperatedCluster, prng: Prng) {
+    this.cluster = cluster
+    this.prng = prng
+  }
+
+  /** All replicas of the current release say that the state is on disk. */
+  get isDurable(): boolean {
+    const { processes } = this.cluster
+    return processes.length > 0 && processes.every(({ isDurable }) => isDurable)
+  }
+
+  *wait(turns: number): Steps {
+    for (let i = 0; i < turns; i++) yield
+  }
+
+  /** Mostly short, so that the next step comes in the middle of what the last one began. */
+  *pause(): Steps {
+    const { prng } = this
+    if (prng.chance(0.7)) return yield* this.wait(prng.int(prng.pick([4, 20, 60, 100])))
+    // Until one replica has made a step that the others have not made yet.
+    const describe = prng.pick(MILESTONES)
+    const progress = () => this.cluster.processes.map(describe).join()
+    for (let steps = 1 + prng.int(3); steps > 0; steps--) {
+      const before = progress()
+      if (!(yield* this.waitFor(() => progress() !== before, TURNS_PER_SECOND / 2))) return
+    }
+  }
+
+  *waitFor(condition: () => boolean, turns = RECOVERY_TURNS): Steps<boolean> {
+    for (let i = 0; i < turns && !condition(); i++) yield
+    return condition()
+  }
+
+  *expect(what: string, condition: () => boolean): Steps {
+    if (!(yield* this.waitFor(condition))) throw this.#stuck(what)
+  }
+
+  #stuck(what: string): CommitViolation {
+    const states = this.cluster.processes.map(({ name, replica: { state, obstacle } }) => {
+      return `${name} ${state}${obstacle === undefined ? '' : ` (${obstacle.kind} ${obstacle.nodes.join(' ')})`}`
+    })
+    return new CommitViolation(`this does not happen: ${what}; ${states.join(', ')}`)
+  }
+
+  *stop(nodes: readonly ClusterNode[], keepsDaemon?: boolean): Steps {
+    for (const node of nodes) this.cluster.stop(node, keepsDaemon)
+    yield* this.expect('the replicas stop', () => nodes.every(({ isStopped }) => isStopped))
+  }
+
+  /** Until `startNode` would resolve. */
+  *start(nodes: readonly ClusterNode[]): Steps {
+    const isRunning = ({ process }: ClusterNode) => process !== undefined && process.replica.state !== 'joining'
+    yield* this.expect('the replicas start', () => {
+      for (const node of nodes) this.cluster.start(node)
+      return nodes.every(isRunning)
+    })
+  }
+
+  *awaitReady(nodes: readonly ClusterNode[]): Steps {
+    yield* this.expect(`node ${namesOf(nodes)} is ready`, () => nodes.every(({ process }) => process?.isReady))
+  }
+
+  /** Each of the nodes gets a write acknowledged. */
+  *expectWrites(nodes: readonly ClusterNode[]): Steps {
+    if (!(yield* this.tryWrites(nodes))) throw this.#stuck(`node ${namesOf(nodes)} writes`)
+  }
+
+  *tryWrites(nodes: readonly ClusterNode[], turns?: number): Steps<boolean> {
+    let unsent = nodes
+    let acknowledged = 0
+    return yield* this.waitFor(() => {
+      const sending = unsent.filter(({ process }) => process?.replica.state === 'active')
+      unsent = unsent.filter(node => !sending.includes(node))
+      for (const node of sending) {
+        this.cluster.write(node, isAcknowledged => {
+          if (isAcknowledged) acknowledged++
+          else unsent = [...unsent, node]
+        })
+      }
+      return acknowledged === nodes.length
+    }, turns)
+  }
+
+  /** Ends an operation: all nodes run and are connected. Then all must become ready, write, and agree on the state. */
+  *recover(): Steps {
+    const { cluster } = this
+    const { nodes, judge, plan } = cluster
+    cluster.tell('all is repaired')
+    cluster.partition()
+    yield* this.expect('the replicas stop', () => nodes.every(({ stopping }) => stopping === undefined))
+    yield* this.start(nodes)
+    yield* this.expect('one ring forms', () => nodes.every(({ host }) => host.ring?.hosts.length === nodes.length))
+    if (this.mayForce) yield* this.#forceIfBlocked()
+    yield* this.expectWrites(nodes)
+    yield* this.awaitReady(nodes)
+    const hasVoters = ({ process }: ClusterNode) => `${process?.replica.voters}` === `${cluster.lists.voters}`
+    yield* this.expect('the voters are those of the configuration', () => nodes.every(hasVoters))
+    const canBeDurable = cluster.voters.every(({ disk }) => disk !== undefined) && !nodes.some(({ isOld }) => isOld)
+    if (canBeDurable) yield* this.expect('the state is durable', () => this.isDurable)
+    yield* this.expectWrites(nodes)
+    cluster.hasLoad = false
+    const { processes } = cluster
+    yield* this.expect('the replicas agree', () =>
+      processes.every(({ state, replica }) => state === processes[0]!.state && replica.pending === 0),
+    )
+    judge.agreed(processes[0]!.state, processes, plan.quorum !== undefined && !this.hasLostDisk)
+    cluster.hasLoad = true
+    this.mayForce = false
+    this.hasLostDisk = false
+  }
+
+  *#forceIfBlocked(): Steps {
+    const { nodes, judge, processes, tell } = this.cluster
+    for (let i = 0; i < FORCED_RECOVERIES_MAX && !(yield* this.tryWrites(nodes, 4 * TURNS_PER_SECOND)); i++) {
+      tell('the operator forces a recovery')
+      judge.excuse('forced')
+      if (processes.some(({ replica }) => replica.begin())) judge.sights.add('forced recovery')
+    }
+  }
+}
+
+function namesOf(nodes: readonly ClusterNode[]): string {
+  return nodes.map(({ id }) => id).join(' ')
+}

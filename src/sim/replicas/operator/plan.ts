@@ -1,0 +1,59 @@
+// The cluster that an operator works on, chosen by the seed.
+
+import type { Prng } from '../../prng.js'
+import type { QuorumKind } from './quorum-provider.js'
+
+/**
+ * `memory`: no directories. `durable`: maps and queues on disk. `locks`: commits do not wait for the disk. `upgrade`:
+ * all replicas start at feature level 1. The others follow the cluster's quorum.
+ */
+export const SETUPS = ['memory', 'durable', 'locks', 'upgrade', 'device', 'both sides'] as const
+export type Setup = (typeof SETUPS)[number]
+
+export interface ClusterPlan {
+  readonly setup: Setup
+  readonly nodes: readonly number[]
+  readonly voters: readonly number[]
+  /** Nodes that have a directory, at feature level 2. */
+  readonly onDisk: readonly number[]
+  /** A node stops with its replica. Otherwise a daemon stays in the ring. */
+  readonly isEmbedded: boolean
+  /** False on C daemons. */
+  readonly hasSafeDelivery: boolean
+  readonly commitsInMemory: boolean
+  readonly quorum: QuorumKind | undefined
+  readonly chunkBytes: number
+  /** Share of turns in which a client writes. */
+  readonly load: number
+}
+
+const VOTER_COUNTS = [2, 3, 3, 3, 3, 4, 5] as const
+const FOLLOWING_VOTER_COUNTS = [2, 2, 2, 3] as const
+const LOADS = [0.02, 0.1, 0.4] as const
+
+export function planCluster(prng: Prng, setup: Setup): ClusterPlan {
+  const quorum = setup === 'device' || setup === 'both sides' ? setup : undefined
+  const count = prng.pick(quorum === undefined ? VOTER_COUNTS : FOLLOWING_VOTER_COUNTS)
+  const nodes = Array.from({ length: count + (quorum === undefined ? prng.pick([0, 0, 1, 2]) : 0) }, (_, i) => i + 1)
+  const voters = prng
+    .shuffled(nodes)
+    .slice(0, count)
+    .sort((a, b) => a - b)
+  // With one voter that has no directory, the state stays in memory only.
+  const diskless = setup === 'memory' ? (prng.chance(0.7) ? nodes : [prng.pick(voters)]) : []
+  const isUpgradeInMemory = setup === 'upgrade' && prng.chance(0.3)
+  const hasDisk = (node: number) => !diskless.includes(node) && (voters.includes(node) || prng.chance(0.5))
+  const isEmbedded = prng.chance(0.5)
+  return {
+    setup,
+    nodes,
+    voters,
+    onDisk: isUpgradeInMemory ? [] : nodes.filter(hasDisk),
+    isEmbedded,
+    hasSafeDelivery: isEmbedded || prng.chance(0.7),
+    commitsInMemory: setup === 'locks' || (setup === 'upgrade' && prng.chance(0.25)),
+    quorum,
+    chunkBytes: prng.pick([200, 2000]),
+    load: prng.pick(LOADS),
+  }
+}

@@ -1,0 +1,245 @@
+// One process with the replica of a built-in service: the real majority algorithm, with the timers of its driver and a
+// state machine whose state is a node of the judge's tree. In: events of the group, turns, calls of clients. Out:
+// messages; what its clients see, to the judge.
+
+import type { NodeLists } from '../../../library/core/configured-nodes.js'
+import type { Member, MemberChange } from '../../../library/core/events.js'
+import { includesMember } from '../../../library/core/members.js'
+import { FEATURE_LEVEL } from '../../../library/replication/consensus/features.js'
+import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
+import type { ReplicaOutput, StateMachine } from '../../../library/replication/machine/types.js'
+import { MajorityReplica, type StateDirectory } from '../../../library/replication/majority/replica.js'
+import type { BusEvent, BusProgram } from '../bus.js'
+import { type JudgedProcess, type OperatorJudge, RECOVERED } from './judge.js'
+import type { ClusterPlan } from './plan.js'
+import type { StateNode } from './state-tree.js'
+
+export const TURNS_PER_SECOND = 100
+/** As in replication/timeouts.ts. */
+const FIRST_ANSWER_TURNS = TURNS_PER_SECOND / 10
+/** The limits of a hand-over: in all, for the last holder's wait for absent voters, and for a round trip. */
+const HAND_OVER_TURNS = 8 * TURNS_PER_SECOND
+const ABSENT_TURNS = TURNS_PER_SECOND
+const ROTATION_TURNS = 2 * TURNS_PER_SECOND
+
+export interface ProcessOptions {
+  readonly self: ReplicaId
+  readonly plan: ClusterPlan
+  readonly judge: OperatorJudge
+  /** It supports feature level 1 only. */
+  readonly isOld: boolean
+  readonly directory: StateDirectory | undefined
+  readonly configuration: () => NodeLists
+}
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+export class ServiceProcess implements BusProgram, JudgedProcess {
+  readonly nodeId: number
+  readonly pid: number
+  readonly name: string
+  readonly isOld: boolean
+  readonly hasSafeDelivery: boolean
+  readonly inbox: BusEvent[] = []
+  /** Decisions of the quorum service, which come over another connection. */
+  readonly decisions: { readonly ringSeq: number; readonly isQuorate: boolean }[] = []
+  readonly replica: MajorityReplica<StateNode>
+  state: StateNode
+  readonly replaced: StateNode[] = []
+  losses = 0
+  /** The process gets no time until this turn of the cluster. */
+  stalledUntil = 0
+  /** Why the replica has stopped by itself. */
+  failure: string | undefined
+  readonly #judge: OperatorJudge
+  readonly #commitsInMemory: boolean
+  #flushing: { readonly state: StateNode; readonly isStored: () => boolean | undefined } | undefined
+  #members: readonly Member[] = []
+  #turns = 0
+  #repliesDueAt: number | undefined
+
+  constructor({ self, plan, judge, isOld, directory, configuration }: ProcessOptions) {
+    const { nodeId, pid, incarnation } = self
+    const { commitsInMemory } = plan
+    this.nodeId = nodeId
+    this.pid = pid
+    this.name = `${nodeId}:${incarnation}${isOld ? ' (old)' : ''}`
+    this.isOld = isOld
+    this.hasSafeDelivery = plan.hasSafeDelivery
+    this.state = judge.tree.root
+    this.#judge = judge
+    this.#commitsInMemory = commitsInMemory
+    this.replica = new MajorityReplica({
+      self: { nodeId, pid },
+      incarnation,
+      machine: this.#machine,
+      configured: plan.nodes,
+      configuration,
+      output: this.#output,
+      directory,
+      chunkBytes: plan.chunkBytes,
+      service: isOld ? undefined : { level: FEATURE_LEVEL, commitsInMemory, followsQuorum: plan.quorum !== undefined },
+    })
+    if (!plan.hasSafeDelivery) this.replica.confirmByMessage()
+  }
+
+  get #machine(): StateMachine<StateNode> {
+    const judge = this.#judge
+    const names = (members: readonly { readonly nodeId: number }[]) => members.map(({ nodeId }) => nodeId).join(' ')
+    return {
+      apply: command => {
+        this.state = judge.applied(this, decoder.decode(command))
+        return this.state
+      },
+      membersChanged: ({ left, joined }) => {
+        this.state = judge.tree.after(this.state, `left: ${names(left)}, joined: ${names(joined)}`)
+      },
+      recovered: () => {
+        this.state = judge.tree.after(this.state, RECOVERED)
+      },
+      snapshot: () => snapshotOf(this.state),
+      restore: snapshot => {
+        this.replaced.push(this.state)
+        this.state = judge.tree.byId(Number(decoder.decode(snapshot)))!
+      },
+    }
+  }
+
+  get #output(): ReplicaOutput {
+    return {
+      wake: () => {},
+      changed: () => {},
+      discarded: () => {},
+      failed: error => {
+        this.failure = error instanceof Error ? error.message : String(error)
+        this.replica.close(new Error(this.failure))
+      },
+      lost: ({ kind }) => this.#judge.lossReported(this, kind),
+      droppedBatch: () => this.#judge.sights.add('last batch dropped'),
+    }
+  }
+
+  // Clients.
+
+  /** `done`: whether the write was acknowledged. */
+  write(words: string, done: (isAcknowledged: boolean) => void = () => {}): void {
+    const acknowledged = (write: StateNode) => {
+      if (write.event !== words) this.#judge.violated(`${this.name} has the result of another write for '${words}'`)
+      this.#judge.acknowledged(write, !this.#commitsInMemory && this.isDurable)
+      done(true)
+    }
+    this.replica.submit(encoder.encode(words), acknowledged, () => done(false))
+  }
+
+  read(): void {
+    const { mark } = this.#judge
+    this.replica.sync(
+      () => this.#judge.read(this, mark),
+      () => {},
+    )
+  }
+
+  flush(): void {
+    this.#flushing ??= { state: this.state, isStored: this.replica.watchStored() }
+  }
+
+  #watchFlush(): void {
+    const isStored = this.#flushing?.isStored()
+    if (isStored === undefined) return
+    if (isStored) {
+      this.#judge.sights.add('flushed')
+      this.#judge.stored(this.#flushing!.state)
+    }
+    this.#flushing = undefined
+  }
+
+  get isReady(): boolean {
+    return this.isOld ? this.replica.state === 'active' : this.replica.status.isReady
+  }
+
+  get isDurable(): boolean {
+    return !this.isOld && this.replica.status.isDurable
+  }
+
+  // The driver.
+
+  handleEvent(): void {
+    const event = this.inbox.shift()
+    if (event === undefined) return
+    const { replica } = this
+    switch (event.kind) {
+      case 'members':
+        this.#changeMembers(event.members, event.isOfRing)
+        break
+      case 'ring':
+        replica.ringChanged(event.ring, event.nodes)
+        break
+      case 'uncertain':
+        replica.uncertain(event.nodes, false)
+        break
+      case 'torn':
+        replica.uncertain([], true)
+        break
+      case 'message':
+        replica.messageDelivered(event.from, event.bytes)
+    }
+  }
+
+  #changeMembers(members: readonly Member[], isOfRing: boolean): void {
+    const changes = (list: readonly Member[], other: readonly Member[], reason: MemberChange['reason']) =>
+      list.filter(member => !includesMember(other, member)).map(member => ({ ...member, reason }))
+    const left = changes(this.#members, members, isOfRing ? 'nodedown' : 'procdown')
+    const joined = changes(members, this.#members, isOfRing ? 'nodeup' : 'join')
+    this.#members = members
+    this.replica.membershipChanged(members, left, joined)
+  }
+
+  handleDecision(): void {
+    const decision = this.decisions.shift()
+    if (decision !== undefined) this.replica.quorumChanged(decision.ringSeq, decision.isQuorate)
+  }
+
+  /** As replication/handover.ts, with one step in each turn. Returns false if the time has run out. */
+  *handOver(isRoundTripOver: () => boolean): Generator<void, boolean, void> {
+    const { replica } = this
+    if (this.isOld) return true
+    const deadline = this.#turns + HAND_OVER_TURNS
+    if (!replica.hasDeparted) yield* this.#waitFor(() => isRoundTripOver() && this.inbox.length === 0, deadline)
+    const waitTurns = replica.status.missingVoters.length > 0 ? ABSENT_TURNS : 0
+    let absentUntil = this.#turns + waitTurns
+    while (this.#turns < deadline) {
+      const { handover } = replica
+      if (handover === 'busy') absentUntil = this.#turns + waitTurns
+      else if (handover === 'done' || this.#turns >= absentUntil) break
+      yield
+    }
+    const isInTime = replica.handover !== 'busy'
+    replica.depart()
+    yield* this.#waitFor(() => replica.hasDeparted, deadline)
+    return isInTime
+  }
+
+  *#waitFor(isDone: () => boolean, deadline: number): Generator<void, void, void> {
+    const until = Math.min(deadline, this.#turns + ROTATION_TURNS)
+    while (!isDone() && this.#turns < until) yield
+  }
+
+  /** One turn has passed. */
+  runTimers(): void {
+    const { replica } = this
+    const now = ++this.#turns
+    this.#watchFlush()
+    if (now % TURNS_PER_SECOND === 0) replica.confirmationsTimedOut()
+    if (!replica.awaitsReplies) this.#repliesDueAt = undefined
+    else if (this.#repliesDueAt === undefined) this.#repliesDueAt = now + FIRST_ANSWER_TURNS
+    else if (now >= this.#repliesDueAt) {
+      this.#repliesDueAt = now + TURNS_PER_SECOND
+      replica.repliesTimedOut()
+    }
+  }
+}
+
+export function snapshotOf({ id }: StateNode): Uint8Array {
+  return encoder.encode(String(id))
+}

@@ -1,0 +1,104 @@
+// One history of an operator: a cluster starts, and goes through a few operations under load. In: a seed. Out: the first
+// violation, if there is one, and what the history contained.
+
+import { Prng } from '../../prng.js'
+import { CommitViolation } from '../judge.js'
+import { OperatedCluster } from './cluster.js'
+import type { OperatorSight } from './judge.js'
+import { type DiskFactory, modelDisk } from './node-disk.js'
+import {
+  backupAndRestore,
+  changeOfVoters,
+  cleanRollingRestart,
+  clientsFirst,
+  damageAfterWrites,
+  failover,
+  flappingNetwork,
+  killedRollingRestart,
+  type Operation,
+  restartOfAll,
+  restartOfVoters,
+  rollBack,
+  storm,
+  upgrade,
+} from './operations.js'
+import { Operator, type Steps } from './operator.js'
+import { planCluster, SETUPS, type Setup } from './plan.js'
+
+const OPERATIONS_PER_HISTORY = 2
+
+const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
+const ON_DISK = [...RESTARTS, storm, damageAfterWrites, changeOfVoters, backupAndRestore, restartOfVoters, clientsFirst]
+const FOLLOWING = [...RESTARTS, storm, flappingNetwork, failover, failover, backupAndRestore]
+const OPERATIONS: Readonly<Record<Setup, readonly Operation[]>> = {
+  memory: [...RESTARTS, cleanRollingRestart, changeOfVoters, restartOfVoters],
+  durable: ON_DISK,
+  locks: ON_DISK,
+  upgrade: [...RESTARTS, rollBack, rollBack],
+  device: FOLLOWING,
+  'both sides': FOLLOWING,
+}
+
+export interface OperatorOptions {
+  /** Gets a line for everything that happens to a node, and for each write that is committed. */
+  readonly tell?: ((line: string) => void) | undefined
+  /** Without it, the seed chooses. */
+  readonly setup?: Setup | undefined
+  readonly createDisk?: DiskFactory
+}
+
+export interface OperatorResult {
+  /** Events in the states of all branches, and writes acknowledged. */
+  readonly committed: number
+  readonly answers: number
+  readonly sights: ReadonlySet<OperatorSight>
+  readonly fault: string | undefined
+}
+
+export function runOperatorHistory(seed: number, options: OperatorOptions = {}): OperatorResult {
+  const history = operatorHistory(seed, options)
+  for (;;) {
+    const { done, value } = history.next()
+    if (done) return value
+  }
+}
+
+/** Yields after each turn, so that a caller with an asynchronous disk can let it work. */
+export function* operatorHistory(seed: number, options: OperatorOptions = {}): Steps<OperatorResult> {
+  const { tell = () => {}, setup = SETUPS[seed % SETUPS.length]!, createDisk = modelDisk } = options
+  const prng = new Prng(seed, 'operator')
+  const plan = planCluster(prng, setup)
+  tell(
+    `${setup}: ${plan.nodes.length} nodes, voters ${plan.voters.join(' ')}, on disk ${plan.onDisk.join(' ') || 'none'}`,
+  )
+  tell(`${plan.isEmbedded ? 'embedded' : 'daemons'}, ${plan.hasSafeDelivery ? 'safe' : 'agreed'} delivery`)
+  const cluster = new OperatedCluster(plan, new Prng(seed, 'cluster'), createDisk, tell)
+  const { judge } = cluster
+  try {
+    for (const _ of operate(new Operator(cluster, prng))) {
+      cluster.turn()
+      if (judge.violation !== undefined) break
+      yield
+    }
+  } catch (error) {
+    if (!(error instanceof CommitViolation)) throw error
+    judge.violated(error.message)
+  }
+  const fault = judge.violation && `seed ${seed}: ${judge.violation}`
+  return { committed: judge.tree.size, answers: judge.answers, sights: judge.sights, fault }
+}
+
+function* operate(operator: Operator): Steps {
+  const { cluster, prng } = operator
+  const { setup } = cluster.plan
+  // Nodes without a vote never block a start. The old release waits for them.
+  if (setup !== 'upgrade' && prng.chance(0.5)) {
+    yield* operator.start(cluster.voters)
+    yield* operator.expectWrites(cluster.voters)
+  }
+  yield* operator.recover()
+  for (let i = 0; i < OPERATIONS_PER_HISTORY; i++) {
+    yield* (setup === 'upgrade' && i === 0 ? upgrade : prng.pick(OPERATIONS[setup]))(operator)
+    yield* operator.recover()
+  }
+}
