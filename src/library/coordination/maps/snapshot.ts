@@ -65,7 +65,7 @@ export function decodeMaps(snapshot: Uint8Array): { readonly lastVersion: number
   return { lastVersion, entries }
 }
 
-/** What the entries of one snapshot have in common. */
+/** The parts that the entries of one snapshot share. */
 class SharedParts {
   /** The name of the previous entry's map. */
   map = ''

@@ -1,11 +1,11 @@
 // The replicated rules that keep locks safe although they are committed in memory only. In: lock commands before the
 // lock table gets them, and the commands of ../backend/grant-keeper.ts. Out: the command to apply, or an error.
 //
-// The ceiling. No fencing token passes a ceiling that a majority has on disk. `reserve` proposes one, and `confirm` puts
-// it in force after a flush. After a power cut, tokens continue above the reserved ceiling.
+// The ceiling. No fencing token passes a ceiling that a majority has on disk. `reserve` proposes one, and `confirm`
+// puts it in force after a flush. After a power cut, tokens continue above the reserved ceiling.
 //
-// The pause. If the lock state is new or was lost, a partitioned client may still believe that it holds a lock. Requests
-// are refused until `resume`, and clients repeat them.
+// The pause. If the lock state is new or was lost, a partitioned client may still believe that it holds a lock.
+// Requests are refused until `resume`, and clients repeat them.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { type Decoded, decodeWith, encodeWith, FLAG, recordOf, U53, variantOf } from '../../codecs/codecs.js'
@@ -17,7 +17,7 @@ const AHEAD_MICROS = 10 * MINUTE_MICROS
 /** The clock of a command counts up to this distance from the ceiling. The rest is for grants while disks stall. */
 const MARGIN = MINUTE_MICROS
 
-/** What the gate needs of a lock table. */
+/** The interface of a lock table to its gate. */
 export interface GatedLocks {
   /** True if the command asks for a lock. */
   isRequest(command: Uint8Array): boolean

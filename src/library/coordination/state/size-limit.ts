@@ -1,5 +1,5 @@
 // The size limit of a service's state. A replica that joins receives the state in one transfer, so a write that would
-// make the state too large for that is refused. In: a state machine that reports its size, and a command. Out: an error.
+// make the state too large for that is refused. In: the size of a state, and a command. Out: an error.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'

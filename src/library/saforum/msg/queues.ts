@@ -130,7 +130,7 @@ export function hasMsgSpace({ areas }: MsgQueue, { priority, data }: MsgMessage)
   return messages.length < size && used + data.length <= size
 }
 
-/** What its messages count against the size limit of the service. */
+/** The bytes that its messages count against the size limit of the service. */
 export function storedBytesOf({ areas }: MsgQueue): number {
   return areas.reduce((sum, { used, messages }) => sum + used + messages.length * MESSAGE_OVERHEAD_BYTES, 0)
 }
