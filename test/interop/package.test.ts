@@ -146,6 +146,16 @@ describe('the Debian package', { skip: interopSkip() }, () => {
     assert.ok(await isThere('/var/log/corosync/corosync.log'))
   })
 
+  it('runs the coordination server if that is switched on, and stops it before the daemon', async () => {
+    await succeeds('sed', '-i', 's/^START_SERVICES=.*/START_SERVICES=yes/', '/etc/default/corosync')
+    await succeeds('/etc/init.d/corosync', 'start')
+    assert.equal(await succeeds('corosync-services', '--ready'), 'ready\n')
+    await succeeds('/etc/init.d/corosync', 'restart')
+    assert.equal(await succeeds('corosync-services'), 'nothing is shared\nstorage: on disk\n')
+    // A server that loses its daemon logs an error.
+    assert.match(await succeeds('cat', '/var/log/corosync/corosync-services.out'), /^(serves programs at .*\n){2}$/)
+  })
+
   it('leaves configuration, state and log alone', async () => {
     const files = (await succeeds('dpkg', '-L', 'corosync-ts')).trim().split('\n')
     const programs = files.filter(path => /^\/usr\/s?bin\/./.test(path))

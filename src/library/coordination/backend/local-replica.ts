@@ -25,6 +25,7 @@ export interface LocalReplicaOptions
   extends Required<Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd' | 'onLost' | 'isInUse'>> {
   readonly service: string
   readonly machine: StateMachine<unknown, GivenSnapshot>
+  readonly isBookkeeping: (command: Uint8Array) => boolean
 }
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
@@ -33,14 +34,15 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
     cluster: ClusterHandle,
-    { service, machine, onEnd, ...callbacks }: LocalReplicaOptions,
+    { service, machine, isBookkeeping, onEnd, ...callbacks }: LocalReplicaOptions,
   ): Promise<LocalReplica<Result>> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
     const voters = await serviceVoters(cluster, service)
     const commitsInMemory = isLockService(service)
     const directory = await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
     const setup = {
-      machine,
+      // With one quorate side, every acknowledged command must survive a merge.
+      machine: voters.canSplit ? { ...machine, isBookkeeping } : machine,
       quorum: 'majority',
       configured: voters.configured,
       directory,

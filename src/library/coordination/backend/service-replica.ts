@@ -354,6 +354,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const replica = await LocalReplica.start<Result>(cluster, {
       service: this.#service,
       machine: withBackupPause(machine, () => this.#isActive),
+      isBookkeeping: command => machine.isBookkeeping(command),
       onChange: status => this.#changed(status),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#lost(message, true),
