@@ -17,9 +17,9 @@ import {
 } from './replica-id.js'
 import {
   addToFingerprint,
+  checksumOfBytes,
   compareTerms,
   type Fingerprint,
-  hashBytes,
   type LogPoint,
   NO_FINGERPRINT,
   NO_TERM,
@@ -307,7 +307,7 @@ export class ReplicaLog {
     const length = this.#point.length + 1
     const words = [kind, term.era, term.seq, term.nodeId, term.round, from.nodeId, from.pid, from.incarnation, number]
     // Below this level, witnesses and older replicas must get the same checksum without the command's bytes.
-    if (this.features.level > BASE_LEVEL) words.push(hashBytes(entry.data))
+    if (this.features.level > BASE_LEVEL) words.push(checksumOfBytes(entry.data))
     this.#point = { term, length, fingerprint: addToFingerprint(this.#point.fingerprint, words) }
     this.#tail.push(entry)
     return true

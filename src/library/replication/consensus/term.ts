@@ -57,7 +57,7 @@ export function addToFingerprint([a, b]: Fingerprint, words: readonly number[]):
 }
 
 /** Detects accidental differences; it is no protection against forgery. */
-export function hashBytes(bytes: Uint8Array): number {
+export function checksumOfBytes(bytes: Uint8Array): number {
   const { length } = bytes
   let hash = length
   let at = 0

@@ -10,7 +10,7 @@ import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
 import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
-import { QuorumProvider } from './quorum-provider.js'
+import { SimQuorum } from './quorum.js'
 
 /** A node that starts has a ring of its own for at most this long. */
 const MERGE_TURNS = TURNS_PER_SECOND / 2
@@ -19,7 +19,7 @@ const MESSAGES_PER_TURN = 12
 /** Share of turns in which a process gets no time. */
 const STALL_RATE = 0.15
 
-export class ClusterNode {
+export class OperatedNode {
   readonly id: number
   readonly host: BusHost
   process: ServiceProcess | undefined
@@ -53,7 +53,7 @@ export class ClusterNode {
 export class OperatedCluster {
   readonly plan: ClusterPlan
   readonly judge: OperatorJudge
-  readonly nodes: readonly ClusterNode[]
+  readonly nodes: readonly OperatedNode[]
   readonly tell: (line: string) => void
   /** The configuration file of all nodes. */
   lists: NodeLists
@@ -65,7 +65,7 @@ export class OperatedCluster {
   readonly #prng: Prng
   readonly #bus: SafeBus
   readonly #createDisk: DiskFactory
-  readonly #quorum: QuorumProvider | undefined
+  readonly #quorum: SimQuorum | undefined
   #incarnations = 0
   #writes = 0
   /** The rings may differ from what the network allows. */
@@ -79,8 +79,8 @@ export class OperatedCluster {
     this.#prng = prng
     this.#bus = new SafeBus(prng, plan.nodes.length)
     this.#createDisk = createDisk
-    this.#quorum = plan.quorum && new QuorumProvider(plan.quorum, prng)
-    this.nodes = this.#bus.hosts.map(host => new ClusterNode(host))
+    this.#quorum = plan.quorum && new SimQuorum(plan.quorum, prng)
+    this.nodes = this.#bus.hosts.map(host => new OperatedNode(host))
     for (const node of this.nodes) {
       node.host.isUp = false
       node.isOld = plan.setup === 'upgrade'
@@ -88,7 +88,7 @@ export class OperatedCluster {
     }
   }
 
-  get voters(): readonly ClusterNode[] {
+  get voters(): readonly OperatedNode[] {
     return this.nodes.filter(({ id }) => this.lists.voters.includes(id))
   }
 
@@ -99,11 +99,11 @@ export class OperatedCluster {
   // What an operator or a fault does.
 
   /** Gives a stopped node an empty or restored directory, if the plan has one for it. */
-  replaceDisk(node: ClusterNode, restored?: RestoredLog): void {
+  replaceDisk(node: OperatedNode, restored?: RestoredLog): void {
     if (this.plan.onDisk.includes(node.id)) node.disk = this.#createDisk(this.#prng, restored)
   }
 
-  startDaemon(node: ClusterNode): void {
+  startDaemon(node: OperatedNode): void {
     const { host } = node
     if (host.isUp) return
     host.isUp = true
@@ -113,19 +113,19 @@ export class OperatedCluster {
     this.#mustReform = true
   }
 
-  start(node: ClusterNode): void {
+  start(node: OperatedNode): void {
     if (!node.isStopped) return
     this.startDaemon(node)
     node.starting = { nodeId: node.id, pid: 1, incarnation: ++this.#incarnations }
     if (this.#usesDisk(node)) node.disk?.open(node.starting)
   }
 
-  #usesDisk({ disk, isOld, ignoresDisk }: ClusterNode): boolean {
+  #usesDisk({ disk, isOld, ignoresDisk }: OperatedNode): boolean {
     return disk !== undefined && !isOld && !ignoresDisk
   }
 
   /** As `close()` or SIGTERM do. */
-  stop(node: ClusterNode, keepsDaemon = !this.plan.isEmbedded): void {
+  stop(node: OperatedNode, keepsDaemon = !this.plan.isEmbedded): void {
     const { process } = node
     if (process === undefined || node.stopping !== undefined) return
     this.tell(`${process.name} begins to stop`)
@@ -137,19 +137,19 @@ export class OperatedCluster {
   }
 
   /** As SIGKILL does. */
-  kill(node: ClusterNode, keepsDaemon = !this.plan.isEmbedded): void {
+  kill(node: OperatedNode, keepsDaemon = !this.plan.isEmbedded): void {
     this.tell(`the replica of node ${node.id} is killed`)
     node.disk?.crash(false)
     this.#remove(node, keepsDaemon)
   }
 
-  cutPower(node: ClusterNode): void {
+  cutPower(node: OperatedNode): void {
     this.tell(`node ${node.id} loses power`)
     node.disk?.crash(true)
     this.#remove(node, false)
   }
 
-  #remove(node: ClusterNode, keepsDaemon: boolean): void {
+  #remove(node: OperatedNode, keepsDaemon: boolean): void {
     const { process, host } = node
     node.process = undefined
     node.starting = undefined
@@ -161,26 +161,26 @@ export class OperatedCluster {
   }
 
   /** Nodes that are in none of the lists form one more side. Without arguments, the network is repaired. */
-  partition(...sides: readonly (readonly ClusterNode[])[]): void {
+  partition(...sides: readonly (readonly OperatedNode[])[]): void {
     for (const node of this.nodes) node.side = 1 + sides.findIndex(side => side.includes(node))
     if (this.#prng.chance(0.5)) this.#followNetwork()
     else this.#mustReform = true
   }
 
   /** A lost token: the nodes of this node's ring form a new one. */
-  renewRing({ host }: ClusterNode): void {
+  renewRing({ host }: OperatedNode): void {
     const hosts = host.ring?.hosts
     if (hosts?.every(({ ring }) => ring === host.ring)) this.#formRings([hosts])
   }
 
   /** The process stops for up to that many turns, and its node does not notice. */
-  stall({ process }: ClusterNode, turns: number): void {
+  stall({ process }: OperatedNode, turns: number): void {
     if (process === undefined) return
     process.stalledUntil = this.turns + this.#prng.int(turns)
     this.tell(`${process.name} stalls for ${process.stalledUntil - this.turns} turns`)
   }
 
-  write({ process }: ClusterNode, done?: (isAcknowledged: boolean) => void): void {
+  write({ process }: OperatedNode, done?: (isAcknowledged: boolean) => void): void {
     process?.write(`write ${++this.#writes}`, done)
   }
 
@@ -235,7 +235,7 @@ export class OperatedCluster {
     for (const node of this.nodes) this.#decideQuorum(node)
   }
 
-  #decideQuorum({ host, process }: ClusterNode): void {
+  #decideQuorum({ host, process }: OperatedNode): void {
     if (this.#quorum === undefined || host.ring === undefined) return
     process?.decisions.push({ ringSeq: host.ring.id.seq, isQuorate: this.#quorum.isQuorate(host) })
   }
@@ -248,7 +248,7 @@ export class OperatedCluster {
     for (let i = 0; i < 2 * count && bus.tell(host); i++);
   }
 
-  #launch(node: ClusterNode, self: ReplicaId): void {
+  #launch(node: OperatedNode, self: ReplicaId): void {
     const directory = node.disk?.directory
     if (node.host.ring === undefined || (directory === undefined && this.#usesDisk(node))) return
     const { plan, judge } = this
@@ -260,7 +260,7 @@ export class OperatedCluster {
     this.#decideQuorum(node)
   }
 
-  #runProcess(node: ClusterNode, process: ServiceProcess): void {
+  #runProcess(node: OperatedNode, process: ServiceProcess): void {
     const prng = this.#prng
     if (prng.chance(STALL_RATE) || process.stalledUntil > this.turns) return
     if (process.decisions.length > 0 && prng.chance(0.3)) process.handleDecision()
@@ -273,14 +273,14 @@ export class OperatedCluster {
     else if (node.stopping !== undefined) this.#handOver(node, process)
   }
 
-  #failed(node: ClusterNode, { name, failure }: ServiceProcess): void {
+  #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
     if (!node.isUnwelcome) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)
     this.judge.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
     this.#exit(node, true)
   }
 
-  #handOver(node: ClusterNode, process: ServiceProcess): void {
+  #handOver(node: OperatedNode, process: ServiceProcess): void {
     const { steps, keepsDaemon } = node.stopping!
     const { done, value: isInTime } = steps.next()
     if (!done) return
@@ -289,7 +289,7 @@ export class OperatedCluster {
     this.#exit(node, keepsDaemon)
   }
 
-  #exit(node: ClusterNode, keepsDaemon: boolean): void {
+  #exit(node: OperatedNode, keepsDaemon: boolean): void {
     if (node.disk?.directory !== undefined) node.disk.close()
     this.#remove(node, keepsDaemon)
   }

@@ -4,11 +4,11 @@
 import { majorityOf } from '../../../library/replication/consensus/voters.js'
 import { restoredImage } from '../../../library/replication/majority/restored.js'
 import { CommitViolation } from '../judge.js'
-import type { ClusterNode } from './cluster.js'
-import type { Operator, Steps } from './operator.js'
+import type { OperatedNode } from './cluster.js'
+import type { Operator, Turns } from './operator.js'
 import { snapshotOf, TURNS_PER_SECOND } from './process.js'
 
-export type Operation = (operator: Operator) => Steps
+export type Procedure = (operator: Operator) => Turns
 
 /** What is at stake if replicas die faster than others get the state. */
 function excuseCrashes(operator: Operator): void {
@@ -23,7 +23,7 @@ function excuseCrashes(operator: Operator): void {
 }
 
 /** The next node stops when the last one has started, a little later, or when it is ready. */
-export function* cleanRollingRestart(operator: Operator): Steps {
+export function* cleanRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const pace = prng.pick(['at once', 'at once', 'after a pause', 'when ready'] as const)
   cluster.tell(`a clean rolling restart, ${pace}`)
@@ -44,7 +44,7 @@ export function* cleanRollingRestart(operator: Operator): Steps {
   if (cluster.timeouts > timeouts) throw new CommitViolation('a hand-over times out on a working network')
 }
 
-export function* killedRollingRestart(operator: Operator): Steps {
+export function* killedRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const waitsForReady = prng.chance(0.5)
   cluster.tell(`a rolling restart by SIGKILL${waitsForReady ? ', when ready' : ''}`)
@@ -60,7 +60,7 @@ export function* killedRollingRestart(operator: Operator): Steps {
 }
 
 /** All nodes stop or lose power. After that, a majority with their directories is enough, unless a batch was torn. */
-export function* restartOfAll(operator: Operator): Steps {
+export function* restartOfAll(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
   const { isDurable } = operator
@@ -97,7 +97,7 @@ export function* restartOfAll(operator: Operator): Steps {
 }
 
 /** Partitions, kills, stops and power cuts in any order. A minority of the voters, and all other nodes, have bad disks. */
-export function* storm(operator: Operator): Steps {
+export function* storm(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, voters, plan } = cluster
   cluster.tell('a storm')
@@ -112,7 +112,7 @@ export function* storm(operator: Operator): Steps {
 }
 
 /** The network splits and heals again and again, so that terms and changes of voters are cut short. */
-export function* flappingNetwork(operator: Operator): Steps {
+export function* flappingNetwork(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, plan } = cluster
   cluster.tell('a flapping network')
@@ -136,7 +136,7 @@ export function* flappingNetwork(operator: Operator): Steps {
 }
 
 /** After a power cut, clients start before the coordination servers. Their state in memory must give way. */
-export function* clientsFirst(operator: Operator): Steps {
+export function* clientsFirst(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
   if (!operator.isDurable || plan.isEmbedded) return
@@ -159,7 +159,7 @@ export function* clientsFirst(operator: Operator): Steps {
   yield* restoreServers(operator)
 }
 
-function* fault(operator: Operator, flaky: readonly ClusterNode[]): Steps {
+function* fault(operator: Operator, flaky: readonly OperatedNode[]): Turns {
   const { cluster, prng } = operator
   const { nodes } = cluster
   const node = prng.pick(nodes)
@@ -176,7 +176,7 @@ function* fault(operator: Operator, flaky: readonly ClusterNode[]): Steps {
   if (roll > 0.42) for (const each of nodes) if (prng.chance(0.7)) cluster.start(each)
 }
 
-function* damage(operator: Operator, node: ClusterNode): Steps {
+function* damage(operator: Operator, node: OperatedNode): Turns {
   const { cluster, prng } = operator
   if (node.disk === undefined) return
   if (node.process !== undefined && prng.chance(0.2)) yield* operator.stop([node])
@@ -187,14 +187,14 @@ function* damage(operator: Operator, node: ClusterNode): Steps {
 }
 
 /** A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away. */
-export function* damageAfterWrites(operator: Operator): Steps {
+export function* damageAfterWrites(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { voters, lists } = cluster
   if (!operator.isDurable || voters.length < 3) return
   cluster.tell('damage to the only copy that the others can reach')
   excuseCrashes(operator)
   const writers = prng.shuffled(voters).slice(0, majorityOf(lists.voters))
-  const [victim, ...others] = writers as [ClusterNode, ...ClusterNode[]]
+  const [victim, ...others] = writers as [OperatedNode, ...OperatedNode[]]
   cluster.partition(writers)
   yield* operator.pause()
   cluster.hasLoad = false
@@ -215,7 +215,7 @@ export function* damageAfterWrites(operator: Operator): Steps {
 }
 
 /** The coordination servers of these nodes stop, and clients run replicas without a directory. */
-function* replaceByClients(operator: Operator, nodes: readonly ClusterNode[]): Steps {
+function* replaceByClients(operator: Operator, nodes: readonly OperatedNode[]): Turns {
   for (const node of nodes) {
     operator.cluster.kill(node)
     node.ignoresDisk = true
@@ -224,7 +224,7 @@ function* replaceByClients(operator: Operator, nodes: readonly ClusterNode[]): S
   yield* operator.start(nodes)
 }
 
-function* restoreServers(operator: Operator): Steps {
+function* restoreServers(operator: Operator): Turns {
   for (const node of operator.cluster.nodes.filter(({ ignoresDisk }) => ignoresDisk)) {
     operator.cluster.kill(node)
     node.ignoresDisk = false
@@ -233,7 +233,7 @@ function* restoreServers(operator: Operator): Steps {
 }
 
 /** The configuration names other voters, and the power fails during the change. */
-export function* changeOfVoters(operator: Operator): Steps {
+export function* changeOfVoters(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, plan } = cluster
   const candidates = nodes.filter(({ disk }) => disk !== undefined || plan.onDisk.length === 0).map(({ id }) => id)
@@ -252,7 +252,7 @@ export function* changeOfVoters(operator: Operator): Steps {
 }
 
 /** Old replicas are replaced one by one. The switch waits for the last voter, and faults may interrupt it. */
-export function* upgrade(operator: Operator): Steps {
+export function* upgrade(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { judge } = cluster
   cluster.tell('an upgrade')
@@ -289,7 +289,7 @@ export function* upgrade(operator: Operator): Steps {
 }
 
 /** After the switch, one node starts the old release again. */
-export function* rollBack(operator: Operator): Steps {
+export function* rollBack(operator: Operator): Turns {
   const { cluster, prng } = operator
   if (cluster.voters.length < 3) return
   const node = prng.pick(cluster.nodes)
@@ -301,7 +301,7 @@ export function* rollBack(operator: Operator): Steps {
   node.isOld = false
 }
 
-function* expectRefusal(operator: Operator, node: ClusterNode): Steps {
+function* expectRefusal(operator: Operator, node: OperatedNode): Turns {
   const { cluster } = operator
   node.isUnwelcome = true
   cluster.start(node)
@@ -311,7 +311,7 @@ function* expectRefusal(operator: Operator, node: ClusterNode): Steps {
 }
 
 /** A backup under load is restored into empty directories. Then a node of the old cluster returns. */
-export function* backupAndRestore(operator: Operator): Steps {
+export function* backupAndRestore(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge } = cluster
   if (!operator.isDurable) return
@@ -345,7 +345,7 @@ export function* backupAndRestore(operator: Operator): Steps {
 }
 
 /** A node loses power, and the others continue. It may then start while they are down. */
-export function* failover(operator: Operator): Steps {
+export function* failover(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
   const victim = prng.pick(nodes)
@@ -378,7 +378,7 @@ export function* failover(operator: Operator): Steps {
 }
 
 /** A node without a vote is partitioned while all voters restart, perhaps with new disks. */
-export function* restartOfVoters(operator: Operator): Steps {
+export function* restartOfVoters(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, voters } = cluster
   if (voters.length === nodes.length) return

@@ -3,10 +3,10 @@
 
 import type { Prng } from '../../prng.js'
 import { CommitViolation } from '../judge.js'
-import type { ClusterNode, OperatedCluster } from './cluster.js'
+import type { OperatedCluster, OperatedNode } from './cluster.js'
 import { type ServiceProcess, TURNS_PER_SECOND } from './process.js'
 
-export type Steps<Result = void> = Generator<void, Result, void>
+export type Turns<Result = void> = Generator<void, Result, void>
 
 /** A cluster that has not recovered after this time never will. */
 const RECOVERY_TURNS = 15 * TURNS_PER_SECOND
@@ -37,12 +37,12 @@ export class Operator {
     return processes.length > 0 && processes.every(({ isDurable }) => isDurable)
   }
 
-  *wait(turns: number): Steps {
+  *wait(turns: number): Turns {
     for (let i = 0; i < turns; i++) yield
   }
 
   /** Mostly short, so that the next step comes in the middle of what the last one began. */
-  *pause(): Steps {
+  *pause(): Turns {
     const { prng } = this
     if (prng.chance(0.7)) return yield* this.wait(prng.int(prng.pick([4, 20, 60, 100])))
     // Until one replica has made a step that the others have not made yet.
@@ -54,12 +54,12 @@ export class Operator {
     }
   }
 
-  *waitFor(condition: () => boolean, turns = RECOVERY_TURNS): Steps<boolean> {
+  *waitFor(condition: () => boolean, turns = RECOVERY_TURNS): Turns<boolean> {
     for (let i = 0; i < turns && !condition(); i++) yield
     return condition()
   }
 
-  *expect(what: string, condition: () => boolean): Steps {
+  *expect(what: string, condition: () => boolean): Turns {
     if (!(yield* this.waitFor(condition))) throw this.#stuck(what)
   }
 
@@ -70,30 +70,30 @@ export class Operator {
     return new CommitViolation(`this does not happen: ${what}; ${states.join(', ')}`)
   }
 
-  *stop(nodes: readonly ClusterNode[], keepsDaemon?: boolean): Steps {
+  *stop(nodes: readonly OperatedNode[], keepsDaemon?: boolean): Turns {
     for (const node of nodes) this.cluster.stop(node, keepsDaemon)
     yield* this.expect('the replicas stop', () => nodes.every(({ isStopped }) => isStopped))
   }
 
   /** Until `startNode` would resolve. */
-  *start(nodes: readonly ClusterNode[]): Steps {
-    const isRunning = ({ process }: ClusterNode) => process !== undefined && process.replica.state !== 'joining'
+  *start(nodes: readonly OperatedNode[]): Turns {
+    const isRunning = ({ process }: OperatedNode) => process !== undefined && process.replica.state !== 'joining'
     yield* this.expect('the replicas start', () => {
       for (const node of nodes) this.cluster.start(node)
       return nodes.every(isRunning)
     })
   }
 
-  *awaitReady(nodes: readonly ClusterNode[]): Steps {
+  *awaitReady(nodes: readonly OperatedNode[]): Turns {
     yield* this.expect(`node ${namesOf(nodes)} is ready`, () => nodes.every(({ process }) => process?.isReady))
   }
 
   /** Each of the nodes gets a write acknowledged. */
-  *expectWrites(nodes: readonly ClusterNode[]): Steps {
+  *expectWrites(nodes: readonly OperatedNode[]): Turns {
     if (!(yield* this.tryWrites(nodes))) throw this.#stuck(`node ${namesOf(nodes)} writes`)
   }
 
-  *tryWrites(nodes: readonly ClusterNode[], turns?: number): Steps<boolean> {
+  *tryWrites(nodes: readonly OperatedNode[], turns?: number): Turns<boolean> {
     let unsent = nodes
     let acknowledged = 0
     return yield* this.waitFor(() => {
@@ -110,7 +110,7 @@ export class Operator {
   }
 
   /** Ends an operation: all nodes run and are connected. Then all must become ready, write, and agree on the state. */
-  *recover(): Steps {
+  *recover(): Turns {
     const { cluster } = this
     const { nodes, judge, plan } = cluster
     cluster.tell('all is repaired')
@@ -121,7 +121,7 @@ export class Operator {
     if (this.mayForce) yield* this.#forceIfBlocked()
     yield* this.expectWrites(nodes)
     yield* this.awaitReady(nodes)
-    const hasVoters = ({ process }: ClusterNode) => `${process?.replica.voters}` === `${cluster.lists.voters}`
+    const hasVoters = ({ process }: OperatedNode) => `${process?.replica.voters}` === `${cluster.lists.voters}`
     yield* this.expect('the voters are those of the configuration', () => nodes.every(hasVoters))
     const canBeDurable = cluster.voters.every(({ disk }) => disk !== undefined) && !nodes.some(({ isOld }) => isOld)
     if (canBeDurable) yield* this.expect('the state is durable', () => this.isDurable)
@@ -137,7 +137,7 @@ export class Operator {
     this.hasLostDisk = false
   }
 
-  *#forceIfBlocked(): Steps {
+  *#forceIfBlocked(): Turns {
     const { nodes, judge, processes, tell } = this.cluster
     for (let i = 0; i < FORCED_RECOVERIES_MAX && !(yield* this.tryWrites(nodes, 4 * TURNS_PER_SECOND)); i++) {
       tell('the operator forces a recovery')
@@ -147,6 +147,6 @@ export class Operator {
   }
 }
 
-function namesOf(nodes: readonly ClusterNode[]): string {
+function namesOf(nodes: readonly OperatedNode[]): string {
   return nodes.map(({ id }) => id).join(' ')
 }

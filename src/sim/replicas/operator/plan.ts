@@ -1,7 +1,7 @@
 // The cluster that an operator works on, chosen by the seed.
 
 import type { Prng } from '../../prng.js'
-import type { QuorumKind } from './quorum-provider.js'
+import type { QuorumKind } from './quorum.js'
 
 /**
  * `memory`: no directories. `durable`: maps and queues on disk. `locks`: commits do not wait for the disk. `upgrade`:

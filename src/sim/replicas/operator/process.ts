@@ -34,6 +34,8 @@ export interface ProcessOptions {
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
+/** The state machine rejects it. */
+const REFUSAL = encoder.encode('a later release')
 
 export class ServiceProcess implements BusProgram, JudgedProcess {
   readonly nodeId: number
@@ -79,7 +81,9 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       output: this.#output,
       directory,
       chunkBytes: plan.chunkBytes,
-      service: isOld ? undefined : { level: FEATURE_LEVEL, commitsInMemory, followsQuorum: plan.quorum !== undefined },
+      service: isOld
+        ? undefined
+        : { level: FEATURE_LEVEL, commitsInMemory, followsQuorum: plan.quorum !== undefined, refusal: REFUSAL },
     })
     if (!plan.hasSafeDelivery) this.replica.confirmByMessage()
   }
@@ -100,8 +104,10 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       },
       snapshot: () => snapshotOf(this.state),
       restore: snapshot => {
+        const state = judge.tree.byId(Number(decoder.decode(snapshot)))
+        if (state === undefined) throw new Error('the snapshot is of another version')
         this.replaced.push(this.state)
-        this.state = judge.tree.byId(Number(decoder.decode(snapshot)))!
+        this.state = state
       },
     }
   }

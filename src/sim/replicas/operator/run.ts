@@ -15,14 +15,14 @@ import {
   failover,
   flappingNetwork,
   killedRollingRestart,
-  type Operation,
+  type Procedure,
   restartOfAll,
   restartOfVoters,
   rollBack,
   storm,
   upgrade,
 } from './operations.js'
-import { Operator, type Steps } from './operator.js'
+import { Operator, type Turns } from './operator.js'
 import { planCluster, SETUPS, type Setup } from './plan.js'
 
 const OPERATIONS_PER_HISTORY = 2
@@ -30,7 +30,7 @@ const OPERATIONS_PER_HISTORY = 2
 const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
 const ON_DISK = [...RESTARTS, storm, damageAfterWrites, changeOfVoters, backupAndRestore, restartOfVoters, clientsFirst]
 const FOLLOWING = [...RESTARTS, storm, flappingNetwork, failover, failover, backupAndRestore]
-const OPERATIONS: Readonly<Record<Setup, readonly Operation[]>> = {
+const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
   memory: [...RESTARTS, cleanRollingRestart, changeOfVoters, restartOfVoters],
   durable: ON_DISK,
   locks: ON_DISK,
@@ -64,7 +64,7 @@ export function runOperatorHistory(seed: number, options: OperatorOptions = {}):
 }
 
 /** Yields after each turn, so that a caller with an asynchronous disk can let it work. */
-export function* operatorHistory(seed: number, options: OperatorOptions = {}): Steps<OperatorResult> {
+export function* operatorHistory(seed: number, options: OperatorOptions = {}): Turns<OperatorResult> {
   const { tell = () => {}, setup = SETUPS[seed % SETUPS.length]!, createDisk = modelDisk } = options
   const prng = new Prng(seed, 'operator')
   const plan = planCluster(prng, setup)
@@ -88,7 +88,7 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): S
   return { committed: judge.tree.size, answers: judge.answers, sights: judge.sights, fault }
 }
 
-function* operate(operator: Operator): Steps {
+function* operate(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { setup } = cluster.plan
   // Nodes without a vote never block a start. The old release waits for them.

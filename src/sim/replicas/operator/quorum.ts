@@ -7,7 +7,7 @@ import type { BusHost } from '../bus.js'
 
 export type QuorumKind = 'device' | 'both sides'
 
-export class QuorumProvider {
+export class SimQuorum {
   readonly #kind: QuorumKind
   readonly #prng: Prng
   /** The ring that has the device's vote. */
