@@ -44,6 +44,11 @@ await runNamed(
       what: 'acknowledged writes across power cuts of a qemu guest with three nodes',
       file: 'dist/test/support/power-cuts/campaign.js',
     },
+    {
+      name: 'deploys',
+      what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
+      file: 'dist/test/support/deploys/campaign.js',
+    },
     { name: 'fuzz-knet', what: 'forged packets on encrypted knet links', file: 'dist/bench/forged-packets.js' },
   ],
   RING,

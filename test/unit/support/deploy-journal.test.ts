@@ -1,0 +1,30 @@
+// The checks of the deploy campaign find each kind of loss.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { type JournalLine, violationsOf } from '../../support/deploys/journal.js'
+
+const STATE = { keys: ['a'], jobIds: [2], ballast: 5 }
+// biome-ignore format: a table
+const JOURNAL: readonly JournalLine[] = [
+  ['set', 'a'], ['put', 1], ['put', 2], ['took', 1], ['done', 1],
+  // The second token arrives late, but was requested before the first was granted.
+  ['lock', 11, 100, 200], ['lock', 10, 150, 250],
+]
+
+describe('the journal of the deploy campaign', () => {
+  it('accepts a state with all acknowledged writes', () => assert.deepEqual(violationsOf(JOURNAL, STATE, 5), []))
+
+  const faults: readonly [JournalLine, RegExp][] = [
+    [['set', 'b'], /^1 acknowledged map writes are lost, such as b$/],
+    [['put', 3], /^1 acknowledged jobs are lost/],
+    [['done', 2], /^1 finished jobs are back/],
+    [['lock', 9, 201, 300], /^1 fencing tokens/],
+    [['lock', 11, 100, 300], /^1 fencing tokens/],
+  ]
+  for (const [line, violation] of faults) {
+    it(`objects to ${line.join(' ')}`, () => assert.match(violationsOf([...JOURNAL, line], STATE, 5).join(), violation))
+  }
+
+  it('objects to missing initial entries', () => assert.match(violationsOf(JOURNAL, STATE, 6).join(), /^1 of 6/))
+})
