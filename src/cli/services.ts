@@ -12,6 +12,7 @@ import { doubtLines, onlyNamed, overviewLines, storageLines } from './services/l
 import { overviewOf } from './services/overview.js'
 import { waitUntilReady } from './services/ready.js'
 import { serve } from './services/serve.js'
+import { backupCommand } from './services-backup.js'
 import { Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
@@ -26,6 +27,8 @@ const SECONDS_MAX = 86_400
 const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or of that name
        ${PROGRAM} --ready           wait until this node has the state and another node may stop
        ${PROGRAM} --begin           forced recovery: continue without missing nodes; what only they have is lost
+       ${PROGRAM} backup FILE       write the state of all services to one file, while they run
+       ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
 
 options of --ready:
@@ -38,6 +41,12 @@ options of serve:
   --memory-only         keep the state in memory only
   --hand-over SECONDS   how long it may take at SIGTERM to hand the state over (${HAND_OVER_MS / MS_PER_S})
 
+options of restore:
+  --config PATH         the corosync.conf that names the node and its state directory
+  --state-dir DIR       the state directory, as for serve
+  --cluster-name NAME   with --node-id and --state-dir, for a node without a corosync.conf
+  --node-id ID
+
 exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out`
 
 /** By name. An option without an argument has an empty value. */
@@ -48,6 +57,10 @@ export function servicesTool(args: readonly string[], terminal: Terminal): Promi
 }
 
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
+  if (args[0] === 'backup' || args[0] === 'restore') {
+    await backupCommand(args[0], args.slice(1), USAGE, terminal)
+    return 0
+  }
   const isServing = args[0] === SERVE
   const commandLine = getopt(PROGRAM, isServing ? args.slice(1) : args, {
     short: 'h',

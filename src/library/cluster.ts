@@ -2,6 +2,7 @@
 // only delegate. Locks, maps, queues and channels each have a folder in coordination/.
 
 import type { Availability, AvailabilityOptions } from './availability/api.js'
+import type { BackupInfo } from './backup.js'
 import type { ServiceStatus } from './coordination/backend/service-status.js'
 import { type EventChannel, openChannel } from './coordination/channels/api.js'
 import {
@@ -105,6 +106,16 @@ export class Cluster extends ClusterHandle {
    */
   beginShared(): Promise<readonly string[]> {
     return forceQuorum(this)
+  }
+
+  /**
+   * Writes the state of all coordination services to one file, while they keep running. The file has every write that
+   * was acknowledged before the call, and is consistent across services. Rejects with BackupError if the file cannot be
+   * written, and like a read if there is no majority; an earlier file then stays. `restoreBackup` reads it.
+   */
+  async backup(path: string): Promise<BackupInfo> {
+    const { takeBackup } = await import('./backup.js')
+    return takeBackup(this, path)
   }
 
   /** Open groups, to which a process can send without being a member. */

@@ -209,7 +209,7 @@ async function onRing(
   return cluster
 }
 
-function checkStart(options: StartOptions): void {
+export function checkStart(options: StartOptions): void {
   checkOptions(options, {
     engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
     stateDir: checkText,

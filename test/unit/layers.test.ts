@@ -46,9 +46,12 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'library/availability': 'engine/config library/core library/coordination',
   'library/saforum':      `engine/config engine/services library/codecs library/core library/remote
                            library/coordination library/evs library/supervision library/availability`,
+  'library/backup':       `engine/services library/codecs library/core library/replication
+                           library/coordination library/availability library/saforum`,
   'library':              `engine/config engine/services runtime/log runtime/recorder
                            runtime/executive library/core library/embedded library/remote
-                           library/coordination library/evs library/availability library/saforum`,
+                           library/coordination library/evs library/availability library/saforum
+                           library/backup`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication`,

@@ -6,7 +6,7 @@ import { nodeDirectoryPath, storageNameOf } from '../../library/coordination/bac
 import type { ClusterHandle } from '../../library/core/handle.js'
 
 /** Overrides the daemon's state directory. If it is empty, state is kept in memory only. */
-const DIRECTORY_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'
+export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'
 const DEFAULT_DIRECTORY = '/var/lib/corosync'
 
 /** `chosen`: a state directory from the command line. Undefined if the user has chosen memory only. */
@@ -15,7 +15,7 @@ export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Pro
   const { env } = process
   // The daemon finds its own by the same rule.
   const usual = (await read('system.state_dir')) ?? (env.STATE_DIRECTORY || env.COROSYNC_RUN_DIR || DEFAULT_DIRECTORY)
-  const stateDir = chosen ?? env[DIRECTORY_VARIABLE] ?? usual
+  const stateDir = chosen ?? env[STATE_DIR_VARIABLE] ?? usual
   if (stateDir === '') return undefined
   const port = await read('totem.interface.0.mcastport')
   const name = storageNameOf(await read('totem.cluster_name'), port === undefined ? undefined : Number(port))

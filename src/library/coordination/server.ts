@@ -7,6 +7,7 @@ import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
 import type { StateFollower } from './backend/served-clients.js'
+import { serveSnapshots } from './backend/server-backup.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
   type ClientFrame,
@@ -139,6 +140,7 @@ class ServedClient implements StateFollower {
     if (frame?.kind === 'open' && frame.service === STATUS_QUERY) this.#reportStatus()
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
+    else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
     else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)

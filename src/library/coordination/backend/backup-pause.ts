@@ -12,11 +12,6 @@ import { connectionCommand } from '../state/connections.js'
 export const BACKUP_PAUSE_MAX_MS = 1000
 const MARKER_CONNECTION = 0xffffffff
 
-interface ServiceCalls {
-  featureLevelChanged?(level: number): void
-  recovered?(): void
-}
-
 export function backupMarker(pauseMs: number): Uint8Array {
   return connectionCommand(MARKER_CONNECTION, pauseMs, new Uint8Array())
 }
@@ -35,9 +30,9 @@ function pauseOf(command: Uint8Array): number | undefined {
  * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
  */
 export function withBackupPause<Result>(
-  machine: StateMachine<Result> & ServiceCalls,
+  machine: StateMachine<Result>,
   isActive: () => boolean,
-): StateMachine<Result | Promise<Result>, GivenSnapshot> & ServiceCalls {
+): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> {
   /** The end of the pause; 0 when there is none. */
   let until = 0
   /** This process takes the backup, so its state must stay at the marker even if the replica stops being active. */
@@ -68,5 +63,6 @@ export function withBackupPause<Result>(
     membersChanged: change => machine.membersChanged?.(change),
     featureLevelChanged: level => machine.featureLevelChanged?.(level),
     recovered: () => machine.recovered?.(),
+    isBookkeeping: command => machine.isBookkeeping?.(command) ?? false,
   }
 }

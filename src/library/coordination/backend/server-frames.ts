@@ -62,6 +62,8 @@ const CLIENT_FRAMES = {
   sync: [3, recordOf({ number: U53 })],
   /** Requests a forced recovery. Sent instead of `open`. */
   begin: [4, recordOf({ service: TEXT })],
+  /** Requests consistent snapshots (server-backup.ts). Sent instead of `open`. */
+  backup: [5, recordOf({ services: listOf(TEXT) })],
 } as const
 
 const SERVER_FRAMES = {
@@ -77,6 +79,7 @@ const SERVER_FRAMES = {
   identity: [24, recordOf({ stateId: TEXT, isUsed: FLAG, isDurable: FLAG })],
   lost: [25, recordOf({ message: TEXT })],
   status: [26, recordOf({ json: TEXT })],
+  backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
 } as const
 
 const FRAME = variantOf({ ...CLIENT_FRAMES, ...SERVER_FRAMES })

@@ -1,0 +1,70 @@
+// `corosync-services backup FILE` and `restore FILE` (docs/operations.md). In: the arguments after that word. Out: the
+// file, or the state directory of this node; a line that says what was done.
+
+import { mainFilePath } from '../engine/config/default-files.js'
+import { connect } from '../library/connect.js'
+import { U32_MAX } from '../library/core/arguments.js'
+import type { StartOptions } from '../library/start.js'
+import { HOST_FILES } from '../runtime/executive/host.js'
+import { getopt, wholeNumber } from './getopt.js'
+import { STATE_DIR_VARIABLE } from './services/state-directory.js'
+import { Failure, type Terminal } from './tool.js'
+
+const PROGRAM = 'corosync-services'
+const RESTORE_OPTIONS = ['config', 'state-dir', 'cluster-name', 'node-id']
+
+/** `usage` is printed for `--help`, and after a wrong argument. */
+export async function backupCommand(
+  command: 'backup' | 'restore',
+  args: readonly string[],
+  usage: string,
+  terminal: Terminal,
+): Promise<void> {
+  const wrong = (message: string): Failure => new Failure(`${PROGRAM}: ${message}\n${usage}`)
+  const longWithArgument = command === 'restore' ? RESTORE_OPTIONS : []
+  const { options, operands } = getopt(PROGRAM, args, { short: 'h', long: { help: 'h' }, longWithArgument })
+  const values = new Map<string, string>()
+  for (const { name, value } of options) {
+    if (name === '?') throw new Failure(`${value}\n${usage}`)
+    if (name === 'h') return terminal.out(usage)
+    if (value === '') throw wrong(`--${name} must not be empty`)
+    values.set(name, value)
+  }
+  const [path, extra] = operands
+  if (!path) throw wrong(`${command} needs the name of a file`)
+  if (path === '-') throw wrong(`${command} needs a regular file, and cannot use standard input or output`)
+  if (extra !== undefined) throw wrong(`unexpected argument: '${extra}'`)
+  terminal.out(command === 'backup' ? await backup(path) : await restore(path, values, wrong))
+}
+
+async function backup(path: string): Promise<string> {
+  const cluster = await connect()
+  try {
+    const { bytes, services } = await cluster.backup(path)
+    return `wrote ${bytes} bytes to ${path}: ${services.join(', ')}`
+  } finally {
+    await cluster.close()
+  }
+}
+
+async function restore(
+  path: string,
+  values: ReadonlyMap<string, string>,
+  wrong: (message: string) => Failure,
+): Promise<string> {
+  const stateDir = values.get('state-dir') ?? process.env[STATE_DIR_VARIABLE]
+  if (stateDir === '') throw wrong(`${STATE_DIR_VARIABLE} is empty, so this node keeps no state on disk`)
+  const [file, clusterName, id] = [values.get('config'), values.get('cluster-name'), values.get('node-id')]
+  const { restoreBackup } = await import('../library/restore.js')
+  let config: StartOptions['config'] = mainFilePath(file, process.env, HOST_FILES.read)
+  if (clusterName !== undefined || id !== undefined) {
+    if (clusterName === undefined || id === undefined || stateDir === undefined || file !== undefined) {
+      throw wrong('--cluster-name, --node-id and --state-dir together replace --config')
+    }
+    const nodeId = wholeNumber(id, 1, U32_MAX)
+    if (nodeId === undefined) throw wrong(`--node-id must be a number from 1 to ${U32_MAX}, not '${id}'`)
+    config = { nodeId, clusterName, nodes: [{ nodeId, address: '127.0.0.1' }] }
+  }
+  const { takenAt, directory } = await restoreBackup(path, { config, ...(stateDir === undefined ? {} : { stateDir }) })
+  return `restored the backup of ${takenAt.toISOString()} into ${directory}; now start all voters`
+}

@@ -1,0 +1,35 @@
+// What backup and restore share: their error, the check of a path, and helpers for the file system.
+
+import { open } from 'node:fs/promises'
+import { csErrorOfErrno } from '../../base/cs-errors.js'
+import { checkText, wrongArgument } from '../core/arguments.js'
+import { ClusterError } from '../core/errors.js'
+
+/** A backup file or the directory of a restore cannot be used. The message names the path and the cause. */
+export class BackupError extends ClusterError {}
+
+export function checkBackupPath(path: unknown): void {
+  checkText('path', path)
+  if (path === '' || path.includes('\0')) throw wrongArgument('path', 'the path of a file', path)
+}
+
+/** `what` starts the message for a failed system call. Other errors pass unchanged. */
+export async function withFileErrors<Value>(what: string, work: () => Promise<Value>): Promise<Value> {
+  try {
+    return await work()
+  } catch (error) {
+    const { errno, syscall, message } = error as NodeJS.ErrnoException
+    if (errno === undefined || syscall === undefined) throw error
+    throw new BackupError(csErrorOfErrno(-errno), `${what}: ${message}`, { cause: error })
+  }
+}
+
+/** Makes a rename in this folder durable. */
+export async function syncFolder(path: string): Promise<void> {
+  const folder = await open(path, 'r')
+  try {
+    await folder.sync()
+  } finally {
+    await folder.close()
+  }
+}

@@ -1,0 +1,49 @@
+// The state machine of each service, without a cluster. In: the snapshot of a backup. Out: the snapshot from which a
+// restored cluster starts.
+
+import { AmfManager } from '../availability/manager/manager.js'
+import { LockTable } from '../coordination/locks/state.js'
+import { MapTable } from '../coordination/maps/state.js'
+import { QueueTable } from '../coordination/queues/state.js'
+import { ConnectedMachine, type OwnedMachine, restoredSnapshot } from '../coordination/state/connections.js'
+import { CheckpointTable } from '../saforum/ckpt/state.js'
+import { ChannelTable } from '../saforum/evt/state.js'
+import { LckTable } from '../saforum/lck/state.js'
+import { MsgTable } from '../saforum/msg/state.js'
+
+/** No client observes these state machines. */
+const ignore = (): void => {}
+
+const MACHINES = new Map<string, () => OwnedMachine<unknown>>([
+  ['locks', () => new LockTable({ given: ignore, ended: ignore })],
+  ['maps', () => new MapTable(ignore)],
+  ['queues', () => new QueueTable({ given: ignore, ended: ignore })],
+  ['events', () => new MapTable(ignore)],
+  ['amf', () => new AmfManager(ignore)],
+  ['sa checkpoints', () => new CheckpointTable({ began: ignore, ended: ignore })],
+  ['sa events', () => new ChannelTable({ published: ignore, forgotten: ignore, closed: ignore })],
+  ['sa locks', () => new LckTable({ changed: ignore, openChanged: ignore, blocked: ignore })],
+  [
+    'sa messages',
+    () =>
+      new MsgTable({
+        answered: ignore,
+        arrived: ignore,
+        groupChanged: ignore,
+        capacityChanged: ignore,
+        queueChanged: ignore,
+      }),
+  ],
+])
+
+export const RESTORED_SERVICES: readonly string[] = [...MACHINES.keys()]
+
+/**
+ * A service that the backup lacks (`saved` is undefined) starts empty. Tokens, versions and ids continue above
+ * `floorMicros`. Throws a RangeError for a snapshot that the state machine cannot read.
+ */
+export function restoredState(service: string, saved: Uint8Array | undefined, floorMicros: number): Uint8Array {
+  const create = MACHINES.get(service)!
+  const snapshot = saved ?? new ConnectedMachine(create(), { applied: ignore, left: ignore }, ignore).snapshot()
+  return restoredSnapshot(create(), snapshot, floorMicros)
+}

@@ -1,0 +1,86 @@
+// Restores a backup file into the replica directories of one node, which must not be running. In: the file, and the
+// node's folder. Out: one directory for each service. They are written beside the folder, which one rename replaces,
+// so a restore that fails or is interrupted leaves no partial state.
+
+import { mkdir, mkdtemp, readdir, realpath, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { CsError } from '../../base/cs-errors.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { clock, dateOf } from '../coordination/backend/clock.js'
+import { serviceFolderName } from '../coordination/backend/service-directories.js'
+import { FEATURE_LEVEL } from '../replication/consensus/features.js'
+import { restoredImage } from '../replication/majority/restored.js'
+import { writeRestoredDirectory } from '../replication/storage/open.js'
+import { type BackupContent, newerBackup, readBackupFile } from './file.js'
+import { BackupError, syncFolder, withFileErrors } from './file-system.js'
+import { RESTORED_SERVICES, restoredState } from './machines.js'
+
+export interface RestoreInfo {
+  /** When the backup was taken. */
+  readonly takenAt: Date
+  /** The folder that now holds the state of this node. */
+  readonly directory: string
+}
+
+/** Rejects with BackupError, and then has restored nothing. */
+export async function restoreNode(path: string, directory: string, nodeId: number): Promise<RestoreInfo> {
+  const content = await readBackupFile(path)
+  // The new cluster id, which is also the floor of all counters. The clock may be behind that of the source.
+  const restoredAt = Math.max(clock(), content.takenAt, ...content.snapshots.map(each => each.restoredAt)) + 1
+  await withFileErrors(`cannot restore into ${directory}`, async () => {
+    await checkEmpty(directory)
+    const states = restoredStates(path, content, restoredAt)
+    await replaceEmptyFolder(directory, async folder => {
+      for (const [service, state] of states) {
+        const identity = { name: `${SHARED_GROUP_PREFIX}${service}`, nodeId }
+        await writeRestoredDirectory(
+          join(folder, serviceFolderName(service)),
+          identity,
+          restoredImage(state, restoredAt),
+        )
+      }
+    })
+  })
+  return { takenAt: dateOf(content.takenAt), directory }
+}
+
+function restoredStates(path: string, { snapshots }: BackupContent, floorMicros: number): Map<string, Uint8Array> {
+  for (const { service, featureLevel } of snapshots) {
+    if (!RESTORED_SERVICES.includes(service)) throw newerBackup(path, `it has the unknown service '${service}'`)
+    if (featureLevel > FEATURE_LEVEL) throw newerBackup(path, `'${service}' has feature level ${featureLevel}`)
+  }
+  const stateOf = (service: string): Uint8Array => {
+    try {
+      return restoredState(service, snapshots.find(each => each.service === service)?.state, floorMicros)
+    } catch (error) {
+      const message = `${path} has a state of '${service}' that this release cannot read: ${(error as Error).message}`
+      throw new BackupError(CsError.MESSAGE_ERROR, message, { cause: error })
+    }
+  }
+  return new Map(RESTORED_SERVICES.map(service => [service, stateOf(service)]))
+}
+
+async function checkEmpty(directory: string): Promise<void> {
+  const names = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error
+    return []
+  })
+  if (names.length === 0) return
+  const advice = 'stop the node and move that folder away first'
+  throw new BackupError(CsError.EXIST, `cannot restore into ${directory}: it is not empty; ${advice}`)
+}
+
+/** The rename fails if a node has started to use `directory` in the meantime. */
+async function replaceEmptyFolder(directory: string, fill: (folder: string) => Promise<void>): Promise<void> {
+  const target = await realpath(directory).catch(() => directory)
+  const created = await mkdir(dirname(target), { recursive: true, mode: 0o700 })
+  const unfinished = await mkdtemp(`${target}.restoring-`)
+  try {
+    await fill(unfinished)
+    await syncFolder(unfinished)
+    await rename(unfinished, target)
+  } finally {
+    await rm(unfinished, { recursive: true, force: true })
+  }
+  for (let at = target; at.length >= (created ?? target).length; at = dirname(at)) await syncFolder(dirname(at))
+}

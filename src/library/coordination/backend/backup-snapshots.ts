@@ -1,0 +1,94 @@
+// Snapshots of several services that are consistent with each other: if they have a write that was submitted after
+// another one was acknowledged, they have that other one, too. In: replicas in this process. Out: their snapshots.
+//
+// Each service has its own log. At time T a marker is submitted to each, and each snapshot is taken at its marker. No
+// replica acknowledges a command behind a marker before T + pause (backup-pause.ts). If all markers are committed
+// before then, a write that is submitted after such an acknowledgement is behind its marker, too.
+//
+// A service that has never had a command gets no marker, because the consensus core treats an unused state specially.
+// It must still be unused after the other snapshots were taken.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError, CommandOutdatedError, ResultUnknownError, WaitTimeoutError } from '../../core/errors.js'
+import { relayCommand } from '../../replication/commands.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import { BACKUP_PAUSE_MAX_MS, backupMarker } from './backup-pause.js'
+import type { AnyServiceReplica } from './service-replica.js'
+
+const FIRST_PAUSE_MS = 25
+/** The last five attempts have the longest pause. */
+const ATTEMPTS = 11
+/** The part of a pause in which the markers must be committed. The rest allows for clocks that run at other rates. */
+const USABLE_PART = 0.9
+/** Replicas below this feature level do not pause. */
+const PAUSING_LEVEL = 2
+
+export interface ServiceSnapshot {
+  readonly service: string
+  readonly featureLevel: number
+  /** The cluster id: when the state was last restored, in microseconds since 1970, or 0. */
+  readonly restoredAt: number
+  readonly state: Uint8Array
+}
+
+/**
+ * Starts the replicas if necessary. Rejects like `sync` of a replica, and with WaitTimeoutError if commits take longer
+ * than the longest pause.
+ */
+export async function snapshotServices(all: ReadonlyMap<string, AnyServiceReplica>): Promise<ServiceSnapshot[]> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** attempt, BACKUP_PAUSE_MAX_MS)
+    const running = await Promise.all(Array.from(all, ([service, replica]) => syncService({ service, replica })))
+    const snapshots = await snapshotsAtMarkers(running, pauseMs)
+    if (snapshots !== undefined) return snapshots
+    // The delayed commands go first. The random part separates two backups that run at the same time.
+    await sleep(pauseMs * (1 + Math.random()))
+  }
+  const reason = `in ${ATTEMPTS} attempts, the services did not all commit a command within ${BACKUP_PAUSE_MAX_MS} ms`
+  throw new WaitTimeoutError(`no consistent backup was taken: ${reason}; reduce the load and try again`)
+}
+
+interface RunningService {
+  readonly service: string
+  readonly replica: AnyServiceReplica
+  readonly driver: ReplicaDriver<unknown>
+}
+
+async function syncService({ service, replica }: Omit<RunningService, 'driver'>): Promise<RunningService> {
+  await replica.sync()
+  return { service, replica, driver: pausingDriver(service, replica) }
+}
+
+function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaDriver<unknown> {
+  if (driver === undefined) {
+    throw new ClusterError(CsError.TRY_AGAIN, `the service '${service}' restarted during the backup; try again`)
+  }
+  if (driver.status.featureLevel >= PAUSING_LEVEL) return driver
+  const reason = `the service '${service}' is not upgraded yet: a voter is absent, or a replica runs an older release`
+  throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
+}
+
+/** Undefined if the pause was too short, a membership change interrupted a marker, or an unused service was used. */
+async function snapshotsAtMarkers(
+  running: readonly RunningService[],
+  pauseMs: number,
+): Promise<ServiceSnapshot[] | undefined> {
+  const isUnused = ({ driver }: RunningService): boolean => driver.algorithm.index === 0
+  const [unused, used] = [running.filter(isUnused), running.filter(each => !isUnused(each))]
+  const deadline = performance.now() + pauseMs * USABLE_PART
+  try {
+    await Promise.all(used.map(({ driver }) => relayCommand(driver, backupMarker(pauseMs))))
+  } catch (error) {
+    if (error instanceof ResultUnknownError || error instanceof CommandOutdatedError) return undefined
+    throw error
+  }
+  const isLate = used.length > 0 && performance.now() > deadline
+  if (isLate || running.some(({ replica, driver }) => replica.driver !== driver)) return undefined
+  // All states are still at their markers, and stay there until this synchronous call returns.
+  const snapshots = running.map(({ service, replica, driver }) => {
+    const { featureLevel, restoredAt } = driver.status
+    return { service, featureLevel, restoredAt, state: replica.snapshot() }
+  })
+  return (await Promise.all(unused.map(syncService))).every(isUnused) ? snapshots : undefined
+}

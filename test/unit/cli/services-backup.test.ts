@@ -1,0 +1,77 @@
+// `corosync-services backup` and `restore` beside a daemon without a coordination server. test/interop/operations.test.ts
+// runs them with servers.
+
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { isSupportedPlatform } from '../../../src/base/sys/layout.js'
+import { backupCommand } from '../../../src/cli/services-backup.js'
+import { connect, startNode } from '../../../src/index.js'
+import { READY, SingleDaemon } from '../../support/daemon/single-daemon.js'
+import { freeUdpPort } from '../../support/processes/free-port.js'
+
+const SERVICES = fileURLToPath(new URL('../../../../bin/corosync-services', import.meta.url))
+const PREFIX = `corosync-backup-${process.pid}-`
+
+describe('the arguments of backup and restore', () => {
+  const cases: readonly [command: 'backup' | 'restore', args: readonly string[], error: RegExp][] = [
+    ['backup', [], /backup needs the name of a file/],
+    ['backup', ['-'], /needs a regular file/],
+    ['backup', ['a', 'b'], /unexpected argument: 'b'/],
+    ['backup', ['a', '--state-dir', 'b'], /unrecognized option '--state-dir'/],
+    ['restore', ['a', '--state-dir='], /--state-dir must not be empty/],
+    ['restore', ['a', '--node-id', '1'], /together replace --config/],
+    ['restore', ['a', '--node-id=0', '--cluster-name=c', '--state-dir=d'], /--node-id must be a number from 1/],
+  ]
+  for (const [command, args, error] of cases) {
+    it(`${command} ${args.join(' ')} are refused`, () =>
+      assert.rejects(backupCommand(command, args, '', { out: assert.fail, err: assert.fail }), error))
+  }
+})
+
+describe('without a coordination server', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+  let daemon: SingleDaemon
+  before(async () => {
+    daemon = await SingleDaemon.start(PREFIX, { totem: 'cluster_name: shop' })
+    await daemon.child.until(READY)
+  })
+  after(() => daemon?.end())
+
+  it('backup refuses to write a file without any state', async () => {
+    const path = join(daemon.folder, 'nothing')
+    const { code, stderr } = await daemon.run(SERVICES, 'backup', path)
+    assert.equal(code, 1)
+    assert.match(stderr, /there is no state to back up/)
+    assert.equal(existsSync(path), false)
+  })
+
+  it('backup saves what clients hold, and restore prepares a daemon or an embedded node', async t => {
+    const path = join(daemon.folder, 'backup')
+    const client = await connect({ prefix: PREFIX })
+    t.after(() => client.close())
+    await client.map('orders').set('4711', 1)
+    assert.match((await daemon.run(SERVICES, 'backup', path)).stdout, /^wrote \d+ bytes to .*\bmaps\b/)
+
+    const byFile = await daemon.run(SERVICES, 'restore', path, '--config', join(daemon.folder, 'corosync.conf'))
+    assert.ok(byFile.stdout.includes(join(daemon.folder, 'state/services-shop-7')), byFile.stderr)
+
+    const stateDir = join(daemon.folder, 'embedded')
+    const named = await daemon.run(
+      SERVICES,
+      'restore',
+      path,
+      '--cluster-name=new',
+      '--node-id=2',
+      '--state-dir',
+      stateDir,
+    )
+    assert.equal(named.code, 0, named.stderr)
+    const nodes = [{ nodeId: 2, address: '127.0.0.1' }]
+    const config = { nodeId: 2, nodes, clusterName: 'new', port: await freeUdpPort() }
+    const restored = await startNode({ config, stateDir, engine: 'dgram' })
+    t.after(() => restored.close())
+    assert.equal(await restored.map('orders').get('4711'), 1)
+  })
+})

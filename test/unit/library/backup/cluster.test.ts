@@ -1,0 +1,193 @@
+// Backups of embedded nodes on loopback, the clusters that are restored from them, and the code of docs/operations.md.
+
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
+import { readBackupFile, writeBackupFile } from '../../../../src/library/backup/file.js'
+import { MapTable } from '../../../../src/library/coordination/maps/state.js'
+import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
+import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
+import { serviceReplica } from '../../../../src/library/services.js'
+import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { codeBySection } from '../../../support/tools/page-code.js'
+
+const WAIT_MS = 20_000
+const HOUR_MS = 3_600_000
+const folder = mkdtempSync(join(tmpdir(), 'corosync-backup-'))
+const BACKUP = join(folder, 'shop.backup')
+const running = new Set<Cluster>()
+const log: string[] = []
+const ignore = () => {}
+
+async function nodesOf(name: string, ids: readonly number[]): Promise<StartOptions[]> {
+  const [port, nodes] = [await freeUdpPort(), ids.map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))]
+  mkdirSync(join(folder, name))
+  return ids.map(nodeId => ({
+    config: { nodeId, nodes, port, clusterName: 'shop' },
+    stateDir: join(folder, name),
+    engine: 'dgram',
+    log: ({ level, message }) => log.push(`${name} ${nodeId} ${level}: ${message}`),
+  }))
+}
+
+async function start(options: StartOptions): Promise<Cluster> {
+  const cluster = await startNode(options)
+  running.add(cluster)
+  return cluster
+}
+
+async function startAll(nodes: readonly StartOptions[]): Promise<Cluster[]> {
+  const clusters = await Promise.all(nodes.map(start))
+  await Promise.all(clusters.map(cluster => cluster.ready({ waitMs: WAIT_MS })))
+  return clusters
+}
+
+async function closeAll(): Promise<void> {
+  await Promise.all([...running].map(cluster => cluster.close()))
+  running.clear()
+}
+
+async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  const deadline = performance.now() + WAIT_MS
+  while (!(await condition())) {
+    assert.ok(performance.now() < deadline, `no ${what}:\n${log.join('\n')}`)
+    await sleep(10)
+  }
+}
+
+const examples = codeBySection('operations.md', 'js')
+
+/** Runs the example of a section, and returns its `cluster` afterwards. */
+async function example(section: string, options: StartOptions, cluster?: Cluster): Promise<Cluster> {
+  const code = examples.get(section)!.join('\n').replaceAll('/var/backups', folder)
+  examples.delete(section)
+  const run = new Function(
+    'cluster',
+    'options',
+    'startNode',
+    'restoreBackup',
+    `return (async () => {${code}\nreturn cluster})()`,
+  )
+  return run(cluster, options, start, restoreBackup)
+}
+
+after(async () => {
+  await closeAll()
+  rmSync(folder, { recursive: true })
+})
+
+async function stateIn<Machine extends OwnedMachine<unknown>>(path: string, service: string, machine: Machine) {
+  const { state } = (await readBackupFile(path)).snapshots.find(each => each.service === service)!
+  new ConnectedMachine(machine, { applied: ignore, left: ignore }, ignore).restore(state)
+  return machine
+}
+
+describe('a backup under load', { timeout: 120_000 }, () => {
+  for (const late of ['maps', 'queues']) {
+    it(`has a prefix of alternating writes to two services, even if the marker of ${late} is late`, async t => {
+      const nodes = (await nodesOf(late, [1, 2, 3])).map(options => ({ ...options, memoryOnly: late === 'maps' }))
+      const [one, two, three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
+      // Later than the first pause allows.
+      const { algorithm } = (await serviceReplica(one, late))!.driver!
+      const submit = algorithm.submit.bind(algorithm)
+      t.mock.method(algorithm, 'submit', (...args: Parameters<typeof submit>) => setTimeout(submit, 60, ...args))
+      let [pairs, isWriting] = [0, true]
+      const writing = (async () => {
+        for (; isWriting; pairs++) {
+          await two.map('orders').set(`${pairs}`, 1)
+          await three.queue('jobs').put(pairs)
+        }
+      })()
+      await until('writes', () => pairs > 2)
+      const [path, acknowledged] = [join(folder, `${late}.backup`), pairs]
+      await one.backup(path).finally(() => {
+        isWriting = false
+      })
+      await writing
+      const entries = (await stateIn(path, 'maps', new MapTable(ignore))).entries('orders').size
+      const { jobs } = (await stateIn(path, 'queues', new QueueTable({ given: ignore, ended: ignore }))).state('jobs')
+      assert.ok(jobs.length >= acknowledged)
+      assert.ok([0, 1].includes(entries - jobs.length), `${entries} entries, ${jobs.length} jobs`)
+      await closeAll()
+    })
+  }
+})
+
+describe('a cluster that is restored from a backup', { timeout: 120_000 }, () => {
+  let source: StartOptions[]
+  let lastToken = 0
+  let jobIds: number[]
+
+  before(async () => {
+    source = await nodesOf('source', [1, 2, 3])
+    const [one, two, three] = (await startAll(source)) as [Cluster, Cluster, Cluster]
+    const orders = two.map<number>('orders')
+    await orders.set('kept', 1)
+    await orders.set('ephemeral', 1, { ephemeral: true })
+    await orders.set('long', 1, { ttlMs: HOUR_MS })
+    jobIds = [await two.queue('jobs').put('taken'), await two.queue('jobs').put('waiting')]
+    await three.queue('jobs').take()
+    await (await two.channel('news')).publish('rain', { retainMs: HOUR_MS })
+    lastToken = (await three.lock('printer')).fence
+    await example('Backup', source[0]!, await example('Rolling deploy', source[0]!, one))
+    await orders.set('later', 1)
+    await closeAll()
+  })
+
+  it('has its entries, events and jobs, and none of its owners, with other nodes', async () => {
+    const nodes = await nodesOf('larger', [4, 5, 6, 7])
+    await example('Restore', nodes[2]!)
+    const [cluster] = (await startAll(nodes)) as [Cluster]
+    assert.deepEqual([...(await cluster.map('orders').entries()).keys()], ['kept', 'long'])
+    const jobs = cluster.queue('jobs')
+    assert.deepEqual([(await jobs.take()).id, (await jobs.take()).id], jobIds)
+    assert.ok((await jobs.put('new')) > jobIds[1]!)
+    for await (const { value } of await (await cluster.channel('news')).subscribe({ retained: true })) {
+      assert.equal(value, 'rain')
+      break
+    }
+    assert.deepEqual(await cluster.locks(), [])
+    assert.ok((await cluster.lock('printer')).fence > lastToken)
+    await closeAll()
+  })
+
+  it('continues above a backup from a clock that is ahead, under a higher cluster id', async () => {
+    const { snapshots } = await readBackupFile(BACKUP)
+    const [path, ahead] = [join(folder, 'ahead'), (Date.now() + HOUR_MS) * 1000]
+    await writeBackupFile(path, async () => ({
+      takenAt: 1,
+      snapshots: snapshots.map(each => ({ ...each, restoredAt: ahead })),
+    }))
+    const nodes = await nodesOf('single', [9])
+    await restoreBackup(path, nodes[0]!)
+    const [cluster] = (await startAll(nodes)) as [Cluster]
+    assert.ok((await cluster.lock('printer')).fence > ahead)
+    assert.ok((await cluster.queue('jobs').put('new')) > ahead)
+    await cluster.backup(path)
+    assert.ok((await readBackupFile(path)).snapshots.every(({ restoredAt }) => restoredAt > ahead))
+    await closeAll()
+  })
+
+  it('starts if every voter was restored, and refuses a node of the old cluster', async () => {
+    const nodes = await nodesOf('same', [1, 2, 3])
+    for (const options of nodes) await restoreBackup(BACKUP, options)
+    const [one, two, three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
+    await three.close()
+    const old = await start({ ...nodes[2]!, stateDir: source[2]!.stateDir! })
+    await until('refusal', () => log.some(line => /^same 3 error: .*restore/.test(line)))
+    await one.map('orders').set('new', 1)
+    assert.deepEqual([...(await two.map('orders').entries()).keys()], ['kept', 'long', 'new'])
+    await assert.rejects(old.ready({ waitMs: 0 }))
+
+    await Promise.all([old.close(), two.close()])
+    await until('ring of node 1 alone', () => one.members.length === 1)
+    await example('Loss of a majority', nodes[0]!, one)
+    await one.map('orders').set('alone', 1)
+    assert.deepEqual([...examples.keys()], [])
+    await closeAll()
+  })
+})
