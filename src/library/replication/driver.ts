@@ -175,7 +175,9 @@ export class ReplicaDriver<Result> implements Leaver {
     this.front.quorumChanged?.(ringSeq, isQuorate)
   }
 
-  /** True when all committed commands are on a majority of disks. False if the state is not durable, or was replaced. */
+  /**
+   * True when all committed commands are on a majority of disks. False if the state is not durable, or was replaced.
+   */
   async flush(): Promise<boolean> {
     const isStored = this.algorithm.control?.watchStored()
     for (let waitMs = FLUSH_POLL_MS; isStored !== undefined; waitMs = Math.min(waitMs + 1, 1000)) {

@@ -14,8 +14,8 @@ export type HandoverResult = 'done' | 'last' | 'timed out'
 export interface HandoverOptions {
   readonly timeoutMs: number
   /**
-   * A node that has just restarted may not be in the ring yet. The last holder of a state waits this long for the voters
-   * that lacked the state when the handover began. If none did, all nodes are stopping at once.
+   * A node that has just restarted may not be in the ring yet. The last holder of a state waits this long for the
+   * voters that lacked the state when the handover began. If none did, all nodes are stopping at once.
    */
   readonly absentMs: number
   /** Resolves when the ring works. A merge with a restarted node can take seconds. */

@@ -2,6 +2,7 @@
 // nodes follow it, and each does what is ordered of its own components. In: commands in their order, programs that have
 // left. Out: orders, timers. Must not know: processes, clocks.
 
+import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_OBSTACLES } from './administration.js'
@@ -157,12 +158,13 @@ export class AmfManager {
 
   /**
    * After a stop of all nodes, units have the startup timeout again before work is assigned, so that it does not all go
-   * to the first node. The model, the administrative states and the plans stay.
+   * to the first node. The administrative states and the plans stay.
    */
   restarted(): boolean {
     const scene = this.#scene
     if (scene === undefined) return false
     scene.state.isStarted = false
+    scene.state.awaitsModel = true
     scene.stopTimer(STARTUP)
     scene.startTimer(STARTUP, scene.state.model.startupTimeoutMs)
     return true
@@ -204,13 +206,20 @@ export class AmfManager {
   }
 
   #load(model: AmfModel): AmfAnswer {
-    if (this.#scene !== undefined) return refused('there is a model')
+    if (this.#scene !== undefined) return this.#reload(this.#scene, model)
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     const catalog = new Catalog(model)
     this.#scene = new Scene(catalog, createAmfState(model, catalog))
     this.#scene.startTimer(STARTUP, model.startupTimeoutMs)
     return DONE
+  }
+
+  #reload(scene: Scene, model: AmfModel): AmfAnswer {
+    const { state } = scene
+    if (!state.awaitsModel) return refused('there is a model')
+    delete state.awaitsModel
+    return isDeepStrictEqual(state.next ?? state.model, model) ? DONE : this.#replace(scene, model)
   }
 
   #replace({ catalog, state }: Scene, model: AmfModel): AmfAnswer {

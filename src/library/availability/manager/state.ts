@@ -140,6 +140,10 @@ export interface AmfState {
   next: AmfModel | undefined
   /** Work is assigned. Before, all units have some time to start. */
   isStarted: boolean
+  /**
+   * Set by a stop of all nodes: the next model that is loaded replaces the stored one, so that an edited file counts.
+   */
+  awaitsModel?: true
   /** Of orders, timers and events. */
   lastNumber: number
   /** By distinguished name; without an entry, it is unlocked. */

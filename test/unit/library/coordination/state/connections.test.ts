@@ -307,4 +307,14 @@ describe('the availability manager after a stop of all nodes', () => {
     assert.deepEqual(obey(), second)
     assert.deepEqual([...amf.table.state!.admin], [['safAmfNode=n1', 'locked']])
   })
+
+  it('takes the first model that is loaded, so that an edited file counts', () => {
+    const amf = new ServedMachine(() => new AmfManager())
+    const modelOf = (work: string) => amfModel({ group: 'saAmfSGRedundancyModel=2n', units: ['n1'], work: [work] })
+    const load = (work: string) => amf.apply(amfCommand({ do: 'load', model: modelOf(work) }), 1).isDone
+    assert.deepEqual([load('old'), load('edited')], [true, false])
+    amf.restartAll()
+    assert.deepEqual([load('edited'), load('old')], [true, false])
+    assert.equal(amf.table.state!.model.applications[0]!.instances[0]!.name, 'edited')
+  })
 })
