@@ -5,7 +5,7 @@ export const PROMISE_FILE = 'promise'
 export const MANIFEST_FILE = 'manifest'
 /** Exists while damaged files are being set aside. */
 export const REPLACING_FILE = 'replacing'
-/** Of files that were set aside. */
+/** The prefix of files that were set aside. */
 export const DAMAGED_PREFIX = 'damaged-'
 
 export function stateFile(number: number): string {

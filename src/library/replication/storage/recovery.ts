@@ -36,7 +36,7 @@ import {
 } from './records.js'
 
 export interface RecoveryOptions {
-  /** Of the state. */
+  /** The name of the state. */
   readonly name: string
   /** The replica that starts. */
   readonly self: ReplicaId
