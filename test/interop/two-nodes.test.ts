@@ -114,6 +114,14 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       assert.equal(await site.read(2), `${winner}`)
       await site.logs(3 - winner, DISCARDED)
       assert.doesNotMatch(site.log(winner), DISCARDED)
+
+      // The side that has just won only opens and reads the checkpoint.
+      site.cluster.partition([1], [2])
+      await site.write(3 - winner, 'written')
+      assert.equal(await site.read(winner), `${winner}`)
+      site.cluster.heal()
+      await site.cluster.settled()
+      assert.equal(await site.read(winner), 'written')
     })
   })
 
