@@ -51,6 +51,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
         for (const node of [1, 2]) {
           if (hasDevice) await site.hasVotes(node, 3)
           await site.reads(node, text)
+          await site.ready(node)
         }
       }
       before(async () => {
@@ -104,7 +105,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       t.after(() => site.cluster.down())
       await site.boot(1, 2)
       await site.write(1, 'both')
-      await site.reads(2, 'both')
+      await Promise.all([site.ready(1), site.ready(2)])
       assert.match(site.cluster.log(1), /With two_node, both sides of a partition can continue/)
       site.cluster.partition([1], [2])
       for (const node of [1, 2]) await site.write(node, `${node}`)
@@ -116,6 +117,7 @@ describe('checkpoints', { skip: interopSkip(), concurrency: true }, () => {
       assert.doesNotMatch(site.log(winner), DISCARDED)
 
       // The side that has just won only opens and reads the checkpoint.
+      await site.ready(3 - winner)
       site.cluster.partition([1], [2])
       await site.write(3 - winner, 'written')
       assert.equal(await site.read(winner), `${winner}`)

@@ -104,6 +104,12 @@ export class CheckpointSite {
     await this.#until(`node ${node} to read "${text}"`, async () => (await this.ask(node, 'read')) === `ok ${text}`)
   }
 
+  /** Waits until the node holds the state and votes, so that the other one may fail. */
+  async ready(node: number): Promise<void> {
+    const { code, stderr } = await this.cluster.host(node).run(process.execPath, [SERVICES, '--ready'], CHANGE_MS)
+    if (code !== 0) throw new Error(`node ${node} is not ready: ${stderr}${this.#logs()}`)
+  }
+
   async logs(node: number, pattern: RegExp): Promise<void> {
     await this.#until(`node ${node} to log ${pattern}`, () => pattern.test(this.log(node)))
   }
@@ -122,7 +128,7 @@ export class CheckpointSite {
 
   #logs(): string {
     const tail = (node: number, { client }: Running) =>
-      `\nnode ${node}: ${client.stdout.slice(-40)}${client.stderr}${this.log(node).slice(-1500)}${this.cluster.log(node).slice(-500)}`
+      `\nnode ${node} (daemon: ${this.cluster.daemon(node).result ?? 'running'}): ${client.stdout.slice(-40)}${client.stderr}${this.log(node).slice(-1500)}${this.cluster.log(node).slice(-500)}`
     return [...this.#running].map(([node, running]) => tail(node, running)).join('')
   }
 }
