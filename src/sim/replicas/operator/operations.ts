@@ -264,6 +264,9 @@ export function* upgrade(operator: Operator): Turns {
     yield* operator.stop([node])
     node.isOld = false
     yield* operator.start([node])
+    if (!prng.chance(0.1)) continue
+    yield* prng.pick([storm, flappingNetwork])(operator)
+    yield* operator.recover()
   }
   if (absent !== undefined) {
     yield* operator.awaitReady(cluster.nodes)
