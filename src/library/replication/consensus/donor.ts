@@ -4,6 +4,7 @@
 import { FieldWriter } from '../../codecs/fields.js'
 import type { ReplicaStatus } from './choice.js'
 import type { ReplicaContext } from './context.js'
+import { ReplicaLog } from './log.js'
 import { type CatchUpMarker, GroupMessage, MarkerFlag, type TransferChunk } from './messages.js'
 import { type ReplicaId, sameReplica } from './replica-id.js'
 import { compareTerms, sameFingerprint, type Term } from './term.js'
@@ -70,7 +71,8 @@ export class Donor {
     const { log } = memory
     const counter = MarkerFlag.REFUSAL + log.features.level
     const fields = new FieldWriter()
-    log.writeEmpty(fields)
+    // Not this state's id: a replica that has held this state would keep its own, and never read the snapshot.
+    new ReplicaLog().write(fields)
     // No holders, and nothing stored.
     fields.u32(0)
     fields.u32(0)

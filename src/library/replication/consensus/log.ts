@@ -153,16 +153,17 @@ export class ReplicaLog {
 
   /** How many of the committed entries the other log has too. */
   committedIn(other: ReplicaLog): number {
-    return this.terms.commonLength(this.#committed, other.terms, other.#point.length)
+    return this.terms.commonLength(this.#committed, other.terms, other.#point.length, true)
   }
 
   /**
-   * An upper bound of the acknowledged commands that the other log lacks. `isFromDisk`: this log may be committed
+   * An upper bound of the acknowledged commands that the log of another state lacks. `isFromDisk`: this log may be committed
    * further than it knows.
    */
   writesMissingIn(other: ReplicaLog, isFromDisk: boolean): number {
     const length = isFromDisk ? this.#point.length : this.#committed
-    const common = this.terms.commonLength(length, other.terms, other.#point.length)
+    if (compareTerms(this.#written, NO_TERM) === 0) return 0
+    const common = this.terms.commonLength(length, other.terms, other.#point.length, false)
     const firstMissing = this.terms.termAt(common + 1)
     if (firstMissing !== undefined && compareTerms(firstMissing, this.#written) > 0) return 0
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
@@ -434,13 +435,6 @@ export class ReplicaLog {
     })
     fields.u53(this.#membersAt)
     this.#attendance.write(fields)
-  }
-
-  /** An empty memory-only log with the same state id, as `write` encodes it. */
-  writeEmpty(fields: FieldWriter): void {
-    const empty = new ReplicaLog()
-    empty.begin({ stateId: this.#stateId, voters: this.#voters, homes: [] })
-    empty.write(fields)
   }
 
   /** The fields that replicas without feature levels do not know. They come last in an image or a transfer. */

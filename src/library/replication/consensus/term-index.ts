@@ -38,19 +38,23 @@ export class TermIndex {
     return this.#starts.find(({ at }) => at === length + 1)?.before
   }
 
-  /** How many of the first `length` entries the other log has too. Entries that cannot be compared count as equal. */
-  commonLength(length: number, other: TermIndex, otherLength: number): number {
+  /**
+   * How many of the first `length` entries the other log has too. A log that has passed through an older release lacks
+   * the terms before that. Such entries count as equal only if `isSameState`.
+   */
+  commonLength(length: number, other: TermIndex, otherLength: number, isSameState: boolean): number {
     const [oldest] = other.#starts
-    if (oldest === undefined) return length
+    const trustsUnknown = isSameState || other.#starts.length === TERMS_MAX
+    if (oldest === undefined) return trustsUnknown ? length : 0
     let end = length
     for (const { term, at } of this.#starts.toReversed()) {
       if (at > end) continue
       const match = other.#starts.findIndex(start => start.at === at && compareTerms(start.term, term) === 0)
       if (match >= 0) return Math.min(end, (other.#starts[match + 1]?.at ?? otherLength + 1) - 1)
-      if (at < oldest.at) return Math.min(end, oldest.at - 1)
+      if (at < oldest.at) return trustsUnknown ? Math.min(end, oldest.at - 1) : 0
       end = at - 1
     }
-    return end
+    return trustsUnknown ? end : 0
   }
 
   write(fields: FieldWriter): void {

@@ -274,10 +274,15 @@ export class OperatedCluster {
   }
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
-    if (!node.isUnwelcome) throw new CommitViolation(`${name} stops with an error: ${failure}`)
+    // The switch does not wait for an old replica without a vote. The operator then upgrades it.
+    const isLeftBehind = node.isOld && !node.isUnwelcome && !this.lists.voters.includes(node.id)
+    if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)
     this.judge.sights.add(node.isOld ? 'old replica refused' : 'old cluster refused')
     this.#exit(node, true)
+    if (!isLeftBehind) return
+    node.isOld = false
+    this.start(node)
   }
 
   #handOver(node: OperatedNode, process: ServiceProcess): void {
