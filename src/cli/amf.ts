@@ -2,7 +2,7 @@
 // out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
 
 import { resolve } from 'node:path'
-import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Availability } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
 import type { Cluster } from '../library/cluster.js'

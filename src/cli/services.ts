@@ -1,7 +1,7 @@
 // corosync-services: lists locks, maps and queues, waits for readiness, and runs the coordination server
 // (docs/sharing.md). In: options. Out: a list as text or JSON; an exit status.
 
-import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'

@@ -1,7 +1,7 @@
 // The table of coordination services, and the operations that find a service by its name. All services start together
 // on every voter, because a first start needs all voters. In: names of services. Out: their replicas.
 
-import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import { type AnyServiceReplica, loadedReplicas } from './coordination/backend/service-replica.js'
 import { isServiceConfigured } from './coordination/backend/service-voters.js'
 import { channelServiceOf } from './coordination/channels/api.js'

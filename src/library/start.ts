@@ -114,7 +114,7 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   return cluster
 }
 
-/** What names the directories of a node's built-in services. */
+/** The parts of the paths of a node's service directories. */
 export interface ServicesPlace {
   /** Undefined if state is kept in memory only. */
   readonly stateDir: string | undefined

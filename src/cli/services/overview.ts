@@ -1,7 +1,7 @@
 // What programs of the cluster share at this moment, for a person who wants to know who holds what. Services that
 // run on no node are not started for it. Without a majority, it has what this node knows.
 
-import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../../library/cluster.js'
 import { type LockInfo, lockInfosOf } from '../../library/coordination/locks/api.js'
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'

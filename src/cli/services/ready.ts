@@ -1,7 +1,7 @@
 // `corosync-services --ready`: waits until this node has the state of all services and another node may stop. In: a
 // time limit. Out: a line, or a failure that names what is missing.
 
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../../library/cluster.js'
 import { connect } from '../../library/connect.js'
 import { ConfiguredNodes } from '../../library/core/configured-nodes.js'

@@ -5,7 +5,7 @@
 import { mkdir, mkdtemp, readdir, realpath, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CsError } from '../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { clock, dateOf } from '../coordination/backend/clock.js'
 import { serviceFolderName } from '../coordination/backend/service-directories.js'
 import { FEATURE_LEVEL } from '../replication/consensus/features.js'

@@ -12,6 +12,9 @@ export const HAND_OVER_MS = 8000
  */
 const ABSENT_MS = 1000
 
+/** At a signal, this part of the time is reserved for the states that hand over last. They are small. */
+const EXCLUSIVE_SHARE = 1 / 16
+
 /** Up to the longest timer of Node.js. */
 export function checkHandOver(name: string, value: unknown): void {
   checkWhole(name, value, 0, 2 ** 31 - 1)
@@ -78,7 +81,7 @@ export class ReplicaDeparture {
   async #handOverExclusiveLast(leavers: readonly Leaver[]): Promise<void> {
     const start = performance.now()
     const [first, last] = [leavers.filter(each => !each.isExclusive), leavers.filter(each => each.isExclusive)]
-    await this.#handOver(first, this.handOverMs)
+    await this.#handOver(first, this.handOverMs * (1 - EXCLUSIVE_SHARE))
     await this.#handOver(last, this.handOverMs, performance.now() - start)
   }
 

@@ -143,8 +143,9 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   /**
-   * Hands replicated state over to the nodes that lack it, for at most `handOverMs`, and leaves every group. An embedded
-   * node leaves the ring and stops; a daemon keeps running. Queued messages are not sent. Later calls fail at once.
+   * Hands replicated state over to the nodes that lack it, for at most `handOverMs`, and leaves every group. An
+   * embedded node leaves the ring and stops; a daemon keeps running. Queued messages are not sent. Later calls fail at
+   * once.
    */
   close(): Promise<void> {
     if (this.#closing === undefined) {

@@ -3,7 +3,7 @@
 // same on all nodes. All of it travels in one process group, so nodes without this library need not know it.
 
 import { CsError } from '../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { type Bytes, bytesOf, checkOptions, checkWord, wrongArgument } from '../core/arguments.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'

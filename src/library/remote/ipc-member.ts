@@ -29,7 +29,7 @@ import {
 } from '../../base/wire/cpg-safety-ipc.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
 import { readText } from '../../base/wire/text.js'
-import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import type { IpcClient } from '../../runtime/ipc/client.js'
 import { IpcError } from '../../runtime/ipc/errors.js'

@@ -7,7 +7,14 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { ClosedError, type Cluster, type StartOptions, startNode, WaitTimeoutError } from '../../../src/index.js'
+import {
+  ClosedError,
+  type Cluster,
+  replicate,
+  type StartOptions,
+  startNode,
+  WaitTimeoutError,
+} from '../../../src/index.js'
 import { nodeDirectoryPath } from '../../../src/library/coordination/backend/service-directories.js'
 import { Child } from '../../support/processes/child.js'
 import { freeUdpPort } from '../../support/processes/free-port.js'
@@ -96,10 +103,13 @@ describe('embedded nodes in memory only', { timeout: 120_000 }, () => {
     const nodes = await startAll({ memoryOnly: true })
     const [one] = nodes as [Cluster]
     const lock = await one.lock('printer')
+    const machine = { apply: () => 1, snapshot: () => '', restore: () => {} }
+    const replicas = await Promise.all(nodes.map(node => replicate(node, 'own', machine, { quorum: 'majority' })))
+    await replicas[0]!.submit('a')
     const closing = nodes.map(cluster => cluster.close())
     assert.equal(lock.signal.aborted, true)
     const calls = [one.map('m').set('a', 1), one.lock('b'), one.cpg.join('g'), one.quorum.isQuorate(), one.ready()]
-    await Promise.all(calls.map(call => assert.rejects(call, ClosedError)))
+    await Promise.all([...calls, replicas[0]!.submit('b')].map(call => assert.rejects(call, ClosedError)))
     await Promise.all(closing)
   })
 

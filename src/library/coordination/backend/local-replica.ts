@@ -1,7 +1,7 @@
 // The replica of a coordination service in this process: its voters, its directory and its driver. In: a state
 // machine, commands. Out: results, and the callbacks of the driver.
 
-import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import { submitCommand, syncReplica } from '../../replication/commands.js'

@@ -4,7 +4,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
-import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { invokeCallback } from '../../core/callbacks.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
@@ -218,7 +218,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /**
    * Holds the state for the clients on other nodes, and restarts after errors, until the cluster closes. Resolves when
-   * the first attempt has ended.
+   * the first attempt has succeeded or failed.
    */
   async hold(): Promise<void> {
     if (this.#isStopped) return
@@ -383,7 +383,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.clients.activeChanged(isActive)
   }
 
-  /** This process may be the only one that knows of the earlier state. Locks have ended with the last backend anyway. */
+  /** This process may be the only one that knows of the earlier state. Its locks were lost with the last backend. */
   #compareWithPrevious(): void {
     const previous = this.#previous
     const current = previous === undefined ? undefined : this.identity

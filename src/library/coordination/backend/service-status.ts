@@ -16,7 +16,7 @@ export interface ServiceStatus {
   readonly memoryOnlyReason?: string
 }
 
-/** What this process knows about the directory of its replica. */
+/** The directory of the replica in this process. */
 export interface DirectoryFacts {
   /** This process is meant to keep the node's copy on disk. */
   readonly isExpected: boolean

@@ -2,7 +2,7 @@
 // process group of their own. Those that are retained are kept in a shared map, too, for subscribers that come later.
 
 import { randomInt } from 'node:crypto'
-import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { checkBoolean, checkFunction, checkOptions, U32_MAX } from '../../core/arguments.js'
 import { ClosedError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'

@@ -3,7 +3,7 @@
 // not know: flags and callbacks of the SA Forum.
 
 import { uptime } from 'node:os'
-import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/group-watch.js'
+import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { ClosedError } from '../../core/errors.js'
 import type { GroupEvent } from '../../core/events.js'
 import type { Group } from '../../core/group.js'

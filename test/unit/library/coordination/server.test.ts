@@ -13,9 +13,11 @@ import {
 } from '../../../../src/library/coordination/backend/server-frames.js'
 import { type AnyServiceReplica, ServiceReplica } from '../../../../src/library/coordination/backend/service-replica.js'
 import type { Lock } from '../../../../src/library/coordination/locks/api.js'
+import { mapServiceOf } from '../../../../src/library/coordination/maps/api.js'
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { CoordinationServer } from '../../../../src/library/coordination/server.js'
 import { NoQuorumError, QueueFullError } from '../../../../src/library/core/errors.js'
+import type { StateLostEvent } from '../../../../src/library/core/handle.js'
 import { CoordinationServers } from '../../../support/coordination/shared-hosts.js'
 import { SharingModel } from '../../../support/coordination/sharing-model.js'
 import { fakeCluster, quiesce } from '../../../support/library/fake-cluster.js'
@@ -93,6 +95,20 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(next.release())
     // The program goes on with the host's new state.
     assert.ok((await run(a.lock('printer'))).fence > next.fence)
+    await run(Promise.all([a.close(), b.close()]))
+  })
+
+  it('reports to its clients that a forced recovery has discarded their writes', async t => {
+    const { cpg, program, run } = await threeHosts(t)
+    const [a, b] = [program(1), program(2)]
+    const lost = new Promise<StateLostEvent>(resolve => b.once('stateLost', resolve))
+    await run(a.map('m').entries())
+    cpg.reconfigure([[1], [2, 3]])
+    await run(b.map('m').set('x', 1))
+    assert.equal(await run(mapServiceOf(a).replica.forceQuorum()), true)
+    cpg.reconfigure([[1, 2, 3]])
+    assert.equal((await run(lost)).service, 'maps')
+    assert.equal(await run(b.map('m').get('x')), undefined)
     await run(Promise.all([a.close(), b.close()]))
   })
 
