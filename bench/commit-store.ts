@@ -28,7 +28,7 @@ export interface StoreOptions {
   readonly system: StoreSystem
   readonly nodeId: number
   readonly port: number
-  /** Of `replicate`. For `shared`, the directory is the `stateDir`. */
+  /** Options of `replicate`. For `shared`, the directory is the `stateDir`. */
   readonly replica: { readonly quorum?: 'majority'; readonly directory?: string; readonly fsync?: boolean }
   /** `host:port` of the servers that the program uses. */
   readonly endpoints: readonly string[]

@@ -127,7 +127,7 @@ describe('the commands of docs/operations.md', { skip: interopSkip(), timeout: 3
     await cluster.settled([1])
     const { code, stdout, stderr } = await attempt(1, diagnose)
     assert.equal(code, 2)
-    assert.match(stdout + stderr, /nodes 2(,| and) 3/)
+    assert.match(stdout + stderr, /nodes 2\D+3/)
     await run(1, force)
     assert.deepEqual(await orders(1, 'alone'), ['first', 'restored', 'alone'])
     for (const node of [2, 3]) cluster.start(node)

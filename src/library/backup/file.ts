@@ -3,7 +3,7 @@
 //
 //   'CSBACKUP' | version u32 | size of the file (count) | size of the index u32 | index | snapshots | SHA-256 of all else
 //
-// Every version keeps the first three fields and the last, so that a damaged file can be told from a newer one.
+// Every version keeps the first three fields and the last, which distinguishes a damaged file from a newer one.
 
 import { createHash, randomBytes } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
