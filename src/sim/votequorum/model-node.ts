@@ -260,8 +260,8 @@ export class ModelNode {
           this.#pending = false
           this.#nameKnown = true
           own.registered = true
-          this.#tellAboutDevice()
           this.#tellAboutMe()
+          this.#tellAboutDevice()
         }
         break
       case 'unregister':

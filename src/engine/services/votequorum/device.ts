@@ -199,8 +199,9 @@ export class Device {
       return
     }
     this.#host.state.setFlag(NodeFlag.QDEVICE_REGISTERED, true)
-    this.#host.sendDeviceInfo()
+    // Both may be delivered in the next ring. A C daemon aborts on a device's record from a node that it does not know.
     this.#host.sendNodeInfo()
+    this.#host.sendDeviceInfo()
     pending.answer(CsError.OK)
   }
 
