@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { askMutant } from '../../support/mutants/mutant.js'
 import { mutate } from '../../support/mutants/mutate.js'
 import type { ReplicaMutantAnswer } from '../../support/replication/replica-mutant-worker.js'
+import { BROKEN_OPERATOR_RULES } from './operator-rules.js'
 import { BROKEN_RULES } from './rules.js'
 import { BROKEN_VIEW_RULES } from './view-rules.js'
 
@@ -15,10 +16,18 @@ const WORKER = fileURLToPath(new URL('../../support/replication/replica-mutant-w
 const TIMEOUT_MS = 300_000
 
 describe('it shows when', { concurrency: 2 }, () => {
-  for (const { words, shown, deliveries, change } of [...BROKEN_RULES, ...BROKEN_VIEW_RULES]) {
+  for (const { words, shown, deliveries, firstSeed, change } of [
+    ...BROKEN_RULES,
+    ...BROKEN_VIEW_RULES,
+    ...BROKEN_OPERATOR_RULES,
+  ]) {
     it(words, async () => {
       const mutation = mutate(change)
-      const { fault } = await askMutant<ReplicaMutantAnswer>(WORKER, { mutation, shown, deliveries }, TIMEOUT_MS)
+      const { fault } = await askMutant<ReplicaMutantAnswer>(
+        WORKER,
+        { mutation, shown, deliveries, firstSeed },
+        TIMEOUT_MS,
+      )
       assert.notEqual(fault, undefined, `nothing is wrong in: ${shown}`)
     })
   }

@@ -13,6 +13,8 @@ export interface BrokenRule {
   readonly shown: string | number
   /** Of the programs in that history. */
   readonly deliveries?: readonly SimDelivery[]
+  /** Set if `shown` is a script of test/support/replication/operator-scripts.ts: the first timing to try. */
+  readonly firstSeed?: number
   readonly change: Change
 }
 

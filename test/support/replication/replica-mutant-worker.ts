@@ -7,11 +7,16 @@ import { register } from 'node:module'
 import type { SimDelivery } from '../../../src/sim/replicas/replica.js'
 import type { MutatedModule } from '../mutants/mutant-hooks.js'
 
+/** The search ends at the first fault. */
+const TIMINGS = 500
+
 export interface ReplicaMutantTask {
   readonly mutation: MutatedModule
   readonly shown: string | number
   /** Of the programs in the simulator's histories, and in those by hand; without them, what these choose. */
   readonly deliveries?: readonly SimDelivery[] | undefined
+  /** Set if `shown` is a script of the operator. The search for a timing starts here. */
+  readonly firstSeed?: number | undefined
 }
 
 /** No fault: nothing was found. */
@@ -19,8 +24,16 @@ export interface ReplicaMutantAnswer {
   readonly fault?: string
 }
 
-async function run({ mutation, shown, deliveries }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
+async function run({ mutation, shown, deliveries, firstSeed }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
   register('../mutants/mutant-hooks.js', import.meta.url, { data: mutation })
+  if (firstSeed !== undefined) {
+    const { playOperatorScript } = await import('./operator-scripts.js')
+    for (let seed = firstSeed; seed < firstSeed + TIMINGS; seed++) {
+      const fault = playOperatorScript(String(shown), seed)
+      if (fault !== undefined) return { fault }
+    }
+    return {}
+  }
   if (typeof shown === 'string') {
     const { REPLICA_HISTORIES } = await import('./replica-histories.js')
     const { CommitViolation } = await import('../../../src/sim/replicas/judge.js')

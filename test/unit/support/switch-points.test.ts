@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
 import { TABLE } from '../../sim/mutations/table.js'
+import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js'
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
@@ -17,7 +18,7 @@ import { BROKEN_RULES as COORDINATION_RULES } from '../library/coordination/brok
 const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
 
 describe('the switch points in src/', () => {
-  const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, MANAGER_RULES, COORDINATION_RULES]
+  const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [RESET_ON_JOIN, ...tables.flatMap(table => table.map(({ change }) => change))]
 
   it('are those that the mutations use, once each', () => {

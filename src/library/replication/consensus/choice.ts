@@ -3,7 +3,14 @@
 
 import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
-import { isBackup, isVoter, type PrecedenceRules, restoredAtOf, withoutSuperseded } from './precedence.js'
+import {
+  isBackup,
+  isVoter,
+  mayHaveWrites,
+  type PrecedenceRules,
+  restoredAtOf,
+  withoutSuperseded,
+} from './precedence.js'
 import {
   addressKey,
   compareAddresses,
@@ -94,7 +101,7 @@ export function chooseLog(input: ChoiceInput): Choice {
   const old = answers.filter(({ report }) => report.remembers && restoredAtOf(report) < restoredAt)
   if (old.length === 0) return choice
   // A backup is about to start. It replaces an unused state, such as one that the other voters have started meanwhile.
-  const used = old.filter(({ report }) => !report.isUnused)
+  const used = old.filter(({ report }) => mayHaveWrites(report))
   const isReplaced = used.length === 0 && votersWithout(input.voters, answers).length === 0
   const mayContinue = choice.kind === 'none' ? choice.obstacle.kind === 'answers' : !input.isOrdered
   if (mayContinue && !isReplaced) return choice

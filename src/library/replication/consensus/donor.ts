@@ -60,7 +60,6 @@ export class Donor {
     if (!report.supportedLevel || !report.remembers || !sameFingerprint(report.stateId, log.stateId)) return undefined
     const fingerprint = recent.checksumAt(length)
     const ownTerm = log.terms.termAt(length)
-    // rule: catch-up-needs-prefix
     const isPrefix = ownTerm !== undefined && compareTerms(ownTerm, term) === 0
     return fingerprint !== undefined && isPrefix ? { term, length, fingerprint } : undefined
   }

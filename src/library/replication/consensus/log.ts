@@ -330,7 +330,7 @@ export class ReplicaLog {
       case EntryKind.SYNC:
         if (number <= this.lastNumber(from)) return false
         this.#remember(replicaNumber(from), number)
-        if (kind === EntryKind.COMMAND && !isBookkeeping(data)) this.#written = term
+        if (kind === EntryKind.COMMAND && /* rule: bookkeeping-is-no-write */ !isBookkeeping(data)) this.#written = term
         return true
       case EntryKind.ANNOUNCE:
         if (number !== this.#votersAt || this.#announced !== undefined) return false

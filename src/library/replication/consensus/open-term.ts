@@ -19,7 +19,7 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import { outlasts } from './precedence.js'
+import { mayHaveWrites, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog } from './status.js'
 import { compareTerms, type LogPoint, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
@@ -440,7 +440,7 @@ export class OpenTerm {
     // rule: keep-restored-directory
     if (byRestore > 0) return 'restored'
     // rule: refuse-old-cluster
-    if (byRestore < 0 && own.isDurable && memory.remembers && !own.isUnused) return 'old cluster'
+    if (byRestore < 0 && own.isDurable && memory.remembers && mayHaveWrites(reportedLog(own))) return 'old cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
     // rule: stop-when-diverged
     return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined

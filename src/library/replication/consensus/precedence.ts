@@ -4,7 +4,7 @@
 import type { ReplicaStatus } from './choice.js'
 import { BASE_LEVEL } from './features.js'
 import type { StatusReport } from './messages.js'
-import { compareTerms, sameFingerprint } from './term.js'
+import { compareTerms, NO_TERM, sameFingerprint } from './term.js'
 
 export interface PrecedenceRules {
   /** Only the voters must be present for a new state, so a non-voter may return with an earlier one. */
@@ -17,6 +17,11 @@ type Reported = Pick<StatusReport, 'stateId' | 'isDurable' | 'point' | 'details'
 
 export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number {
   return details?.restoredAt ?? 0
+}
+
+/** A log from disk may be committed further than it knows, so an uncommitted write counts too. */
+export function mayHaveWrites({ isUnused, details }: Pick<StatusReport, 'isUnused' | 'details'>): boolean {
+  return !isUnused || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
 }
 
 export function isVoter({ replica, report }: ReplicaStatus): boolean {

@@ -10,7 +10,7 @@ import { OperatorJudge } from './judge.js'
 import type { DiskFactory, NodeDisk, RestoredLog } from './node-disk.js'
 import type { ClusterPlan } from './plan.js'
 import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
-import { SimQuorum } from './quorum.js'
+import { isInWholeRing, SimQuorum } from './quorum.js'
 
 /** A node that starts has a ring of its own for at most this long. */
 const MERGE_TURNS = TURNS_PER_SECOND / 2
@@ -18,6 +18,9 @@ const MERGE_TURNS = TURNS_PER_SECOND / 2
 const MESSAGES_PER_TURN = 12
 /** Share of turns in which a process gets no time. */
 const STALL_RATE = 0.15
+/** Clients are busy for this long after a ring or process has come or gone. More load would only cost time. */
+const BUSY_TURNS = 25
+const QUIET_LOAD = 0.1
 
 export class OperatedNode {
   readonly id: number
@@ -38,6 +41,7 @@ export class OperatedNode {
   stopping: { readonly steps: ReturnType<ServiceProcess['handOver']>; readonly keepsDaemon: boolean } | undefined
   /** Until then, a node that has just started does not find the others. */
   aloneUntil = 0
+  diskStalledUntil = 0
 
   constructor(host: BusHost) {
     this.id = host.nodeId
@@ -68,6 +72,7 @@ export class OperatedCluster {
   readonly #quorum: SimQuorum | undefined
   #incarnations = 0
   #writes = 0
+  #lastEventAt = 0
   /** The rings may differ from what the network allows. */
   #mustReform = false
 
@@ -154,6 +159,7 @@ export class OperatedCluster {
     node.process = undefined
     node.starting = undefined
     node.stopping = undefined
+    this.#lastEventAt = this.turns
     if (process !== undefined) this.#bus.leave(host, process)
     if (keepsDaemon || !host.isUp) return
     this.#bus.crash(host)
@@ -163,14 +169,19 @@ export class OperatedCluster {
   /** Nodes that are in none of the lists form one more side. Without arguments, the network is repaired. */
   partition(...sides: readonly (readonly OperatedNode[])[]): void {
     for (const node of this.nodes) node.side = 1 + sides.findIndex(side => side.includes(node))
-    if (this.#prng.chance(0.5)) this.#followNetwork()
+    if (this.#prng.chance(0.5)) this.followNetwork()
     else this.#mustReform = true
   }
 
   /** A lost token: the nodes of this node's ring form a new one. */
   renewRing({ host }: OperatedNode): void {
-    const hosts = host.ring?.hosts
-    if (hosts?.every(({ ring }) => ring === host.ring)) this.#formRings([hosts])
+    if (isInWholeRing(host)) this.formRings([host.ring!.hosts])
+  }
+
+  /** From now on, the quorum device votes for this node's ring. */
+  giveVote({ host }: OperatedNode): void {
+    if (this.#quorum !== undefined) this.#quorum.favorite = host
+    this.formRings([])
   }
 
   /** The process stops for up to that many turns, and its node does not notice. */
@@ -188,15 +199,16 @@ export class OperatedCluster {
 
   turn(): void {
     this.turns++
-    if (this.#mustReform && this.#prng.chance(0.3)) this.#followNetwork()
+    if (this.#mustReform && this.#prng.chance(0.3)) this.followNetwork()
     for (const node of this.nodes) {
       if (node.aloneUntil === this.turns) this.#mustReform = true
       if (node.host.isUp) this.#runDaemon(node.host)
-      node.disk?.work()
+      if (node.diskStalledUntil <= this.turns) node.disk?.work()
       if (node.starting !== undefined) this.#launch(node, node.starting)
       else if (node.process !== undefined) this.#runProcess(node, node.process)
     }
-    if (this.hasLoad && this.#prng.chance(this.plan.load)) this.#callAsClient()
+    const isQuiet = this.turns > this.#lastEventAt + BUSY_TURNS
+    if (this.hasLoad && this.#prng.chance(this.plan.load * (isQuiet ? QUIET_LOAD : 1))) this.#callAsClient()
   }
 
   #callAsClient(): void {
@@ -206,11 +218,13 @@ export class OperatedCluster {
     if (process?.replica.state !== 'active' || node.stopping !== undefined) return
     const roll = prng.float()
     if (roll < 0.1) process.read()
-    else if (roll < 0.3 && this.plan.commitsInMemory && !process.isOld) process.flush()
+    else if (roll < 0.15 && this.plan.quorum !== 'device') process.openHandle()
+    else if (roll < 0.35 && this.plan.commitsInMemory && !process.isOld) process.flush()
     else for (let i = roll > 0.95 ? 6 : 1; i > 0; i--) this.write(node)
   }
 
-  #followNetwork(): void {
+  /** Forms the rings that the network allows. A turn does that by itself, a little later. */
+  followNetwork(): void {
     this.#mustReform = false
     const groups = new Map<number, BusHost[]>()
     for (const { id, host, side, aloneUntil } of this.nodes) {
@@ -219,10 +233,12 @@ export class OperatedCluster {
     }
     const isFormed = (hosts: readonly BusHost[]) =>
       hosts.every(({ ring }) => ring === hosts[0]!.ring && ring?.hosts.length === hosts.length)
-    this.#formRings([...groups.values()].filter(hosts => !isFormed(hosts)))
+    this.formRings([...groups.values()].filter(hosts => !isFormed(hosts)))
   }
 
-  #formRings(groups: readonly (readonly BusHost[])[]): void {
+  /** Other nodes stay on their rings, which may be broken now. */
+  formRings(groups: readonly (readonly BusHost[])[]): void {
+    this.#lastEventAt = this.turns
     this.#bus.reform(groups)
     this.#quorum?.ringsChanged(this.#bus.hosts)
     for (const hosts of groups) {
@@ -236,8 +252,8 @@ export class OperatedCluster {
   }
 
   #decideQuorum({ host, process }: OperatedNode): void {
-    if (this.#quorum === undefined || host.ring === undefined) return
-    process?.decisions.push({ ringSeq: host.ring.id.seq, isQuorate: this.#quorum.isQuorate(host) })
+    if (this.#quorum === undefined || !isInWholeRing(host)) return
+    process?.decisions.push({ ringSeq: host.ring!.id.seq, isQuorate: this.#quorum.isQuorate(host) })
   }
 
   #runDaemon(host: BusHost): void {
@@ -256,6 +272,7 @@ export class OperatedCluster {
     node.starting = undefined
     node.process = new ServiceProcess({ self, plan, judge, isOld: node.isOld, directory, configuration })
     this.tell(`${node.process.name} starts${directory === undefined ? ' without a directory' : ''}`)
+    this.#lastEventAt = this.turns
     this.#bus.join(node.host, node.process)
     this.#decideQuorum(node)
   }

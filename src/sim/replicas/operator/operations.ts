@@ -167,6 +167,7 @@ function* fault(operator: Operator, flaky: readonly OperatedNode[]): Turns {
   if (roll < 0.3) cluster.partition(...[0, 1].map(() => nodes.filter(() => prng.chance(0.3))))
   else if (roll < 0.37) cluster.partition()
   else if (roll < 0.39) cluster.stall(node, 3 * TURNS_PER_SECOND)
+  else if (roll < 0.405) node.diskStalledUntil = cluster.turns + prng.int(2 * TURNS_PER_SECOND)
   else if (roll < 0.42) cluster.renewRing(node)
   else if (roll < 0.5) cluster.kill(node)
   else if (roll < 0.56) cluster.stop(node)
@@ -304,7 +305,7 @@ export function* rollBack(operator: Operator): Turns {
   node.isOld = false
 }
 
-function* expectRefusal(operator: Operator, node: OperatedNode): Turns {
+export function* expectRefusal(operator: Operator, node: OperatedNode): Turns {
   const { cluster } = operator
   node.isUnwelcome = true
   cluster.start(node)
@@ -330,6 +331,8 @@ export function* backupAndRestore(operator: Operator): Turns {
   const isEverywhere = prng.chance(0.5)
   cluster.tell(`it is restored on ${isEverywhere ? 'all nodes' : `node ${first.id}`}`)
   for (const node of nodes) cluster.replaceDisk(node, isEverywhere || node === first ? restored : undefined)
+  // New machines have no ring numbers.
+  if (prng.chance(0.5)) for (const { host } of nodes) host.ringSeq = 1
   if (!cluster.plan.isEmbedded) for (const node of nodes) cluster.startDaemon(node)
   for (const node of prng.shuffled(nodes)) {
     yield* operator.start([node])

@@ -29,7 +29,7 @@ export interface ClusterPlan {
 
 const VOTER_COUNTS = [2, 3, 3, 3, 3, 4, 5] as const
 const FOLLOWING_VOTER_COUNTS = [2, 2, 2, 3] as const
-const LOADS = [0.02, 0.1, 0.4] as const
+const LOADS = [0.03, 0.1, 0.3] as const
 
 export function planCluster(prng: Prng, setup: Setup): ClusterPlan {
   const quorum = setup === 'device' || setup === 'both sides' ? setup : undefined

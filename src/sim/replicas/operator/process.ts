@@ -34,6 +34,8 @@ export interface ProcessOptions {
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
+/** A command that stores no data. */
+const BOOKKEEPING = 'a handle is opened'
 /** The state machine rejects it. */
 const REFUSAL = encoder.encode('a later release')
 
@@ -93,7 +95,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const names = (members: readonly { readonly nodeId: number }[]) => members.map(({ nodeId }) => nodeId).join(' ')
     return {
       apply: command => {
-        this.state = judge.applied(this, decoder.decode(command))
+        const words = decoder.decode(command)
+        this.state = words === BOOKKEEPING ? judge.tree.after(this.state, words) : judge.applied(this, words)
         return this.state
       },
       membersChanged: ({ left, joined }) => {
@@ -102,6 +105,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       recovered: () => {
         this.state = judge.tree.after(this.state, RECOVERED)
       },
+      isBookkeeping: command => decoder.decode(command) === BOOKKEEPING,
       snapshot: () => snapshotOf(this.state),
       restore: snapshot => {
         const state = judge.tree.byId(Number(decoder.decode(snapshot)))
@@ -136,6 +140,11 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
       done(true)
     }
     this.replica.submit(encoder.encode(words), acknowledged, () => done(false))
+  }
+
+  openHandle(): void {
+    const ignore = () => {}
+    this.replica.submit(encoder.encode(BOOKKEEPING), ignore, ignore)
   }
 
   read(): void {

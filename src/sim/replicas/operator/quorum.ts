@@ -7,11 +7,18 @@ import type { BusHost } from '../bus.js'
 
 export type QuorumKind = 'device' | 'both sides'
 
+/** False while the node has not noticed that others have left its ring. */
+export function isInWholeRing({ ring }: BusHost): boolean {
+  return ring?.hosts.every(other => other.ring === ring) ?? false
+}
+
 export class SimQuorum {
   readonly #kind: QuorumKind
   readonly #prng: Prng
   /** The ring that has the device's vote. */
   #winner: BusHost['ring']
+  /** While this node runs, its ring gets the vote. */
+  favorite: BusHost | undefined
 
   constructor(kind: QuorumKind, prng: Prng) {
     this.#kind = kind
@@ -20,10 +27,8 @@ export class SimQuorum {
 
   /** The device keeps its vote where it is for as long as that ring exists. */
   ringsChanged(hosts: readonly BusHost[]): void {
-    const winner = this.#winner
-    if (winner?.hosts.every(({ ring }) => ring === winner)) return
-    const rings = hosts.map(({ ring }) => ring).filter(ring => ring !== undefined)
-    this.#winner = this.#prng.pick(rings)
+    const rings = hosts.filter(isInWholeRing).map(({ ring }) => ring)
+    this.#winner = this.favorite?.ring ?? (rings.includes(this.#winner) ? this.#winner : this.#prng.pick(rings))
   }
 
   isQuorate({ ring }: BusHost): boolean {

@@ -23,7 +23,7 @@ import {
   upgrade,
 } from './operations.js'
 import { Operator, type Turns } from './operator.js'
-import { planCluster, SETUPS, type Setup } from './plan.js'
+import { type ClusterPlan, planCluster, SETUPS, type Setup } from './plan.js'
 
 const OPERATIONS_PER_HISTORY = 2
 
@@ -42,8 +42,10 @@ const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
 export interface OperatorOptions {
   /** Gets a line for everything that happens to a node, and for each write that is committed. */
   readonly tell?: ((line: string) => void) | undefined
-  /** Without it, the seed chooses. */
-  readonly setup?: Setup | undefined
+  /** The seed chooses what is not given. */
+  readonly plan?: Partial<ClusterPlan>
+  /** Runs instead of random operations, on a cluster whose nodes have not started yet. */
+  readonly script?: Procedure
   readonly createDisk?: DiskFactory
 }
 
@@ -65,9 +67,10 @@ export function runOperatorHistory(seed: number, options: OperatorOptions = {}):
 
 /** Yields after each turn, so that a caller with an asynchronous disk can let it work. */
 export function* operatorHistory(seed: number, options: OperatorOptions = {}): Turns<OperatorResult> {
-  const { tell = () => {}, setup = SETUPS[seed % SETUPS.length]!, createDisk = modelDisk } = options
+  const { tell = () => {}, script = operate, createDisk = modelDisk } = options
   const prng = new Prng(seed, 'operator')
-  const plan = planCluster(prng, setup)
+  const setup = options.plan?.setup ?? SETUPS[seed % SETUPS.length]!
+  const plan = { ...planCluster(prng, setup), ...options.plan }
   tell(
     `${setup}: ${plan.nodes.length} nodes, voters ${plan.voters.join(' ')}, on disk ${plan.onDisk.join(' ') || 'none'}`,
   )
@@ -75,7 +78,7 @@ export function* operatorHistory(seed: number, options: OperatorOptions = {}): T
   const cluster = new OperatedCluster(plan, new Prng(seed, 'cluster'), createDisk, tell)
   const { judge } = cluster
   try {
-    for (const _ of operate(new Operator(cluster, prng))) {
+    for (const _ of script(new Operator(cluster, prng))) {
       cluster.turn()
       if (judge.violation !== undefined) break
       yield

@@ -1,0 +1,61 @@
+// The built-in services under an operator: random histories on the model of a disk and on the real storage code, and the
+// scripts. What breaks when a rule is missing: replica-rules/operator-rules.ts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { countHistory, createReplicaCounts, HISTORY_KINDS } from '../../src/sim/replicas/campaign.js'
+import { storm } from '../../src/sim/replicas/operator/operations.js'
+import { runOperatorHistory } from '../../src/sim/replicas/operator/run.js'
+import { OPERATOR_SCRIPTS, playOperatorScript } from '../support/replication/operator-scripts.js'
+import { runOnStorage } from '../support/replication/operator-storage.js'
+
+const HISTORIES = 60
+const STORAGE_HISTORIES = 6
+
+describe('replicas under an operator', () => {
+  it('lose nothing without an excuse, and recover by themselves', () => {
+    const counts = createReplicaCounts(HISTORY_KINDS.operator)
+    for (let seed = 1; seed <= HISTORIES; seed++)
+      assert.equal(countHistory(runOperatorHistory(seed), counts), undefined)
+    const sights = [
+      'clean rolling restart',
+      'killed rolling restart',
+      'power cut',
+      'upgrade',
+      'restore',
+      'directory damaged',
+    ]
+    for (const sight of sights) assert.ok(counts.sights[sight]! > 0, `no history with: ${sight}`)
+    assert.ok(counts.answers > 20 * HISTORIES, `${counts.answers} writes`)
+  })
+
+  it('do the same on the real storage, whatever is damaged', async () => {
+    let damaged = 0
+    for (let seed = 1; seed <= STORAGE_HISTORIES; seed++) {
+      const { fault, sights } = await runOnStorage(seed, {
+        plan: { setup: 'durable' },
+        *script(operator) {
+          yield* operator.recover()
+          yield* storm(operator)
+          yield* operator.recover()
+        },
+      })
+      assert.equal(fault, undefined)
+      if (sights.has('directory damaged')) damaged++
+    }
+    assert.ok(damaged > 0)
+  })
+
+  it('repeat a history from its seed', () => {
+    const story = () => {
+      const lines: string[] = []
+      runOperatorHistory(7, { tell: line => lines.push(line) })
+      return lines
+    }
+    assert.deepEqual(story(), story())
+  })
+
+  for (const name of Object.keys(OPERATOR_SCRIPTS)) {
+    it(`pass the script: ${name}`, () => assert.equal(playOperatorScript(name, 1), undefined))
+  }
+})

@@ -1,0 +1,168 @@
+// The rules that keep the built-in services through restarts, upgrades, restores and disk damage, each taken out, and the
+// script in which that shows.
+
+import { type Change, force, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
+import type { BrokenRule } from './rules.js'
+
+/** `firstSeed` only saves time, where few timings show the fault. */
+const TABLE: readonly (readonly [words: string, script: string, change: Change, firstSeed?: number])[] = [
+  [
+    'a replica is not sure after the others have said that they leave',
+    'a clean rolling restart in memory',
+    force('sure-after-departures', false),
+  ],
+  [
+    'a replica that leaves the ring counts as departed',
+    'a voter is partitioned, and meets one that has restarted',
+    skip('departure-is-explicit'),
+  ],
+  [
+    'a replica stops before the members have its state',
+    'the last holder stops while a new replica is slow',
+    force('hand-over-before-leaving', false),
+  ],
+  [
+    'a departure does not say that all copies are in the ring',
+    'the ring changes when the last holder has just handed over',
+    force('departure-passes-on-certainty', false),
+  ],
+  [
+    'an unused state waits for an administrator',
+    'two voters are killed before the first write',
+    force('restart-unused-state', false),
+  ],
+  [
+    'an interrupted recovery waits for an administrator',
+    'the ring changes while a state continues from one directory',
+    force('repeat-interrupted-recovery', false),
+  ],
+  ['a state is silently empty', 'the last holder is killed in front of the others', skip('report-emptied-state')],
+  [
+    "a non-voter's state blocks that of the voters",
+    'the voters restart in memory, and a non-voter does not',
+    skip('state-of-voters-wins'),
+    3,
+  ],
+  [
+    "a non-voter's directory blocks the state of the voters",
+    'the voters get new disks, and a non-voter does not',
+    force('directory-of-non-voter-yields', false),
+    9,
+  ],
+  [
+    'a state in memory replaces the durable one',
+    'clients start before their servers',
+    force('durable-state-outlasts-memory', false),
+    20,
+  ],
+
+  [
+    'a replica votes on its unreadable batch',
+    'the only reachable copy of a write is damaged',
+    unfiltered('unreadable-batch-abstains'),
+  ],
+  [
+    'damaged directories start an empty state',
+    'all directories are damaged',
+    skip('damaged-directory-blocks-new-state'),
+  ],
+  [
+    'a replica that has diverged continues',
+    'two disks lose a write that they have acknowledged',
+    set('stop-when-diverged', 'undefined'),
+  ],
+  [
+    'uncommitted entries behind a gap count as divergence',
+    'C daemons are partitioned under load',
+    force('only-committed-entries-diverge', false),
+    15,
+  ],
+  [
+    'a log of locks from disk counts as complete',
+    'the power fails before locks are on disk',
+    skip('restarted-log-lacks-memory-commits'),
+  ],
+  [
+    'the voters of locks change in memory',
+    'the voters of locks change while two disks stall',
+    set('secure-changes-on-disk', 'committed'),
+  ],
+
+  ['the feature level rises while a voter is absent', 'an upgrade', skip('upgrade-needs-all-voters'), 4],
+  [
+    'an old replica waits instead of being refused',
+    'a node goes back to the old release',
+    skip('refuse-older-replicas'),
+  ],
+  [
+    'the rules of a durable state are enough during the switch',
+    'the switch to disks reaches one node',
+    set('both-rules-during-switch', '!input.commitsInMemory'),
+    89,
+  ],
+  [
+    'terms decide between a restored cluster and the old one',
+    'a restore, and a node of the old cluster',
+    skip('restored-cluster-wins'),
+    210,
+  ],
+  [
+    'a directory of the old cluster is overwritten',
+    'a restore, and a node of the old cluster',
+    skip('refuse-old-cluster'),
+  ],
+  [
+    'a restored directory is overwritten',
+    'a backup is restored on one node of a running cluster',
+    skip('keep-restored-directory'),
+  ],
+
+  [
+    'terms decide a merge',
+    'one side writes, and the other only opens handles',
+    rewrite('later-write-wins', 'return false'),
+  ],
+  [
+    'opening a handle counts as a write',
+    'one side writes, and the other only opens handles',
+    force('bookkeeping-is-no-write', true),
+  ],
+  ['a merge discards writes silently', 'both sides write', skip('report-discarded-writes')],
+  [
+    'a node that has restarted takes over',
+    'a node fails, and later starts alone',
+    set('takeover-needs-sync', '!this.#needsTakeover || this.#requested === core.round'),
+  ],
+  [
+    'a majority that has lost the quorum continues',
+    'the vote moves from a minority to the majority',
+    skip('out-of-sync-needs-all-voters'),
+  ],
+  [
+    'commits do not need the quorum',
+    'the vote moves away from a node that runs alone',
+    skip('commit-needs-cluster-quorum'),
+  ],
+  [
+    'a decision that comes before its ring is forgotten',
+    'a node learns of its lost quorum before the ring',
+    skip('lost-quorum-ends-sync'),
+  ],
+  [
+    'a replica stays in sync through an undecided ring',
+    'a ring ends before its quorum is decided',
+    skip('undecided-ring-ends-sync'),
+  ],
+  [
+    'a replica stays in sync while another voter was away',
+    'a node is alone and returns before the other has formed a ring',
+    skip('returning-voter-ends-sync'),
+  ],
+]
+
+export const BROKEN_OPERATOR_RULES: readonly BrokenRule[] = TABLE.map(([words, shown, change, firstSeed = 1]) => ({
+  words,
+  shown,
+  firstSeed,
+  change,
+}))

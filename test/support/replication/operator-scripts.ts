@@ -1,0 +1,401 @@
+// Histories of an operator that need one rule each of the built-in services. A script fixes the steps, and a seed the
+// timing. The judge checks every step; a script adds only what the judge cannot know.
+
+import { EntryKind } from '../../../src/library/replication/consensus/log.js'
+import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
+import { restoredImage } from '../../../src/library/replication/majority/restored.js'
+import { CommitViolation } from '../../../src/sim/replicas/judge.js'
+import type { OperatedNode } from '../../../src/sim/replicas/operator/cluster.js'
+import { type DiskFactory, modelDisk } from '../../../src/sim/replicas/operator/node-disk.js'
+import * as operations from '../../../src/sim/replicas/operator/operations.js'
+import type { Operator, Turns } from '../../../src/sim/replicas/operator/operator.js'
+import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
+import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
+import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
+
+type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
+
+interface Script {
+  readonly plan: Partial<ClusterPlan>
+  readonly createDisk?: DiskFactory
+  /** It starts the nodes itself. Otherwise they run, and have each written. */
+  readonly startsNodes?: true
+  play(operator: Operator, nodes: Nodes): Turns
+}
+
+const THREE = [1, 2, 3]
+const DURABLE: Partial<ClusterPlan> = {
+  setup: 'durable',
+  nodes: THREE,
+  voters: THREE,
+  onDisk: THREE,
+  isEmbedded: true,
+  hasSafeDelivery: true,
+  load: 0,
+}
+const MEMORY = { ...DURABLE, setup: 'memory', onDisk: [] } as const
+const LOCKS = { ...DURABLE, setup: 'locks' } as const
+const UPGRADE = { ...DURABLE, setup: 'upgrade', commitsInMemory: false } as const
+const DEVICE = { ...DURABLE, setup: 'device', nodes: [1, 2], voters: [1, 2] } as const
+const BOTH_SIDES = { ...DEVICE, setup: 'both sides' } as const
+const DAEMONS = { isEmbedded: false }
+const FOREVER = Number.POSITIVE_INFINITY
+
+function split({ cluster }: Operator, ...side: readonly OperatedNode[]): void {
+  cluster.partition(side)
+  cluster.followNetwork()
+}
+
+function* expectNoWrite(operator: Operator, node: OperatedNode): Turns {
+  if (yield* operator.tryWrites([node], TURNS_PER_SECOND)) throw new CommitViolation(`node ${node.id} writes`)
+}
+
+/** Node 1 gets the device's vote in a partition. */
+function giveQuorumToOne(operator: Operator, one: OperatedNode): void {
+  operator.cluster.giveVote(one)
+  split(operator, one)
+}
+
+/** Acknowledges writes that are not on disk, and does not notice their loss. */
+const lyingDisk: DiskFactory = prng => {
+  const disk = modelDisk(prng)
+  const open = disk.open.bind(disk)
+  disk.open = self => {
+    open(self)
+    const directory = disk.directory!
+    const { takeFound } = directory
+    directory.takeFound = () => ({ saved: { ...takeFound()!.saved, unreadable: undefined } })
+  }
+  return disk
+}
+
+export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
+  // Restarts.
+
+  'a clean rolling restart in memory': { plan: MEMORY, play: operations.cleanRollingRestart },
+
+  'the last holder stops while a new replica is slow': {
+    plan: { ...MEMORY, ...DAEMONS },
+    *play(operator, [one, two, three]) {
+      yield* operator.stop([one])
+      yield* operator.stop([two])
+      yield* operator.start([one])
+      yield* operator.expect('1 is in the view', () =>
+        three.process!.replica.members.some(({ nodeId }) => nodeId === 1),
+      )
+      one.process!.stalledUntil = operator.cluster.turns + 2 * TURNS_PER_SECOND
+      yield* operator.stop([three])
+    },
+  },
+
+  'the ring changes when the last holder has just handed over': {
+    plan: MEMORY,
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      yield* operator.stop([one])
+      yield* operator.stop([two])
+      yield* operator.start([one])
+      cluster.stop(three)
+      const { replica } = three.process!
+      yield* operator.expect('1 holds the state', () => replica.established.some(({ nodeId }) => nodeId === 1))
+      yield* operator.waitFor(() => replica.handover === 'done', 1)
+      cluster.renewRing(one)
+    },
+  },
+
+  'a voter is partitioned, and meets one that has restarted': {
+    plan: MEMORY,
+    *play(operator, [one, two, three]) {
+      split(operator, three)
+      yield* operator.expectWrites([one, two])
+      operator.cluster.kill(two)
+      split(operator, one)
+      yield* operator.start([two])
+      yield* expectNoWrite(operator, three)
+      operator.mayForce = true
+    },
+  },
+
+  'two voters are killed before the first write': {
+    plan: MEMORY,
+    startsNodes: true,
+    *play(operator, nodes) {
+      yield* operator.start(nodes)
+      yield* operator.awaitReady(nodes)
+      for (const node of nodes.slice(1)) operator.cluster.kill(node)
+    },
+  },
+
+  'the last holder is killed in front of the others': {
+    plan: MEMORY,
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      cluster.judge.excuse('memory')
+      for (const node of [one, two]) cluster.kill(node)
+      yield* operator.start([one, two])
+      yield* operator.expect('1 waits', () => one.process!.replica.obstacle?.kind === 'memory')
+      cluster.kill(three)
+      yield* operator.start([three])
+      yield* operator.expect('1 reports the loss', () => one.process!.losses > 0)
+    },
+  },
+
+  'the ring changes while a state continues from one directory': {
+    plan: { ...MEMORY, onDisk: [1] },
+    *play(operator, nodes) {
+      const { cluster } = operator
+      cluster.judge.excuse('memory')
+      yield* operator.stop(nodes)
+      yield* operator.start(nodes)
+      yield* operator.expect('a term opens', () => nodes[0].process!.replica.established.length > 0)
+      cluster.renewRing(nodes[0])
+    },
+  },
+
+  'the voters restart in memory, and a non-voter does not': {
+    plan: { ...MEMORY, voters: [1, 2] },
+    play: operations.restartOfVoters,
+  },
+
+  'the voters get new disks, and a non-voter does not': {
+    plan: { ...DURABLE, voters: [1, 2] },
+    play: operations.restartOfVoters,
+  },
+
+  'clients start before their servers': { plan: { ...DURABLE, ...DAEMONS }, play: operations.clientsFirst },
+
+  // Disks.
+
+  'the only reachable copy of a write is damaged': { plan: DURABLE, play: operations.damageAfterWrites },
+
+  'all directories are damaged': {
+    plan: DURABLE,
+    *play(operator, nodes) {
+      yield* operator.stop(nodes)
+      for (const { disk } of nodes) disk!.damage()
+      operator.cluster.judge.excuse('forced')
+      operator.mayForce = true
+      yield* operator.start(nodes)
+      yield* operator.expect('they wait', () => nodes[0].process!.replica.obstacle?.kind === 'replaced')
+    },
+  },
+
+  'two disks lose a write that they have acknowledged': {
+    plan: DURABLE,
+    createDisk: lyingDisk,
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      yield* operator.expectWrites([one])
+      yield* operator.wait(TURNS_PER_SECOND / 4)
+      cluster.judge.excuse('forced')
+      split(operator, one)
+      for (const node of [two, three]) cluster.cutPower(node)
+      operator.mayForce = true
+      if ([two, three].some(({ disk }) => disk!.damage() !== 'the last batch')) return
+      yield* operator.start([two, three])
+      yield* operator.expectWrites([two, three])
+      one.isUnwelcome = true
+      cluster.partition()
+      yield* operator.expect('1 stops', () => one.isStopped)
+      cluster.replaceDisk(one)
+    },
+  },
+
+  'C daemons are partitioned under load': {
+    plan: { ...DURABLE, ...DAEMONS, hasSafeDelivery: false },
+    *play(operator, nodes) {
+      for (const node of nodes) {
+        for (let turn = 0; turn < 6; turn++) {
+          for (const writer of nodes) operator.cluster.write(writer)
+          yield
+        }
+        split(operator, node)
+        yield* operator.expectWrites(nodes.filter(other => other !== node))
+        yield* operator.recover()
+      }
+    },
+  },
+
+  'the power fails before locks are on disk': {
+    plan: LOCKS,
+    *play(operator, nodes) {
+      operator.cluster.judge.excuse('locks')
+      for (const node of nodes) node.diskStalledUntil = FOREVER
+      for (let i = 0; i < 5; i++) yield* operator.expectWrites(nodes)
+      for (const node of nodes) {
+        operator.cluster.cutPower(node)
+        node.diskStalledUntil = 0
+      }
+    },
+  },
+
+  'the voters of locks change while two disks stall': {
+    plan: { ...LOCKS, nodes: [1, 2, 3, 4, 5], onDisk: [1, 2, 3, 4, 5] },
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      cluster.judge.excuse('locks')
+      for (const node of [one, two]) node.diskStalledUntil = FOREVER
+      for (let i = 0; i < 5; i++) yield* operator.expectWrites([one, two, three])
+      cluster.lists = { ...cluster.lists, voters: [3, 4, 5] }
+      yield* operator.wait(TURNS_PER_SECOND)
+      three.process!.flush()
+      yield* operator.wait(TURNS_PER_SECOND / 4)
+      for (const node of cluster.nodes) {
+        cluster.cutPower(node)
+        node.diskStalledUntil = 0
+      }
+      yield* operator.start([one, two])
+      yield* operator.tryWrites([one, two], 2 * TURNS_PER_SECOND)
+    },
+  },
+
+  // Upgrades and backups.
+
+  'an upgrade': { plan: UPGRADE, play: operations.upgrade },
+
+  'a node goes back to the old release': { plan: DURABLE, play: operations.rollBack },
+
+  'the switch to disks reaches one node': {
+    plan: { ...UPGRADE, ...DAEMONS },
+    *play(operator, nodes) {
+      const { cluster } = operator
+      for (const node of nodes) {
+        yield* operator.awaitReady(nodes)
+        yield* operator.stop([node])
+        node.isOld = false
+        yield* operator.start([node])
+      }
+      const { messages } = nodes[0].host.ring!
+      const findSwitch = () =>
+        messages.findIndex(message => {
+          const decoded = message.kind === 'message' ? decodeGroupMessage(message.bytes) : undefined
+          return decoded?.type === GroupMessage.ENTRY && decoded.kind === EntryKind.UPGRADE
+        })
+      yield* operator.expect('the switch is sent', () => findSwitch() >= 0)
+      const first = nodes.find(({ host }) => host.received.has(findSwitch()))!
+      const [second, third] = nodes.filter(node => node !== first) as [OperatedNode, OperatedNode]
+      split(operator, first)
+      yield* operator.expectWrites([second, third])
+      cluster.kill(second)
+      split(operator, third)
+      yield* operator.start([second])
+      yield* operator.tryWrites([first], TURNS_PER_SECOND)
+      operator.mayForce = true
+    },
+  },
+
+  'a restore, and a node of the old cluster': { plan: DURABLE, play: operations.backupAndRestore },
+
+  'a backup is restored on one node of a running cluster': {
+    plan: DURABLE,
+    *play(operator, [one]) {
+      const { cluster } = operator
+      const backup = restoredImage(snapshotOf(one.process!.state), 1)
+      yield* operator.stop([one])
+      cluster.replaceDisk(one, backup)
+      yield* operations.expectRefusal(operator, one)
+      cluster.replaceDisk(one)
+    },
+  },
+
+  // Following the quorum.
+
+  'one side writes, and the other only opens handles': {
+    plan: BOTH_SIDES,
+    *play(operator, [one, two]) {
+      split(operator, one)
+      yield* operator.expectWrites([one])
+      for (let i = 0; i < 2; i++) {
+        yield* operator.wait(TURNS_PER_SECOND / 2)
+        operator.cluster.renewRing(two)
+      }
+      two.process!.openHandle()
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+    },
+  },
+
+  'both sides write': {
+    plan: BOTH_SIDES,
+    *play(operator, [one, two]) {
+      operator.cluster.judge.excuse('merge')
+      split(operator, one)
+      yield* operator.expectWrites([one, two])
+    },
+  },
+
+  'a node fails, and later starts alone': { plan: DEVICE, play: operations.failover },
+
+  'the vote moves from a minority to the majority': {
+    plan: { ...DURABLE, setup: 'device' },
+    *play(operator, [one, two]) {
+      giveQuorumToOne(operator, one)
+      yield* operator.expectWrites([one])
+      operator.cluster.cutPower(one)
+      yield* expectNoWrite(operator, two)
+    },
+  },
+
+  'the vote moves away from a node that runs alone': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      giveQuorumToOne(operator, one)
+      yield* operator.expectWrites([one])
+      operator.cluster.write(one)
+      operator.cluster.giveVote(two)
+      while (one.process!.decisions.length > 0) one.process!.handleDecision()
+      const { answers } = operator.cluster.judge
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+      if (operator.cluster.judge.answers > answers) throw new CommitViolation('node 1 writes without the quorum')
+    },
+  },
+
+  'a node learns of its lost quorum before the ring': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      giveQuorumToOne(operator, one)
+      while (two.process!.decisions.length > 0) two.process!.handleDecision()
+      yield* operator.expectWrites([one])
+      operator.cluster.cutPower(one)
+      yield* expectNoWrite(operator, two)
+    },
+  },
+
+  'a ring ends before its quorum is decided': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      cluster.giveVote(one)
+      cluster.formRings([[one.host], [two.host]])
+      two.process!.decisions.length = 0
+      yield* operator.expectWrites([one])
+      cluster.cutPower(one)
+      cluster.renewRing(two)
+      yield* expectNoWrite(operator, two)
+    },
+  },
+
+  'a node is alone and returns before the other has formed a ring': {
+    plan: { ...DEVICE, ...DAEMONS },
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      cluster.formRings([[one.host]])
+      yield* operator.expectWrites([one])
+      cluster.kill(one)
+      cluster.followNetwork()
+      yield* expectNoWrite(operator, two)
+    },
+  },
+}
+
+/** Returns the fault, if there is one. At the end, all nodes must recover. */
+export function playOperatorScript(name: string, seed: number, tell?: (line: string) => void): string | undefined {
+  const script = OPERATOR_SCRIPTS[name]
+  if (script === undefined) throw new Error(`no script '${name}'`)
+  const { plan, startsNodes, createDisk = modelDisk } = script
+  function* play(operator: Operator): Turns {
+    if (!startsNodes) yield* operator.recover()
+    yield* script!.play(operator, operator.cluster.nodes as unknown as Nodes)
+    yield* operator.recover()
+  }
+  return runOperatorHistory(seed, { plan, createDisk, tell, script: play }).fault
+}
