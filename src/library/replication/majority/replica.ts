@@ -79,6 +79,9 @@ interface Submission<Result> extends CommandCallbacks<Result> {
   readonly placed: (() => void) | undefined
 }
 
+/** After a membership change, disks may take this many timeouts, about 10 s, before an active replica is read-only. */
+const SLOW_DISK_TIMEOUTS = 10
+
 const HALT_TEXTS: Record<HaltReason, string> = {
   diverged:
     'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
@@ -111,6 +114,8 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #taken = 0
   /** The quorum timeout has expired, so commands fail at once. */
   #isWithoutQuorum = false
+  /** Timeouts in a row at which the replicas were waiting for disks. */
+  #diskTimeouts = 0
   #hasRing = false
   #closedBy: Error | undefined
   /** Reported after the current event, because it may be set during the constructor. */
@@ -450,6 +455,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#group.ignore(nonReplicas)
     this.#core.repliesTimedOut()
     this.#quorumFollower?.repliesTimedOut()
+    if (this.#core.obstacle?.kind === 'disk') this.#diskTimeouts++
     this.#review()
     const { obstacle } = this.#core
     return obstacle?.kind === 'answers' ? this.members.filter(({ nodeId }) => obstacle.nodes.includes(nodeId)) : []
@@ -555,6 +561,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#quorumFollower?.review(this.#group.isExcluded)
     const { output } = this.#options
     if (this.#halted !== undefined && !this.#isClosed) output.failed(this.#halted)
+    if (!this.awaitsReplies) this.#diskTimeouts = 0
     const state = this.#currentState()
     if (state === 'active' || this.#isGettingState) this.#isWithoutQuorum = false
     if (state === 'joining') return
@@ -578,6 +585,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isGettingState) return 'waiting'
     // A takeover is hidden from the application, as an election is.
     if (this.#state === 'active' && this.#quorumFollower?.isDeciding) return 'active'
+    // A majority of the voters is in this ring, so no other side can commit. Lock holders must not lose their locks.
+    if (this.#state === 'active' && obstacle?.kind === 'disk' && this.#diskTimeouts < SLOW_DISK_TIMEOUTS)
+      return 'active'
     if (follows) {
       if (obstacle === undefined) return 'active'
       // The other replicas of a new state are about to receive it.
