@@ -3,24 +3,30 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { NoQuorumError } from '../../../../../src/library/core/errors.js'
-import { MajorityReplica } from '../../../../../src/library/replication/majority/replica.js'
+import { MajorityReplica, type StateDirectory } from '../../../../../src/library/replication/majority/replica.js'
+import { SimDirectory } from '../../../../../src/sim/replicas/disk.js'
 import { Diary } from '../../../../support/replication/diary.js'
 
 const NODES = [1, 2, 3]
 const MEMBERS = NODES.map(nodeId => ({ nodeId, pid: 1 }))
 
 class Ring {
-  readonly cores = MEMBERS.map(
-    self =>
-      new MajorityReplica<number>({
-        self,
-        incarnation: self.nodeId,
-        machine: new Diary(),
-        configured: NODES,
-        output: { wake() {}, changed() {}, discarded() {}, failed: assert.ifError },
-      }),
-  )
+  readonly cores: readonly MajorityReplica<number>[]
   #seq = 0
+
+  constructor(directories: readonly StateDirectory[] = []) {
+    this.cores = MEMBERS.map(
+      (self, i) =>
+        new MajorityReplica<number>({
+          self,
+          incarnation: self.nodeId,
+          machine: new Diary(),
+          configured: NODES,
+          directory: directories[i],
+          output: { wake() {}, changed() {}, discarded() {}, failed: assert.ifError },
+        }),
+    )
+  }
 
   reform(running: readonly MajorityReplica<number>[] = this.cores): void {
     this.#seq += 4
@@ -61,6 +67,38 @@ describe('the members of a replica', () => {
     ring.reform()
     assert.equal(core.members, members)
     assert.deepEqual(members, MEMBERS)
+  })
+})
+
+describe('a replica whose disks are slow after a membership change', () => {
+  class ManualDisk extends SimDirectory implements StateDirectory {
+    readonly isSynced = true
+    attach(core: Parameters<StateDirectory['attach']>[0]): void {
+      this.open(core)
+    }
+    takeFound(): undefined {}
+  }
+
+  it('stays active for some seconds, so that locks are kept, and then reports the disks', () => {
+    const disks = MEMBERS.map(member => new ManualDisk({ ...member, incarnation: 1 }))
+    const ring = new Ring(disks)
+    const [core] = ring.cores as [MajorityReplica<number>]
+    const write = () => {
+      for (let i = 0; i < 3; i++) {
+        for (const disk of disks) disk.write(Number.POSITIVE_INFINITY)
+        ring.run()
+      }
+    }
+    ring.reform()
+    write()
+    assert.equal(core.status.isReady, true)
+    ring.reform()
+    ring.passTime(ring.cores, 5)
+    assert.deepEqual([core.state, core.obstacle?.kind], ['active', 'disk'])
+    ring.passTime(ring.cores, 6)
+    assert.equal(core.state, 'readonly')
+    write()
+    assert.equal(core.status.isReady, true)
   })
 })
 
