@@ -244,8 +244,10 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   },
 
   'a state that is given to replicas whose disks are slow': () => {
-    const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b').start(2).start(3)
-    assert.deepEqual(stage.shown, ['1 2 3: a'])
+    const stage = durable(3).submit(1, 'a').stopDisks(2, 3).kill(2).kill(3).submit(1, 'b')
+    // Without the recent entries, they get a snapshot.
+    stage.program(1).core.memory.recent.clear()
+    assert.deepEqual(stage.start(2).start(3).shown, ['1 2 3: a'])
   },
 
   'a replica that comes back with the very log with which the term opened': () => {
@@ -269,7 +271,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   'a majority that restarts while the last one gives its state': () => {
     const stage = new ReplicaStage(4, 3, true, true).submit(1, 'a').kill(4).settle()
     stage.program(1).finishSnapshot = () => {}
-    stage.start(4).kill(2).kill(3).settle().start(2).start(3)
+    stage.start(4, { isEmpty: true }).kill(2).kill(3).settle().start(2).start(3)
     // They have opened a term of their own, for 1 has nothing for them yet.
     assert.deepEqual(stage.submit(2, 'b').submit(1, 'c').shown, ['1 2 3 4: a b c'])
   },

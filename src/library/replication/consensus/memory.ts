@@ -180,10 +180,11 @@ export class ReplicaMemory {
   stayBehind(forNode: boolean): void {
     this.#companions.end()
     this.copies.end()
-    if (forNode) this.hasRestarted = true
-    // The directory that counts for a node is in the log of a durable state.
     // rule: stale-replica-abstains
-    if (!forNode || this.log.isDurable) return
+    if (!forNode) return
+    this.hasRestarted = true
+    // The directory that counts for a node is in the log of a durable state.
+    if (this.log.isDurable) return
     this.#remembers = false
     this.#sawBeginning = false
   }
