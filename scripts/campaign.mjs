@@ -28,6 +28,18 @@ await runNamed(
       args: ['replicas', '--resume'],
     },
     {
+      name: 'operator',
+      what: 'built-in services during restarts, upgrades, restores and disk damage; resumable',
+      file: SIMULATOR,
+      args: ['operator', '--resume'],
+    },
+    {
+      name: 'operator-storage',
+      what: 'the same on the real storage code',
+      file: 'dist/test/support/replication/storage-campaign.js',
+      usage: HISTORIES_USAGE,
+    },
+    {
       name: 'services',
       what: 'locks, maps and queues',
       file: 'dist/test/support/coordination/sharing-campaign.js',
