@@ -1,6 +1,6 @@
 // `npm run campaign deploys`: three real processes under load go through rolling deploys without a pause, kills of all
 // nodes, and an upgrade from an older release. No operator helps. Out: a line for each scenario, and exit status 1 if
-// an acknowledged write is lost, a fencing token decreases, or the cluster stalls. The files of a failure are kept.
+// an acknowledged write is lost, a fencing token decreases, or the cluster stalls. The files are kept after any error.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
@@ -214,7 +214,8 @@ async function run(name: ScenarioName): Promise<void> {
   } finally {
     await deployment.end()
   }
-  rmSync(deployment.folder, { recursive: true })
+  if (deployment.errors.length === 0) rmSync(deployment.folder, { recursive: true })
+  else console.log(`  see ${deployment.folder}/log`)
 }
 
 const names = choices('only', options.only, Object.keys(SCENARIOS) as ScenarioName[])
