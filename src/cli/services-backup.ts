@@ -21,14 +21,16 @@ export async function backupCommand(
   terminal: Terminal,
 ): Promise<void> {
   const wrong = (message: string): Failure => new Failure(`${PROGRAM}: ${message}\n${usage}`)
-  const longWithArgument = command === 'restore' ? RESTORE_OPTIONS : []
-  const { options, operands } = getopt(PROGRAM, args, { short: 'h', long: { help: 'h' }, longWithArgument })
+  // The errors of a configuration name the daemon's option -c.
+  const known = command === 'restore' ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS } : { short: 'h' }
+  const { options, operands } = getopt(PROGRAM, args, { ...known, long: { help: 'h' } })
   const values = new Map<string, string>()
   for (const { name, value } of options) {
     if (name === '?') throw new Failure(`${value}\n${usage}`)
     if (name === 'h') return terminal.out(usage)
-    if (value === '') throw wrong(`--${name} must not be empty`)
-    values.set(name, value)
+    const long = name === 'c' ? 'config' : name
+    if (value === '') throw wrong(`--${long} must not be empty`)
+    values.set(long, value)
   }
   const [path, extra] = operands
   if (!path) throw wrong(`${command} needs the name of a file`)

@@ -42,7 +42,7 @@ options of serve:
   --hand-over SECONDS   how long it may take at SIGTERM to hand the state over (${HAND_OVER_MS / MS_PER_S})
 
 options of restore:
-  --config PATH         the corosync.conf that names the node and its state directory
+  -c, --config PATH     the corosync.conf that names the node and its state directory
   --state-dir DIR       the state directory, as for serve
   --cluster-name NAME   with --node-id and --state-dir, for a node without a corosync.conf
   --node-id ID

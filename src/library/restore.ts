@@ -11,7 +11,7 @@ import { checkStart, type StartOptions, servicesPlace, startConfiguration } from
 /**
  * Restores a file of `cluster.backup()` for the node that `startNode(options)` will start. One voter is enough; the
  * others must start without a state. Rejects with BackupError, and changes nothing, if the node already has a state,
- * or if the file is truncated, damaged or from a newer release.
+ * or if the file is truncated, damaged or from a newer release. Invalid options are rejected as by `startNode`.
  */
 export async function restoreBackup(path: string, options: StartOptions): Promise<RestoreInfo> {
   checkBackupPath(path)

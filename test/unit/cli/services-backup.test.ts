@@ -22,6 +22,7 @@ describe('the arguments of backup and restore', () => {
     ['backup', ['a', 'b'], /unexpected argument: 'b'/],
     ['backup', ['a', '--state-dir', 'b'], /unrecognized option '--state-dir'/],
     ['restore', ['a', '--state-dir='], /--state-dir must not be empty/],
+    ['restore', ['a', '-c', '/none/corosync.conf'], /\/none\/corosync\.conf/],
     ['restore', ['a', '--node-id', '1'], /together replace --config/],
     ['restore', ['a', '--node-id=0', '--cluster-name=c', '--state-dir=d'], /--node-id must be a number from 1/],
   ]
