@@ -1,7 +1,7 @@
 // The backup file. In: snapshots of services. Out: one file, which is replaced atomically; and the reverse. It does not
 // know what the snapshots contain. Numbers are little-endian, and `count` is an integer in a 64-bit float.
 //
-//   'CSBACKUP' | version u32 | size of the file (count) | size of the index u32 | index | snapshots | SHA-256 of all else
+//   'CSBACKUP' | version u32 | file size (count) | index size u32 | index | snapshots | SHA-256 of all else
 //
 // Every version keeps the first three fields and the last, which distinguishes a damaged file from a newer one.
 

@@ -1,4 +1,4 @@
-// What the nodes of the deploy campaign were told, as lines of one file. A line is written synchronously, so it survives
+// The acknowledged calls of the deploy campaign, as lines of one file. A line is written synchronously, so it survives
 // a kill. In: that file, and the final state of a node. Out: the violated promises.
 
 import { readFileSync } from 'node:fs'

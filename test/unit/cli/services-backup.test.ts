@@ -1,5 +1,5 @@
-// `corosync-services backup` and `restore` beside a daemon without a coordination server. test/interop/operations.test.ts
-// runs them with servers.
+// `corosync-services backup` and `restore` beside a daemon without a coordination server. With servers, they run in
+// test/interop/operations.test.ts.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
