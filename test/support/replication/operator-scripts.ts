@@ -31,11 +31,12 @@ const DURABLE: Partial<ClusterPlan> = {
   onDisk: THREE,
   isEmbedded: true,
   hasSafeDelivery: true,
+  commitsInMemory: false,
   load: 0,
 }
 const MEMORY = { ...DURABLE, setup: 'memory', onDisk: [] } as const
-const LOCKS = { ...DURABLE, setup: 'locks' } as const
-const UPGRADE = { ...DURABLE, setup: 'upgrade', commitsInMemory: false } as const
+const LOCKS = { ...DURABLE, setup: 'locks', commitsInMemory: true } as const
+const UPGRADE = { ...DURABLE, setup: 'upgrade' } as const
 const DEVICE = { ...DURABLE, setup: 'device', nodes: [1, 2], voters: [1, 2] } as const
 const BOTH_SIDES = { ...DEVICE, setup: 'both sides' } as const
 const DAEMONS = { isEmbedded: false }

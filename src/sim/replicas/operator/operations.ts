@@ -354,7 +354,7 @@ export function* backupAndRestore(operator: Operator): Turns {
 export function* failover(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
-  const victim = prng.pick(nodes)
+  const victim = prng.pick(cluster.voters)
   const survivors = nodes.filter(node => node !== victim)
   cluster.tell(`node ${victim.id} fails`)
   yield* operator.wait(TURNS_PER_SECOND / 2)
@@ -363,16 +363,18 @@ export function* failover(operator: Operator): Turns {
   yield* operator.expectWrites(survivors)
   judge.sights.add('continued alone')
   if (prng.chance(0.3)) return
+  const { isDurable } = operator
+  excuseCrashes(operator)
   for (const node of survivors) cluster.cutPower(node)
+  if (!isDurable) return
   // It is quorate now, and lacks the writes of the others.
   yield* operator.start([victim])
-  if (plan.quorum === 'both sides') judge.excuse('merge')
   if (yield* operator.tryWrites([victim], 2 * TURNS_PER_SECOND)) {
     if (plan.quorum === 'device')
       throw new CommitViolation(`node ${victim.id} continues after a restart without a record`)
   }
-  // Survivors that were a majority have made no record.
-  if (survivors.length > 1 || prng.chance(0.5)) return
+  // A majority makes no record, and the record of locks may not have reached the disk.
+  if (cluster.voters.length > 2 || plan.commitsInMemory || prng.chance(0.5)) return
   cluster.cutPower(victim)
   yield* operator.start(survivors)
   // An unreadable last batch may make them wait.

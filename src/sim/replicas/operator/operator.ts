@@ -131,7 +131,7 @@ export class Operator {
     yield* this.expect('the replicas agree', () =>
       processes.every(({ state, replica }) => state === processes[0]!.state && replica.pending === 0),
     )
-    judge.agreed(processes[0]!.state, processes, plan.quorum !== undefined && !this.hasLostDisk)
+    judge.agreed(processes[0]!.state, processes, plan.quorum !== undefined && canBeDurable && !this.hasLostDisk)
     cluster.hasLoad = true
     this.mayForce = false
     this.hasLostDisk = false

@@ -34,24 +34,25 @@ const LOADS = [0.03, 0.1, 0.3] as const
 export function planCluster(prng: Prng, setup: Setup): ClusterPlan {
   const quorum = setup === 'device' || setup === 'both sides' ? setup : undefined
   const count = prng.pick(quorum === undefined ? VOTER_COUNTS : FOLLOWING_VOTER_COUNTS)
-  const nodes = Array.from({ length: count + (quorum === undefined ? prng.pick([0, 0, 1, 2]) : 0) }, (_, i) => i + 1)
+  const nodes = Array.from({ length: count + prng.pick(quorum === undefined ? [0, 0, 1, 2] : [0, 0, 0, 1]) }, (_, i) => i + 1)
   const voters = prng
     .shuffled(nodes)
     .slice(0, count)
     .sort((a, b) => a - b)
   // With one voter that has no directory, the state stays in memory only.
   const diskless = setup === 'memory' ? (prng.chance(0.7) ? nodes : [prng.pick(voters)]) : []
-  const isUpgradeInMemory = setup === 'upgrade' && prng.chance(0.3)
+  const hasVariants = setup === 'upgrade' || quorum !== undefined
+  const isInMemory = hasVariants && prng.chance(0.25)
   const hasDisk = (node: number) => !diskless.includes(node) && (voters.includes(node) || prng.chance(0.5))
   const isEmbedded = prng.chance(0.5)
   return {
     setup,
     nodes,
     voters,
-    onDisk: isUpgradeInMemory ? [] : nodes.filter(hasDisk),
+    onDisk: isInMemory ? [] : nodes.filter(hasDisk),
     isEmbedded,
     hasSafeDelivery: isEmbedded || prng.chance(0.7),
-    commitsInMemory: setup === 'locks' || (setup === 'upgrade' && prng.chance(0.25)),
+    commitsInMemory: setup === 'locks' || (hasVariants && prng.chance(0.25)),
     quorum,
     chunkBytes: prng.pick([200, 2000]),
     load: prng.pick(LOADS),
