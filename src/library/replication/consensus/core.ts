@@ -37,7 +37,14 @@ import {
 import { OpenTerm } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
 import { isBackup, outlasts } from './precedence.js'
-import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
+import {
+  compareAddresses,
+  keepsState,
+  NO_REPLICA,
+  type ReplicaAddress,
+  type ReplicaId,
+  sameReplica,
+} from './replica-id.js'
 import { reportedLog, statusReports } from './status.js'
 import { compareLogs, compareTerms, type Fingerprint, type LogPoint, sameLog, type Term } from './term.js'
 import { isOneStep } from './voters.js'
@@ -196,6 +203,9 @@ export class ConsensusCore implements ReplicaContext {
     if (this.#term !== undefined && !this.follows) return 'done'
     // rule: hand-over-before-leaving
     if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
+    // A member must not be left with the state and without its vote.
+    // rule: hand-over-the-vote
+    if (this.follows && this.obstacle === undefined && others.some(member => this.awaitsVote(member))) return 'busy'
     const hasCopy = (member: ReplicaAddress): boolean => {
       if (this.follows)
         return group.holders.some(holder => keepsState(holder) && compareAddresses(holder, member) === 0)
@@ -203,6 +213,15 @@ export class ConsensusCore implements ReplicaContext {
       return report?.remembers === true && !report.hasRestarted && compareLogs(report.point, log.point) >= 0
     }
     return isOnDisks || log.isUnused || others.some(hasCopy) ? 'done' : 'last'
+  }
+
+  /** After a takeover, this holder is about to become a voter again. */
+  awaitsVote(member: ReplicaAddress): boolean {
+    const { log } = this.memory
+    if (!this.followsQuorum || !this.options.voters.includes(member.nodeId)) return false
+    const home = this.group.statusOf(member)?.report.home ?? NO_REPLICA
+    if (log.isDurable && sameReplica(home, NO_REPLICA)) return false
+    return !log.voters.includes(member.nodeId) || log.votersMayChange || this.securedLength < log.votersAt
   }
 
   /** Announces that this replica is closing. It sends nothing else from here on. */

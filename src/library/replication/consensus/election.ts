@@ -25,8 +25,8 @@ export class Election {
   readonly #answered = new Set<string>()
   #hasAsked = false
   #timeouts = 0
-  #isOrdered = false
-  #isTakeover = false
+  #isForced = false
+  #isTakeoverRequested = false
   #hasProposed = false
   #obstacle: Obstacle | undefined
 
@@ -74,8 +74,8 @@ export class Election {
 
   /** A forced recovery, or the takeover of a replica that follows the cluster's quorum. */
   order(isTakeover: boolean): void {
-    this.#isTakeover ||= isTakeover
-    this.#isOrdered = true
+    if (isTakeover) this.#isTakeoverRequested = true
+    else this.#isForced = true
     this.#choose()
   }
 
@@ -86,6 +86,16 @@ export class Election {
   repliesTimedOut(): void {
     this.#timeouts++
     this.#choose()
+  }
+
+  /** A replica that has just joined may hear the request before the report of the replica that is in sync. */
+  get #isTakeover(): boolean {
+    const hasAll = this.statuses.some(({ report }) => report.isInSync)
+    return this.#isTakeoverRequested && !this.#isForced && /* rule: takeover-needs-report */ hasAll
+  }
+
+  get #isOrdered(): boolean {
+    return this.#isForced || this.#isTakeover
   }
 
   get #nextTerm(): Term {

@@ -14,14 +14,16 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
   const mustStore = log.isDurable && home !== undefined && log.voters.includes(self.nodeId)
   const isStored = !mustStore || group.withoutStored([self.nodeId], log.homes).length === 0
   const isDurable = log.isDurable && !log.isBecomingDurable
+  // A takeover has removed the voters that were absent.
+  const allVoters = [...new Set([...log.voters, ...options.voters])]
   return {
-    isReady: isHolder && isStored && log.isOpenCommitted,
+    isReady: isHolder && isStored && log.isOpenCommitted && /* rule: ready-with-vote */ !core.awaitsVote(self),
     isDurable,
     featureLevel: log.features.levelOf(log.committed),
     stateId: memory.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
-    missingVoters: group.withoutHolder(log.voters.length > 0 ? log.voters : options.voters),
+    missingVoters: group.withoutHolder(log.voters.length > 0 && !core.followsQuorum ? log.voters : allVoters),
   }
 }
 

@@ -137,7 +137,8 @@ export class OperatorJudge {
         if (eventsMissingIn(tip, state).some(({ event }) => event === RECOVERED)) {
           this.sights.add('locks recovered')
         } else this.violated(`'${lost.event}' is lost, and the state machine is not notified`)
-      } else if (isOnDisks && !excuses.has('locks') && this.#losses === 0) this.violated(`'${lost.event}' is lost, and no node reports it`)
+      } else if (isOnDisks && !excuses.has('locks') && this.#losses === 0)
+        this.violated(`'${lost.event}' is lost, and no node reports it`)
     }
     for (const process of processes) {
       const lost = process.replaced.map(old => writeMissingIn(state, old)).find(write => write !== undefined)

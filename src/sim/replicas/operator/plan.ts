@@ -34,7 +34,10 @@ const LOADS = [0.03, 0.1, 0.3] as const
 export function planCluster(prng: Prng, setup: Setup): ClusterPlan {
   const quorum = setup === 'device' || setup === 'both sides' ? setup : undefined
   const count = prng.pick(quorum === undefined ? VOTER_COUNTS : FOLLOWING_VOTER_COUNTS)
-  const nodes = Array.from({ length: count + prng.pick(quorum === undefined ? [0, 0, 1, 2] : [0, 0, 0, 1]) }, (_, i) => i + 1)
+  const nodes = Array.from(
+    { length: count + prng.pick(quorum === undefined ? [0, 0, 1, 2] : [0, 0, 0, 1]) },
+    (_, i) => i + 1,
+  )
   const voters = prng
     .shuffled(nodes)
     .slice(0, count)
