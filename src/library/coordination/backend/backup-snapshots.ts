@@ -10,7 +10,13 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError, CommandOutdatedError, ResultUnknownError, WaitTimeoutError } from '../../core/errors.js'
+import {
+  ClusterError,
+  CommandOutdatedError,
+  NoQuorumError,
+  ResultUnknownError,
+  WaitTimeoutError,
+} from '../../core/errors.js'
 import { relayCommand } from '../../replication/commands.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { BACKUP_PAUSE_MAX_MS, backupMarker } from './backup-pause.js'
@@ -56,8 +62,22 @@ interface RunningService {
 }
 
 async function syncService({ service, replica }: Omit<RunningService, 'driver'>): Promise<RunningService> {
-  await replica.sync()
+  try {
+    if (!isProvablyUnused(replica)) await replica.sync()
+  } catch (error) {
+    if (!(error instanceof NoQuorumError)) throw error
+    throw new NoQuorumError(0, 0, `the service '${service}' cannot be backed up: ${error.reason}`)
+  }
   return { service, replica, driver: pausingDriver(service, replica) }
+}
+
+/**
+ * With two voters, every commit needs this node. So the survivor can back up the services that follow the cluster's
+ * quorum, although the unused ones wait for a majority.
+ */
+function isProvablyUnused({ driver, self }: AnyServiceReplica): boolean {
+  const { state, index, voters = [] } = driver?.algorithm ?? {}
+  return state === 'readonly' && index === 0 && voters.length === 2 && voters.includes(self.nodeId)
 }
 
 function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaDriver<unknown> {

@@ -55,7 +55,7 @@ function whyNotReady(driver: ReplicaDriver<unknown>, { isExpected, failure }: Di
   }
   if (!isReady && isExpected) return 'this node has not written the state to disk yet'
   if (missingVoters.length === 0 || voters.length - missingVoters.length > majorityOf(voters)) return undefined
-  return `${nodesInWords(missingVoters)} must hold the state before another node may stop`
+  return `${nodesInWords(missingVoters)} must ${isDurable ? 'store' : 'hold'} the state before another node may stop`
 }
 
 /** One line for each text, with the services that it is about: `locks, maps: TEXT`. */

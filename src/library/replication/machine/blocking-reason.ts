@@ -25,12 +25,18 @@ interface ObstacleAdvice {
   readonly order?: string | undefined
   /** The state has not begun, and the configuration says who may keep it. */
   readonly isConfigurable?: boolean
+  /** The state follows the cluster's quorum, and an absent voter may have continued alone. */
+  readonly isOutOfSync?: boolean
 }
 
 export function toObstacle(
   { kind, nodes }: Obstacle,
-  { order = 'call begin()', isConfigurable = false }: ObstacleAdvice = {},
+  { order = 'call begin()', isConfigurable = false, isOutOfSync = false }: ObstacleAdvice = {},
 ): ReplicaObstacle {
+  if (kind === 'voters' && isOutOfSync) {
+    const [list, them] = [nodesInWords(nodes), nodes.length === 1 ? 'it' : 'them']
+    return { kind, nodes, text: `${list} may have continued alone and have later writes: start ${them}, or ${order}` }
+  }
   return { kind, nodes, text: textOf(kind, nodes, order) + (isConfigurable ? adviceFor(kind, nodes) : '') }
 }
 

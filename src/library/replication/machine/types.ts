@@ -102,7 +102,7 @@ export interface ReplicaHealth {
   readonly restoredAt: number
   /** Undefined if the state is durable. */
   readonly memoryOnlyReason: string | undefined
-  /** The voters on which no replica holds the state. */
+  /** The voters on which no replica holds the state; for a durable state, also those that cannot store it. */
   readonly missingVoters: readonly number[]
 }
 

@@ -218,7 +218,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const { obstacle } = this.#core
     if (obstacle === undefined) return undefined
     const { configuration, order } = this.#options
-    return toObstacle(obstacle, { order, isConfigurable: this.isBlank && configuration?.() !== undefined })
+    const { followsQuorum, memory } = this.#core
+    return toObstacle(obstacle, {
+      order,
+      isConfigurable: this.isBlank && configuration?.() !== undefined,
+      isOutOfSync: followsQuorum && !memory.isInSync,
+    })
   }
 
   get voters(): readonly number[] {

@@ -16,6 +16,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
   const isDurable = log.isDurable && !log.isBecomingDurable
   // A takeover has removed the voters that were absent.
   const allVoters = [...new Set([...log.voters, ...options.voters])]
+  const voters = log.voters.length > 0 && !core.followsQuorum ? log.voters : allVoters
   return {
     isReady: isHolder && isStored && log.isOpenCommitted && /* rule: ready-with-vote */ !core.awaitsVote(self),
     isDurable,
@@ -23,7 +24,7 @@ export function replicaHealth(core: ConsensusCore, isActive: boolean): ReplicaHe
     stateId: memory.remembers ? log.stateId.join('.') : undefined,
     restoredAt: log.features.restoredAt,
     memoryOnlyReason: isDurable ? undefined : memoryOnlyReason(core),
-    missingVoters: group.withoutHolder(log.voters.length > 0 && !core.followsQuorum ? log.voters : allVoters),
+    missingVoters: log.isDurable ? group.withoutStored(voters, log.homes) : group.withoutHolder(voters),
   }
 }
 

@@ -6,7 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Cluster, restoreBackup, type StartOptions, startNode } from '../../../../src/index.js'
+import {
+  type Cluster,
+  type NodeDescription,
+  restoreBackup,
+  type StartOptions,
+  startNode,
+} from '../../../../src/index.js'
 import { readBackupFile, writeBackupFile } from '../../../../src/library/backup/file.js'
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
@@ -115,6 +121,23 @@ describe('a backup under load', { timeout: 120_000 }, () => {
       await closeAll()
     })
   }
+})
+
+describe('the survivor of two nodes that follow the quorum', { timeout: 120_000 }, () => {
+  after(closeAll)
+
+  it('takes a backup, although the unused availability manager has no majority', async () => {
+    const pair = (await nodesOf('pair', [1, 2])).map(options => ({
+      ...options,
+      config: { ...(options.config as NodeDescription), quorum: { shared_state: 'follow' } },
+    }))
+    const [survivor, other] = (await startAll(pair)) as [Cluster, Cluster]
+    await other.close()
+    await survivor.map('orders').set('alone', 1)
+    const path = join(folder, 'pair.backup')
+    await survivor.backup(path)
+    assert.ok((await stateIn(path, 'maps', new MapTable(ignore))).find('orders', 'alone'))
+  })
 })
 
 describe('a cluster that is restored from a backup', { timeout: 120_000 }, () => {
