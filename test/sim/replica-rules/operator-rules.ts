@@ -62,6 +62,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     unfiltered('unreadable-batch-abstains'),
   ],
   [
+    'one lost directory of two needs an administrator',
+    'one of two voters gets a new disk',
+    force('half-of-the-directories-suffice', false),
+  ],
+  [
     'damaged directories start an empty state',
     'all directories are damaged',
     skip('damaged-directory-blocks-new-state'),
@@ -117,6 +122,21 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     skip('keep-restored-directory'),
   ],
 
+  [
+    'a node is ready before it votes again',
+    'a node is killed when its peer is ready again',
+    force('ready-with-vote', true),
+  ],
+  [
+    'a node stops before its peer votes again',
+    'a node stops as soon as its peer has started',
+    skip('hand-over-the-vote'),
+  ],
+  [
+    'any replica may answer the request for a takeover',
+    'a stale replica joins during a takeover',
+    force('takeover-needs-report', true),
+  ],
   [
     'terms decide a merge',
     'one side writes, and the other only opens handles',

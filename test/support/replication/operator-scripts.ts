@@ -169,6 +169,8 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'the only reachable copy of a write is damaged': { plan: DURABLE, play: operations.damageAfterWrites },
 
+  'one of two voters gets a new disk': { plan: { ...DURABLE, voters: [1, 2] }, play: operations.lossOfHalfTheDisks },
+
   'all directories are damaged': {
     plan: DURABLE,
     *play(operator, nodes) {
@@ -321,6 +323,48 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       operator.cluster.judge.excuse('merge')
       split(operator, one)
       yield* operator.expectWrites([one, two])
+    },
+  },
+
+  'a node is killed when its peer is ready again': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      operator.cluster.kill(two)
+      yield* operator.expectWrites([one])
+      yield* operator.start([two])
+      yield* operator.awaitReady([two])
+      operator.cluster.kill(one)
+      yield* operator.expectWrites([two])
+    },
+  },
+
+  'a node stops as soon as its peer has started': {
+    plan: DEVICE,
+    *play(operator, [one, two]) {
+      operator.cluster.kill(two)
+      yield* operator.expectWrites([one])
+      yield* operator.start([two])
+      yield* operator.expect('2 is a member', () => one.process!.replica.members.length === 2)
+      yield* operator.stop([one])
+      yield* operator.expectWrites([two])
+    },
+  },
+
+  'a stale replica joins during a takeover': {
+    plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      cluster.kill(one)
+      yield* operator.expectWrites([two])
+      cluster.start(one)
+      yield* operator.wait(operator.prng.int(8))
+      cluster.kill(three)
+      // Its timeout for replies may expire at any moment.
+      for (let turn = 0; turn < TURNS_PER_SECOND / 4; turn++) {
+        one.process?.handleEvent()
+        one.process?.replica.repliesTimedOut()
+        yield
+      }
     },
   },
 

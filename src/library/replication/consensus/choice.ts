@@ -84,6 +84,8 @@ export interface ChosenLog {
   readonly isLeft: boolean
   /** The log comes from disks, and entries that were committed in memory may be missing. */
   readonly mayHaveLost: boolean
+  /** Too few directories count for a majority. The log continues as another state with those that are present. */
+  readonly replacesHomes: boolean
 }
 
 export type Choice =
@@ -133,7 +135,12 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
     // rule: out-of-sync-needs-all-voters
     if (absent.length > 0 && !isInSync && !isOrdered) return none('voters', absent)
   }
-  const verdict = isOrdered ? undefined : (isDurable ? durableVerdict : memoryVerdict)(known, answers, input)
+  const replacesHomes = !isOrdered && /* rule: half-of-the-directories-suffice */ mayReplaceHomes(known, answers, input)
+  const verdict = isOrdered
+    ? undefined
+    : isDurable
+      ? durableVerdict(known, answers, input, replacesHomes)
+      : memoryVerdict(known, answers, input)
   const obstacle = verdict === 'may have lost' ? undefined : verdict
   // Disks take a moment, too.
   if (obstacle?.kind === 'disk' && !isOverdue) return none('answers', obstacle.nodes)
@@ -146,7 +153,8 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
     return chooseWithoutMemory(input, answers, silent)
   }
   if (obstacle !== undefined) return { kind: 'none', obstacle: asHeard(obstacle, silent, voters) }
-  if (best !== undefined) return { ...chosen(best, remembering, false), mayHaveLost: verdict === 'may have lost' }
+  if (best !== undefined)
+    return { ...chosen(best, remembering, false), mayHaveLost: verdict === 'may have lost', replacesHomes }
   return silent.length > 0 ? none('answers', silent) : none('witness', votersWithout(latest.report.voters, knowing))
 }
 
@@ -201,7 +209,14 @@ function chooseWithoutMemory(
 
 function chosen(best: ReplicaStatus, candidates: readonly ReplicaStatus[], isLeft: boolean): ChosenLog {
   const holders = candidates.filter(({ report }) => sameLog(report.point, best.report.point))
-  return { kind: 'log', best, holders: holders.map(({ replica }) => replica), isLeft, mayHaveLost: false }
+  return {
+    kind: 'log',
+    best,
+    holders: holders.map(({ replica }) => replica),
+    isLeft,
+    mayHaveLost: false,
+    replacesHomes: false,
+  }
 }
 
 /** Why the best log may not continue; undefined if it may. */
@@ -235,10 +250,31 @@ function forgetfulMajority(best: ReplicaStatus, answers: readonly ReplicaStatus[
   return undefined
 }
 
-function durableVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): Verdict {
-  const obstacle = durableObstacleOf(best, answers, input.term)
+/**
+ * With an even number of voters, every majority includes one of any half. So if all voters are present and half of them
+ * have new directories, the other half has every commit. After a takeover, one lost directory may have had them all.
+ */
+function mayReplaceHomes({ report }: ReplicaStatus, answers: readonly ReplicaStatus[], input: ChoiceInput): boolean {
+  const { voters, homes } = report
+  if (!input.isService || input.followsQuorum || !report.isDurable || report.votersMayChange) return false
+  const onDisk = answers.filter(status => hasHome(status.report))
+  const counting = onDisk.filter(status => homes.some(home => sameReplica(home, status.report.home)))
+  const count = voters.length - votersWithout(voters, counting).length
+  return votersWithout(voters, onDisk).length === 0 && count >= blockingOf(voters) && count < majorityOf(voters)
+}
+
+function durableVerdict(
+  best: ReplicaStatus,
+  answers: readonly ReplicaStatus[],
+  input: ChoiceInput,
+  replacesHomes: boolean,
+): Verdict {
+  const { stateId, voters, point } = best.report
+  const obstacle = durableObstacleOf(best, answers, input.term, (replacesHomes ? blockingOf : majorityOf)(voters))
   if (obstacle !== undefined) return obstacle
-  const { stateId, voters } = best.report
+  // A lost directory may have had the only intact copy of a batch.
+  if (replacesHomes && answers.some(({ report }) => compareLogs(point, report.details?.unreadable ?? point) < 0))
+    return 'may have lost'
   const isSwitchCommitted = answers.some(
     ({ report }) => report.isDurable && !report.isBecomingDurable && sameFingerprint(report.stateId, stateId),
   )
@@ -254,9 +290,14 @@ function durableVerdict(best: ReplicaStatus, answers: readonly ReplicaStatus[], 
  * Directories count, not processes: those that are in the log, each for its node, also if nothing is in it. They must
  * have promised to take part in no earlier term.
  */
-function durableObstacleOf(best: ReplicaStatus, answers: readonly ReplicaStatus[], term: Term): Obstacle | undefined {
+function durableObstacleOf(
+  best: ReplicaStatus,
+  answers: readonly ReplicaStatus[],
+  term: Term,
+  needed: number,
+): Obstacle | undefined {
   const { voters, homes, point } = best.report
-  const isMinority = (missing: readonly number[]) => voters.length - missing.length < majorityOf(voters)
+  const isMinority = (missing: readonly number[]) => voters.length - missing.length < needed
   const absent = votersWithout(voters, answers)
   if (isMinority(absent)) return { kind: 'voters', nodes: absent }
   // rule: vote-from-known-directory

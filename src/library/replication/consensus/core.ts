@@ -468,7 +468,7 @@ export class ConsensusCore implements ReplicaContext {
     // An order in an open term: all have to say again what they have.
     const next = report.orders && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
-    if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.knowsOfData = true
+    if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
     if (this.follows && this.isCertain && this.#outranksLog(report)) {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }

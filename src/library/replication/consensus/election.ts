@@ -147,7 +147,7 @@ export class Election {
     const isNew = choice.kind === 'new'
     const isOrdered = this.#isOrdered
     const mayHaveLost = !isNew && (choice.isLeft || choice.mayHaveLost || (isOrdered && !this.#isTakeover))
-    const isOther = isNew || mayHaveLost || isOrdered
+    const isOther = isNew || mayHaveLost || isOrdered || choice.replacesHomes
     // A replica that remembers a state and misses this message must not stand in the way later.
     const givesUpState = (isNew || choice.isLeft) && this.statuses.some(({ report }) => report.remembers)
     const term = this.#nextTerm
@@ -197,7 +197,8 @@ export class Election {
   #homesOf(choice: Proposal, level: number, voters: readonly number[]): readonly ReplicaId[] {
     const { options, memory } = this.#context
     if (options.service === undefined) return options.home === undefined ? [] : homesOf(this.statuses)
-    if (choice.kind === 'log' && choice.mayHaveLost && !this.#isOrdered) return memory.log.homes
+    if (choice.kind === 'log' && choice.mayHaveLost && !choice.replacesHomes && !this.#isOrdered)
+      return memory.log.homes
     return durableHomes(level, voters, this.statuses)
   }
 }

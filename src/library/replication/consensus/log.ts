@@ -36,6 +36,9 @@ import { isOneStep } from './voters.js'
 /** Submitters remembered, the most recent ones. */
 export const SESSIONS_MAX = 4096
 
+/** The id of every state that replicas without a log have started. */
+export const INHERITED_STATE: Fingerprint = [1, 1]
+
 export const EntryKind = {
   OPEN: 0,
   COMMAND: 1,
@@ -448,7 +451,8 @@ export class ReplicaLog {
   /** Reads the extension, if any bytes are left. */
   readExtension(fields: FieldReader): void {
     if (fields.isWhole) {
-      // Without it, the log may contain commands.
+      // Without it, the log may contain commands, unless it has no submitter and no earlier history.
+      if (this.#sessions.size === 0 && !sameFingerprint(this.#stateId, INHERITED_STATE)) return
       this.#written = this.#point.term
       this.#writtenAt = Math.max(1, this.#committed)
       return

@@ -6,7 +6,7 @@ import { Copies } from './copies.js'
 import type { Journal, LogBound, SavedReplica } from './journal.js'
 import { type CommittedEntry, type LogBeginning, type LogEntry, ReplicaLog } from './log.js'
 import { RecentEntries } from './recent-entries.js'
-import { compareTerms, type LogPoint, NO_TERM, type Term } from './term.js'
+import { compareTerms, type Fingerprint, type LogPoint, NO_TERM, type Term } from './term.js'
 
 /** Higher than that of any term of a ring. */
 const LAST_ROUND = 0xffffffff
@@ -20,8 +20,8 @@ export class ReplicaMemory {
   /** See `SavedReplica`. Both end when this replica gets a log of the group. */
   unreadable: LogBound | undefined
   isDamaged = false
-  /** Another replica has reported a state that was in use. */
-  knowsOfData = false
+  /** A state that another replica has reported to be in use. NO_FINGERPRINT if its id is not known. */
+  usedState: Fingerprint | undefined
   /** Set by the follower of the cluster's quorum, if there is one. */
   isInSync = false
   readonly #keepsRecent: boolean

@@ -22,7 +22,7 @@ import {
 import { mayHaveWrites, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog } from './status.js'
-import { compareTerms, type LogPoint, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
+import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
 import { IncomingState } from './transfer.js'
 import { decodeMissed, decodeTransferHistory, type Holders } from './transfer-history.js'
 import { commonLevel, durableHomes } from './upgrade.js'
@@ -363,7 +363,7 @@ export class OpenTerm {
     const { memory, options } = this.#context
     this.#incoming = new IncomingState({ incarnation: sender.incarnation, counter }, options.backlogBytes)
     this.#isCatchingUp = isCatchingUp
-    if ((counter & MarkerFlag.IN_USE) !== 0) memory.knowsOfData = true
+    if ((counter & MarkerFlag.IN_USE) !== 0) memory.usedState ??= NO_FINGERPRINT
     // rule: keep-log-during-transfer
     this.#donor = sender
   }
@@ -461,10 +461,10 @@ export class OpenTerm {
     const { log } = memory
     this.#follows = true
     memory.caughtUp()
+    const wasOtherInUse = memory.usedState !== undefined && !sameFingerprint(memory.usedState, log.stateId)
     // rule: report-emptied-state
-    if (memory.knowsOfData && log.isUnused && compareTerms(log.written, NO_TERM) === 0)
-      output.lost?.({ kind: 'emptied' })
-    memory.knowsOfData = false
+    if (wasOtherInUse && log.isUnused && compareTerms(log.written, NO_TERM) === 0) output.lost?.({ kind: 'emptied' })
+    memory.usedState = undefined
     const tail = new Set<number>()
     for (const { kind, from, number } of log.tail) {
       if (isSubmitted(kind) && sameReplica(from, self)) tail.add(number)

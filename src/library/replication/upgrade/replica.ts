@@ -18,7 +18,8 @@ import { callError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
 import { includesMember, keyOf, sameMember } from '../../core/members.js'
 import { VIEWS_PER_RING } from '../consensus/confirmed/delivery.js'
-import { addToFingerprint, type Fingerprint } from '../consensus/term.js'
+import { INHERITED_STATE } from '../consensus/log.js'
+import { addToFingerprint } from '../consensus/term.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import type { ReplicaObstacle } from '../machine/blocking-reason.js'
 import type { MajorityControl, ReplicaState, ReplicationAlgorithm } from '../machine/types.js'
@@ -45,8 +46,6 @@ const QUESTIONS_MAX = 20
 const FIRST_QUESTION = 0x8000_0000
 /** Some configured nodes may never run a replica. The others switch after waiting this long for them. */
 const MISSING_NODES_SECONDS = 60
-/** The id of every state that older replicas started. */
-const OLD_STATE: Fingerprint = [1, 1]
 
 export interface UpgradingReplicaOptions<Result> extends MajorityReplicaOptions<Result> {
   /** The quorum of the optimistic phase. */
@@ -519,11 +518,11 @@ export class UpgradingReplica<Result> implements ReplicationAlgorithm<Result> {
     const waiting = old.retire()
     const { count, hash } = old.point
     const inherited: InheritedState = {
-      stateId: OLD_STATE,
+      stateId: INHERITED_STATE,
       origin: {
         // Any term of the same ring is later, and a longer history is, too.
         term: { era: 0, seq: this.#activeIn.seq * VIEWS_PER_RING, nodeId: 0, round: Math.min(count, 2 ** 32 - 1) },
-        fingerprint: addToFingerprint(OLD_STATE, [count >>> 0, ...hash]),
+        fingerprint: addToFingerprint(INHERITED_STATE, [count >>> 0, ...hash]),
       },
       index: count,
       members: old.members,

@@ -30,6 +30,9 @@ export function* cleanRollingRestart(operator: Operator): Turns {
   cluster.judge.sights.add('clean rolling restart')
   // Without a provider, a node that has just started is quorate on its own.
   if (cluster.plan.quorum === 'both sides') cluster.judge.excuse('merge')
+  // A voter that has taken over restarts alone, and does not wait for a non-voter that has its locks.
+  const mayRestartAlone = cluster.plan.quorum !== undefined && cluster.voters.length < cluster.nodes.length
+  if (mayRestartAlone && cluster.plan.commitsInMemory && operator.isDurable) cluster.judge.excuse('locks')
   const { timeouts } = cluster
   for (let rounds = 1 + prng.int(2); rounds > 0; rounds--) {
     for (const node of prng.shuffled(cluster.nodes)) {
@@ -187,6 +190,27 @@ function* damage(operator: Operator, node: OperatedNode): Turns {
   operator.hasLostDisk = true
 }
 
+/** Half of an even number of voters get empty directories. The other half has every write. */
+export function* lossOfHalfTheDisks(operator: Operator): Turns {
+  const { cluster, prng } = operator
+  const { voters } = cluster
+  if (!operator.isDurable || voters.length % 2 !== 0) return
+  cluster.tell('half of the voters get new disks')
+  excuseCrashes(operator)
+  const victims = prng.shuffled(voters).slice(voters.length / 2)
+  for (const node of victims) {
+    cluster.cutPower(node)
+    cluster.replaceDisk(node)
+  }
+  yield* operator.start(victims)
+  for (let faults = prng.int(3); faults > 0; faults--) {
+    yield* operator.pause()
+    if (prng.chance(0.5)) cluster.renewRing(prng.pick(voters))
+    else yield* operator.stop([prng.pick(voters)])
+    yield* operator.start(voters)
+  }
+}
+
 /** A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away. */
 export function* damageAfterWrites(operator: Operator): Turns {
   const { cluster, prng } = operator
@@ -326,6 +350,8 @@ export function* backupAndRestore(operator: Operator): Turns {
   const oldDisks = nodes.map(({ disk }) => disk)
   for (const node of nodes) cluster.cutPower(node)
   judge.restoredFrom(state)
+  // Locks report another recovery if their first term is interrupted.
+  if (cluster.plan.commitsInMemory) judge.excuse('locks')
   const restored = restoredImage(snapshotOf(state), cluster.turns)
   const first = prng.pick(cluster.voters)
   const isEverywhere = prng.chance(0.5)

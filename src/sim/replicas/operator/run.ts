@@ -15,6 +15,7 @@ import {
   failover,
   flappingNetwork,
   killedRollingRestart,
+  lossOfHalfTheDisks,
   type Procedure,
   restartOfAll,
   restartOfVoters,
@@ -28,7 +29,16 @@ import { type ClusterPlan, planCluster, SETUPS, type Setup } from './plan.js'
 const OPERATIONS_PER_HISTORY = 2
 
 const RESTARTS = [cleanRollingRestart, killedRollingRestart, restartOfAll, storm, flappingNetwork]
-const ON_DISK = [...RESTARTS, storm, damageAfterWrites, changeOfVoters, backupAndRestore, restartOfVoters, clientsFirst]
+const ON_DISK = [
+  ...RESTARTS,
+  storm,
+  damageAfterWrites,
+  lossOfHalfTheDisks,
+  changeOfVoters,
+  backupAndRestore,
+  restartOfVoters,
+  clientsFirst,
+]
 const FOLLOWING = [...RESTARTS, storm, flappingNetwork, failover, failover, backupAndRestore]
 const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
   memory: [...RESTARTS, cleanRollingRestart, changeOfVoters, restartOfVoters],
