@@ -136,6 +136,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'any replica may answer the request for a takeover',
     'a stale replica joins during a takeover',
     force('takeover-needs-report', true),
+    4,
   ],
   [
     'terms decide a merge',

@@ -198,7 +198,10 @@ export class ConsensusCore implements ReplicaContext {
     )
     const waitsFor = this.obstacle?.kind ?? 'answers'
     const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
-    const isElecting = this.#election !== undefined && (waitsFor === 'answers' || (waitsFor === 'disk' && !isOnDisks))
+    // A replica is no longer in sync once its ring is decided to be inquorate.
+    const isBrief =
+      waitsFor === 'answers' || (waitsFor === 'disk' && !isOnDisks) || (waitsFor === 'quorum' && memory.isInSync)
+    const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
     if (this.#term !== undefined && !this.follows) return 'done'
     // rule: hand-over-before-leaving
