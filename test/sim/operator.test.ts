@@ -1,5 +1,5 @@
-// The built-in services under an operator: random histories on the model of a disk and on the real storage code, and the
-// scripts. What breaks when a rule is missing: replica-rules/operator-rules.ts.
+// The built-in services under an operator: random histories on the model of a disk and on the real storage code, and
+// the scripts. What breaks when a rule is missing: replica-rules/operator-rules.ts.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -6,7 +6,7 @@ import { runOperatorHistory } from './operator/run.js'
 import { runReplicaHistory } from './run.js'
 
 export interface HistoryKind {
-  /** What a history may contain. */
+  /** The events that a history may contain. */
   readonly sights: readonly string[]
   run(seed: number, tell?: (line: string) => void): HistoryOutcome
 }

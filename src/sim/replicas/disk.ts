@@ -110,7 +110,7 @@ export class SimDirectory implements ReplicaStorage {
     if (withPromises) this.#keepPromises()
   }
 
-  /** Of a closed directory: removes the entries of the last write, and returns them. */
+  /** Removes the entries of the last write from a closed directory, and returns them. */
   dropLastBatch(): readonly StoredEntry[] {
     const files = this.#current
     const dropped = files.entries.splice(files.entries.length - this.#lastBatch)

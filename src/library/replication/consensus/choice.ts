@@ -58,7 +58,8 @@ export interface ChoiceInput extends PrecedenceRules {
  * what they must. `nodes`: no replica remembers a state, and one of these nodes may. `states`: there are two that began
  * independently. `witness`: only witnesses know of the last commands, and these nodes may have had them.
  * `damaged`: a directory is damaged, and these nodes may have what it has lost. `replaced`: their directories
- * were damaged, and no replica has the state. `restored`: a backup was restored, and these nodes still have the old cluster's state. `quorum`: the cluster has none.
+ * were damaged, and no replica has the state. `restored`: a backup was restored, and these nodes still have the old
+ * cluster's state. `quorum`: the cluster has none.
  */
 export interface Obstacle {
   readonly kind:

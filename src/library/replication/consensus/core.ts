@@ -200,7 +200,9 @@ export class ConsensusCore implements ReplicaContext {
     const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
     // A replica is no longer in sync once its ring is decided to be inquorate.
     const isBrief =
-      waitsFor === 'answers' || (waitsFor === 'disk' && !isOnDisks) || (waitsFor === 'quorum' && memory.isInSync)
+      waitsFor === 'answers' ||
+      (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) ||
+      (waitsFor === 'quorum' && memory.isInSync)
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
     if (this.#term !== undefined && !this.follows) return 'done'

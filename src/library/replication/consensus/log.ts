@@ -160,8 +160,8 @@ export class ReplicaLog {
   }
 
   /**
-   * An upper bound of the acknowledged commands that the log of another state lacks. `isFromDisk`: this log may be committed
-   * further than it knows.
+   * An upper bound of the acknowledged commands that the log of another state lacks. `isFromDisk`: this log may be
+   * committed further than it knows.
    */
   writesMissingIn(other: ReplicaLog, isFromDisk: boolean): number {
     const length = isFromDisk ? this.#point.length : this.#committed
@@ -170,7 +170,8 @@ export class ReplicaLog {
     const firstMissing = this.terms.termAt(common + 1)
     if (firstMissing !== undefined && compareTerms(firstMissing, this.#written) > 0) return 0
     const inTail = this.#tail.findLastIndex(({ kind }) => kind === EntryKind.COMMAND)
-    // The other log has all that was committed in the terms that it knows, unless its own replicas have reported a loss.
+    // The other log has all that was committed in the terms that it knows, unless its own replicas have reported a
+    // loss.
     const mayBeCommitted = isFromDisk && inTail >= 0 && !other.terms.includes(this.#written)
     const lastWrite = mayBeCommitted ? this.#committed + inTail + 1 : this.#writtenAt
     return Math.max(0, lastWrite - common)

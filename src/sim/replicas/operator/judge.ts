@@ -4,7 +4,7 @@
 
 import { eventsMissingIn, type StateNode, StateTree, writeMissingIn } from './state-tree.js'
 
-/** What a history may contain; a campaign without one of these says nothing about it. */
+/** The events that a history may contain; a campaign without one of these says nothing about it. */
 export const OPERATOR_SIGHTS = [
   'clean rolling restart',
   'killed rolling restart',
@@ -30,8 +30,8 @@ export const RECOVERED = 'recovered'
 
 /**
  * Why acknowledged writes may be lost. `memory`: they were not on disk, and too many replicas were killed. `locks`: the
- * same, and the state machine must be notified. `merge`: two sides were quorate. `forced`: by a forced recovery. Only the
- * last two excuse the loss of what was on disk.
+ * same, and the state machine must be notified. `merge`: two sides were quorate. `forced`: by a forced recovery. Only
+ * the last two excuse the loss of what was on disk.
  */
 export type Excuse = 'memory' | 'locks' | 'merge' | 'forced'
 
@@ -74,7 +74,7 @@ export class OperatorJudge {
     return this.#excuses.has(excuse)
   }
 
-  /** What a read that starts now must see. */
+  /** The writes that a read must see if it starts now. */
   get mark(): readonly StateNode[] {
     return this.#acknowledged
   }

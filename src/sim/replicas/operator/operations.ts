@@ -10,7 +10,7 @@ import { snapshotOf, TURNS_PER_SECOND } from './process.js'
 
 export type Procedure = (operator: Operator) => Turns
 
-/** What is at stake if replicas die faster than others get the state. */
+/** Excuses the losses that are possible if replicas die faster than others get the state. */
 function excuseCrashes(operator: Operator): void {
   const { judge, plan } = operator.cluster
   if (plan.quorum === 'both sides') judge.excuse('merge')
@@ -99,7 +99,9 @@ export function* restartOfAll(operator: Operator): Turns {
   judge.sights.add('start with a majority')
 }
 
-/** Partitions, kills, stops and power cuts in any order. A minority of the voters, and all other nodes, have bad disks. */
+/**
+ * Partitions, kills, stops and power cuts in any order. A minority of the voters, and all other nodes, have bad disks.
+ */
 export function* storm(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, voters, plan } = cluster
@@ -211,7 +213,9 @@ export function* lossOfHalfTheDisks(operator: Operator): Turns {
   }
 }
 
-/** A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away. */
+/**
+ * A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away.
+ */
 export function* damageAfterWrites(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { voters, lists } = cluster

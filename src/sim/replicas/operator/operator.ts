@@ -1,5 +1,5 @@
-// The steps that all operations share: waiting, starting nodes, and checking that the cluster has recovered. A step is a
-// generator that yields once for each turn of the cluster.
+// The steps that all operations share: waiting, starting nodes, and checking that the cluster has recovered. A step is
+// a generator that yields once for each turn of the cluster.
 
 import type { Prng } from '../../prng.js'
 import { CommitViolation } from '../judge.js'

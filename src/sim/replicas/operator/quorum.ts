@@ -1,6 +1,6 @@
 // The quorum service of a cluster whose replicas follow it. In: the rings, whenever they change. Out: whether each is
-// quorate. `device`: a majority of the nodes may lose against a smaller side, but at most one ring is quorate at a time.
-// `both sides`: every ring is, as with `two_node` or without a provider.
+// quorate. `device`: a majority of the nodes may lose against a smaller side, but at most one ring is quorate at a
+// time. `both sides`: every ring is, as with `two_node` or without a provider.
 
 import type { Prng } from '../../prng.js'
 import type { BusHost } from '../bus.js'

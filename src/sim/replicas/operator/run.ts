@@ -1,5 +1,5 @@
-// One history of an operator: a cluster starts, and goes through a few operations under load. In: a seed. Out: the first
-// violation, if there is one, and what the history contained.
+// One history of an operator: a cluster starts, and goes through a few operations under load. In: a seed. Out: the
+// first violation, if there is one, and what the history contained.
 
 import { Prng } from '../../prng.js'
 import { CommitViolation } from '../judge.js'
