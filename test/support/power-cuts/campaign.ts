@@ -1,6 +1,6 @@
-// `npm run campaign power-cuts`: kills qemu while three nodes in its guest write to a map, boots the same disks again, and
-// checks that every node has every acknowledged write. Killing a process leaves the page cache intact; killing the guest
-// does not. A second run disables fsync in the guest and must lose writes, which shows that the check can fail.
+// `npm run campaign power-cuts`: kills qemu while three nodes in its guest write to a map, boots the same disks again,
+// and checks that every node has every acknowledged write. Killing a process leaves the page cache intact; killing the
+// guest does not. A second run disables fsync in the guest and must lose writes, which shows that the check can fail.
 
 import { execFileSync, spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -11,6 +11,7 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { wholeNumber } from '../../../bench/command-line.js'
 import { readOptions } from '../../../bench/options.js'
+import { DAMAGED_PREFIX } from '../../../src/library/replication/storage/file-names.js'
 import { buildGuest, type GuestImage } from './guest-image.js'
 
 const NODE_IDS = [1, 2, 3]
@@ -33,6 +34,8 @@ interface Boot {
   readonly found: ReadonlyMap<string, number>
   /** By series: the writes that were acknowledged. */
   readonly acknowledged: ReadonlyMap<string, number>
+  /** The first report of damage. A power cut alone must never cause one. */
+  readonly damage: string | undefined
 }
 
 /** Boots the guest, and cuts its power after about that many acknowledged writes. */
@@ -60,6 +63,7 @@ async function bootAndCut(
   const found = new Map<string, number>()
   const acknowledged = new Map<string, number>()
   const output: string[] = []
+  let damage: string | undefined
   let remaining = Number.POSITIVE_INFINITY
   // A line that the cut truncates has a lower count, or none.
   for await (const line of createInterface({ input: qemu.stdout })) {
@@ -70,6 +74,10 @@ async function bootAndCut(
     else if (line === 'loaded') remaining = writes + 1
     else {
       output.push(line)
+      if (line.includes(`/${DAMAGED_PREFIX}`)) {
+        damage ??= line
+        cut()
+      }
       if (options.verbose) console.log(`    ${line}`)
     }
     if ((ack !== null || line === 'loaded') && --remaining === 0) setTimeout(cut, randomInt(CUT_JITTER_MS))
@@ -77,19 +85,24 @@ async function bootAndCut(
   await closed
   clearTimeout(deadline)
   process.off('exit', cut)
-  if (remaining > 0) throw new Error(`the guest exited or timed out:\n${output.slice(-CONSOLE_LINES).join('\n')}`)
-  return { found, acknowledged }
+  if (remaining > 0 && damage === undefined)
+    throw new Error(`the guest exited or timed out:\n${output.slice(-CONSOLE_LINES).join('\n')}`)
+  return { found, acknowledged, damage }
 }
 
-/** Returns the number of acknowledged writes that a node lacked after a cut. Stops at the first loss. */
-async function runCuts(image: GuestImage, work: string, fsync: 'yes' | 'no'): Promise<number> {
+/** Returns false at the first cut that loses a write or damages a directory. */
+async function runCuts(image: GuestImage, work: string, fsync: 'yes' | 'no'): Promise<boolean> {
   const disks = NODE_IDS.map(nodeId => join(work, `disk-${nodeId}-${fsync}`))
   const env = { ...process.env, PATH: `${process.env.PATH}:/usr/sbin:/sbin` }
   for (const disk of disks) execFileSync('mkfs.ext4', ['-q', disk, '1G'], { env })
   const expected = new Map<string, number>()
   for (let boot = 0; boot <= cuts; boot++) {
     const writes = boot === cuts ? 1 : randomInt(Math.ceil(meanWrites / 2), Math.ceil(1.5 * meanWrites))
-    const { found, acknowledged } = await bootAndCut(image, disks, `boot=${boot} fsync=${fsync}`, writes)
+    const { found, acknowledged, damage } = await bootAndCut(image, disks, `boot=${boot} fsync=${fsync}`, writes)
+    if (damage !== undefined) {
+      console.log(`  cut ${boot}: ${damage}`)
+      return false
+    }
     let total = 0
     let lost = 0
     for (const [series, count] of expected) {
@@ -97,10 +110,10 @@ async function runCuts(image: GuestImage, work: string, fsync: 'yes' | 'no'): Pr
       lost += count - Math.min(count, ...NODE_IDS.map(nodeId => found.get(`${nodeId} ${series}`) ?? 0))
     }
     if (boot > 0) console.log(`  cut ${boot}: ${lost} of ${total} acknowledged writes lost`)
-    if (lost > 0) return lost
+    if (lost > 0) return false
     for (const [series, count] of acknowledged) expected.set(series, count)
   }
-  return 0
+  return true
 }
 
 const work = mkdtempSync(join(tmpdir(), 'power-cuts-'))
@@ -109,10 +122,9 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.e
 try {
   const image = buildGuest(resolve('.campaign/power-cuts'), work)
   console.log('with fsync')
-  if ((await runCuts(image, work, 'yes')) > 0) throw new Error('acknowledged writes were lost')
-  console.log('without fsync, which must lose writes')
-  if ((await runCuts(image, work, 'no')) === 0)
-    throw new Error('nothing was lost without fsync, so the cuts prove nothing')
+  if (!(await runCuts(image, work, 'yes'))) throw new Error('data was lost')
+  console.log('without fsync, which must lose data')
+  if (await runCuts(image, work, 'no')) throw new Error('nothing was lost without fsync, so the cuts prove nothing')
   console.log('passed')
 } catch (error) {
   const { code, path, message } = error as NodeJS.ErrnoException

@@ -1,5 +1,5 @@
-// Builds the guest of the power-cut campaign: Debian's kernel, and an initramfs with busybox, this Node.js and this build.
-// The packages are downloaded and unpacked, not installed, so no privileges are needed.
+// Builds the guest of the power-cut campaign: Debian's kernel, and an initramfs with busybox, this Node.js and this
+// build. The packages are downloaded and unpacked, not installed, so no privileges are needed.
 
 import { execFileSync } from 'node:child_process'
 import {

@@ -1,5 +1,5 @@
-// The only process in the guest of the power-cut campaign: three embedded nodes, each with its own disk. It reports what
-// the map holds, and then writes until the power is cut. It reports on the serial console, one line per event:
+// The only process in the guest of the power-cut campaign: three embedded nodes, each with its own disk. It reports
+// what the map holds, and then writes until the power is cut. It reports on the serial console, one line per event:
 //
 //   has NODE SERIES COUNT   on that node, the first COUNT keys of the series have the right value
 //   loaded                  all of the above are reported

@@ -1,5 +1,5 @@
-// A directory in memory, for the files of replicas. It has a page cache as Linux does, knows what a power cut may leave,
-// and fails on request.
+// A directory in memory, for the files of replicas. It has a page cache as Linux does, knows what a power cut may
+// leave, and fails on request.
 
 import type { StorageFile, StorageFiles } from '../../../src/library/replication/storage/files.js'
 

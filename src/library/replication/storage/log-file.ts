@@ -4,8 +4,8 @@
 //                        '-- last batch            '-- its identifier again, at the start of the next page
 //
 // A synced file is preallocated with filler, which is not zero, so a zeroed sector never looks unwritten. A batch and
-// the second copy of its identifier are one contiguous write, which also overwrites the second copy of the batch before.
-// That copy therefore marks the last batch, and no single page holds both it and the batch. This follows
+// the second copy of its identifier are one contiguous write, which also overwrites the second copy of the batch
+// before. That copy therefore marks the last batch, and no single page holds both it and the batch. This follows
 // "Protocol-Aware Recovery for Consensus-Based Storage" (Alagappan et al., 2018).
 
 import type { StoredEntry } from '../consensus/journal.js'
@@ -204,8 +204,8 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
 }
 
 /**
- * Makes sure that what was read is on disk. A sync alone does not: after a failed one, Linux keeps the pages in its cache
- * and marks them clean. So the part that may never have been synced is written again.
+ * Makes sure that what was read is on disk. A sync alone does not: after a failed one, Linux keeps the pages in its
+ * cache and marks them clean. So the part that may never have been synced is written again.
  */
 export async function persistLog(files: StorageFiles, log: LogContent): Promise<void> {
   const { name, bytes, start, lastAt, end } = log

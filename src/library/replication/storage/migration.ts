@@ -1,7 +1,7 @@
-// Migrates a directory of version 1, which has no manifest. Its state and log files stay as they are, and a manifest lists
-// them as closed. The caller then replaces the identity, which completes the migration; until then the directory is
-// still one of version 1. Version 1 cannot always tell a crash from damage: such a log is recorded as unreadable, with
-// an unknown bound.
+// Migrates a directory of version 1, which has no manifest. Its state and log files stay as they are, and a manifest
+// lists them as closed. The caller then replaces the identity, which completes the migration; until then the directory
+// is still one of version 1. Version 1 cannot always tell a crash from damage: such a log is recorded as unreadable,
+// with an unknown bound.
 
 import { compareTerms, NO_TERM } from '../consensus/term.js'
 import { BlockKind, decodeBlock, findBlock, PAGE_BYTES } from './blocks.js'

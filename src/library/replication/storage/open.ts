@@ -42,8 +42,8 @@ export async function openReplicaDirectory(
 }
 
 /**
- * The directory of a built-in service, which always waits for the disk. Damaged files are set aside with an error in the
- * log, and the directory then reports `isDamaged`. `batchMs` delays the batches of commands.
+ * The directory of a built-in service, which always waits for the disk. Damaged files are set aside with an error in
+ * the log, and the directory then reports `isDamaged`. `batchMs` delays the batches of commands.
  */
 export function openServiceDirectory(
   cluster: ClusterHandle,

@@ -97,7 +97,7 @@ function* faultsOf(contents: Contents): Generator<Fault> {
   }
 }
 
-/** Runs `act` until each of its calls in turn has been the last one of the process. Yields what the next start finds. */
+/** Stops `act` at each of its calls in turn, and yields what the next start may find. */
 async function* crashes(
   start: MemoryFiles,
   act: (files: MemoryFiles) => Promise<unknown>,
