@@ -139,6 +139,16 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     4,
   ],
   [
+    'a forced recovery loses against a term that is open',
+    'the replica of a forced recovery joins a term of the others',
+    force('later-era-restarts-election', false),
+  ],
+  [
+    'the later write loses against a term that is open',
+    'the side that has written joins a term of the other',
+    force('late-side-restarts-election', false),
+  ],
+  [
     'terms decide a merge',
     'one side writes, and the other only opens handles',
     rewrite('later-write-wins', 'return false'),

@@ -12,6 +12,7 @@ import type { Operator, Turns } from '../../../src/sim/replicas/operator/operato
 import type { ClusterPlan } from '../../../src/sim/replicas/operator/plan.js'
 import { snapshotOf, TURNS_PER_SECOND } from '../../../src/sim/replicas/operator/process.js'
 import { runOperatorHistory } from '../../../src/sim/replicas/operator/run.js'
+import { writeMissingIn } from '../../../src/sim/replicas/operator/state-tree.js'
 
 type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
 
@@ -165,6 +166,31 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
 
   'clients start before their servers': { plan: { ...DURABLE, ...DAEMONS }, play: operations.clientsFirst },
 
+  'the replica of a forced recovery joins a term of the others': {
+    plan: { ...DURABLE, ...DAEMONS },
+    *play(operator, [one, two, three]) {
+      const { cluster } = operator
+      for (const node of [one, two]) cluster.cutPower(node)
+      cluster.judge.excuse('forced')
+      yield* operator.expect(
+        '3 waits',
+        () => three.host.ring?.hosts.length === 1 && three.process!.replica.state === 'readonly',
+      )
+      yield* operator.wait(TURNS_PER_SECOND / 4)
+      three.process!.replica.begin()
+      yield* operator.expectWrites([three])
+      const { state } = three.process!
+      yield* operator.stop([three])
+      yield* operator.start([one, two])
+      yield* operator.expect('one ring forms', () => one.host.ring?.hosts.length === 3)
+      yield* operator.wait(TURNS_PER_SECOND)
+      yield* operator.start([three])
+      yield* operator.expectWrites([three])
+      const lost = writeMissingIn(three.process!.state, state)
+      if (lost !== undefined) throw new CommitViolation(`'${lost.event}' of the forced recovery is lost`)
+    },
+  },
+
   // Disks.
 
   'the only reachable copy of a write is damaged': { plan: DURABLE, play: operations.damageAfterWrites },
@@ -314,6 +340,20 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       }
       two.process!.openHandle()
       yield* operator.wait(TURNS_PER_SECOND / 2)
+    },
+  },
+
+  'the side that has written joins a term of the other': {
+    plan: { ...BOTH_SIDES, ...DAEMONS },
+    *play(operator, [one, two]) {
+      split(operator, one)
+      yield* operator.expectWrites([two])
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+      yield* operator.stop([two])
+      operator.cluster.partition()
+      yield* operator.wait(TURNS_PER_SECOND)
+      yield* operator.start([two])
+      yield* operator.awaitReady([two])
     },
   },
 

@@ -36,7 +36,7 @@ import {
 } from './messages.js'
 import { OpenTerm } from './open-term.js'
 import { PendingCommands } from './pending-commands.js'
-import { isBackup, outlasts } from './precedence.js'
+import { isBackup, isOfLaterEra, outlasts, winsMerge } from './precedence.js'
 import {
   compareAddresses,
   keepsState,
@@ -46,7 +46,15 @@ import {
   sameReplica,
 } from './replica-id.js'
 import { reportedLog, statusReports } from './status.js'
-import { compareLogs, compareTerms, type Fingerprint, type LogPoint, sameLog, type Term } from './term.js'
+import {
+  compareLogs,
+  compareTerms,
+  type Fingerprint,
+  type LogPoint,
+  sameFingerprint,
+  sameLog,
+  type Term,
+} from './term.js'
 import { isOneStep } from './voters.js'
 
 /**
@@ -198,11 +206,9 @@ export class ConsensusCore implements ReplicaContext {
     )
     const waitsFor = this.obstacle?.kind ?? 'answers'
     const isOnDisks = log.isDurable && (!options.service?.commitsInMemory || memory.hasRestarted)
-    // A replica is no longer in sync once its ring is decided to be inquorate.
+    // A replica that is in sync is about to continue, or to learn that its ring is inquorate.
     const isBrief =
-      waitsFor === 'answers' ||
-      (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) ||
-      (waitsFor === 'quorum' && memory.isInSync)
+      waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
     if (this.#term !== undefined && !this.follows) return 'done'
@@ -474,7 +480,7 @@ export class ConsensusCore implements ReplicaContext {
     const next = report.orders && report.inTerm ? round + 1 : round
     this.group.reported({ replica: sender, report })
     if (report.remembers && !report.isUnused && report.supportedLevel > 0) this.memory.usedState = report.stateId
-    if (this.follows && this.isCertain && this.#outranksLog(report)) {
+    if (this.follows && this.isCertain && this.#outranksLog(sender, report)) {
       this.#beginRound({ ...this.#ring!, round: this.#ring!.round + 1 })
     }
     if (next > this.#ring!.round && this.isCertain) this.#beginRound({ ...this.#ring!, round: next })
@@ -487,10 +493,14 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   /** A member has come with a log that must replace the one of the open term. */
-  #outranksLog(report: StatusReport): boolean {
+  #outranksLog(sender: ReplicaId, report: StatusReport): boolean {
     const { log } = this.memory
-    if (report.remembers) return outlasts(report, reportedLog(log))
-    return isBackup(report) && log.isUnused && !report.inTerm
+    if (!report.remembers) return isBackup(report) && log.isUnused && !report.inTerm
+    const own = reportedLog(log)
+    if (outlasts(report, own) || isOfLaterEra(report, own)) return true
+    const isOtherSide = this.followsQuorum && !sameFingerprint(report.stateId, log.stateId)
+    // rule: late-side-restarts-election
+    return isOtherSide && this.group.cameLate(sender) && !report.inTerm && winsMerge(report, own)
   }
 
   /** If nobody has the state, all have to choose again. */

@@ -19,7 +19,7 @@ import {
   type TransferChunk,
   type TransferMarker,
 } from './messages.js'
-import { mayHaveWrites, outlasts } from './precedence.js'
+import { isOfLaterEra, mayHaveWrites, outlasts } from './precedence.js'
 import { compareAddresses, keepsState, type ReplicaAddress, type ReplicaId, sameReplica } from './replica-id.js'
 import { reportedLog } from './status.js'
 import { compareTerms, type LogPoint, NO_FINGERPRINT, NO_TERM, sameFingerprint, sameLog, type Term } from './term.js'
@@ -405,7 +405,8 @@ export class OpenTerm {
     const { log } = given
     const own = memory.log
     // The holders start a new round when they hear this replica's next report.
-    if (memory.remembers && outlasts(reportedLog(own), reportedLog(log))) return undefined
+    const logs = [reportedLog(own), reportedLog(log)] as const
+    if (memory.remembers && (outlasts(...logs) || isOfLaterEra(...logs))) return undefined
     const reason = this.#haltReason(log)
     if (reason !== undefined) {
       halt(reason)

@@ -13,7 +13,7 @@ export interface PrecedenceRules {
   readonly followsQuorum?: boolean | undefined
 }
 
-type Reported = Pick<StatusReport, 'stateId' | 'isDurable' | 'point' | 'details'>
+type Reported = Pick<StatusReport, 'stateId' | 'isDurable' | 'isUnused' | 'point' | 'details'>
 
 export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number {
   return details?.restoredAt ?? 0
@@ -41,10 +41,19 @@ export function outlasts(a: Reported, b: Reported): boolean {
 }
 
 /**
+ * The first log has continued as another state in a later era, as after a forced recovery. An election that its replica
+ * takes part in opens a term of at least that era, so the second log comes from one that it has missed.
+ */
+export function isOfLaterEra(a: Reported, b: Reported): boolean {
+  // rule: later-era-restarts-election
+  return !sameFingerprint(a.stateId, b.stateId) && a.point.term.era > b.point.term.era
+}
+
+/**
  * Of two branches of one state, that with the later write wins, so a side that was idle or stopped never does. Of two
  * states that started independently, the longer one wins, so a node that has started empty does not.
  */
-function winsMerge(a: StatusReport, b: StatusReport): boolean {
+export function winsMerge(a: Reported, b: Reported): boolean {
   if (a.details === undefined || b.details === undefined) return false
   // rule: later-write-wins
   if (sameFingerprint(a.details.root, b.details.root)) return compareTerms(a.details.written, b.details.written) > 0
