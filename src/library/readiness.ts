@@ -5,7 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { askServerStatus } from './coordination/backend/server-requests.js'
 import { runningStatus } from './coordination/backend/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
-import { checkOptions } from './core/arguments.js'
+import { storageOf } from './coordination/backend/service-storage.js'
+import { checkObject, checkOptions, checkWord } from './core/arguments.js'
 import { ClosedError, WaitTimeoutError } from './core/errors.js'
 import type { ClusterHandle } from './core/handle.js'
 import { unlessAborted, WAIT_CHECKS, type WaitOptions } from './core/wait-options.js'
@@ -45,7 +46,11 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
   return runningStatus(cluster)
 }
 
-export function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
+export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
+  checkObject('options', options)
+  // A misspelled time limit would wait forever.
+  for (const name of Object.keys(options)) checkWord('an option of ready', name, Object.keys(WAIT_CHECKS))
+  if (cluster.engine === 'native' || cluster.engine === 'dgram') storageOf(cluster).noteUse()
   return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options)
 }
 

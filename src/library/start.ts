@@ -34,6 +34,7 @@ import { ClusterError, EngineError } from './core/errors.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
 import { handOverAtSignal } from './embedded/exit-signals.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
+import { findMisplacedOptions } from './embedded/misplaced-options.js'
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
 import { WorkerConnection } from './embedded/worker-connection.js'
 import { holdServicesOnVoter, preloadServices } from './services.js'
@@ -48,9 +49,9 @@ export interface StartOptions {
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
   /**
-   * A directory for the ring id and for the state of maps, queues and the other built-in services. Nodes may share it.
-   * The default with a file is its state directory. The default with a description is none: state is then kept in
-   * memory only, and ring ids are derived from the time of day.
+   * A directory for the ring id and for the state of maps, queues and the other built-in services. Nodes may share it,
+   * and it must exist. The default with a file is its state directory. The default with a
+   * description is none: state is then kept in memory only, and ring ids are derived from the time of day.
    */
   readonly stateDir?: string
   /** Keeps the state of the built-in services in memory only, without a warning. */
@@ -108,7 +109,10 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   const { stateDir, clusterName, nodeId } = servicesPlace(configuration, options)
   const storage = storageOf(cluster)
   if (options.memoryOnly === true) storage.useMemory()
-  else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
+  else if (options.stateDir === '') {
+    storage.useMemory()
+    context.alert('warning', 'stateDir is empty, so this node keeps shared state in memory only.')
+  } else if (stateDir === undefined) storage.useMemory('startNode has no stateDir; pass one, or memoryOnly: true')
   else storage.useFolder(nodeDirectoryPath(stateDir, clusterName, nodeId))
   await holdServicesOnVoter(cluster)
   return cluster
@@ -124,7 +128,7 @@ export interface ServicesPlace {
 
 export function servicesPlace(configuration: Configuration, options: StartOptions): ServicesPlace {
   const { map, nodeId } = configuration
-  const stateDir = options.memoryOnly === true ? undefined : stateDirOf(configuration, options)
+  const stateDir = options.memoryOnly === true ? undefined : stateDirOf(configuration, options) || undefined
   const clusterName = storageNameOf(
     map.getString('totem.cluster_name'),
     map.getNumber('totem.interface.0.mcastport', 'u16'),
@@ -298,7 +302,7 @@ export async function startConfiguration(
   ]
   if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
   if (described) checkSecurity(result.configuration)
-  for (const message of misplaced.warnings) {
+  for (const message of [...misplaced.warnings, ...findMisplacedOptions(options)]) {
     if (typeof options.log === 'function') warn(message)
     else process.emitWarning(message)
   }

@@ -159,13 +159,33 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
   })
 
   it('warn about a missing one only when a service is used', async t => {
-    const { startAll, warnings } = await site(t, 1)
-    const [node] = await startAll()
-    assert.deepEqual([warnings, await node!.cpg.groups()], [[], []])
-    await node!.map('carts').set('bob', 4)
-    await node!.queue('mails').put(1)
+    const { start, warnings } = await site(t, 2)
+    const [node, user] = await Promise.all([start(1), start(2, { memoryOnly: true })])
+    await user.ready(WAIT)
+    assert.deepEqual([warnings, await node.cpg.groups()], [[], []])
+    await user.map('carts').set('bob', 4)
+    await user.queue('mails').put(1)
+    while (warnings.length === 0) await pause(5)
+    await node.ready(WAIT)
     assert.equal(warnings.length, 1, warnings.join('\n'))
     assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
+  })
+
+  it('warn about options that are misspelled or misplaced', async t => {
+    const { optionsOf, start } = await site(t, 1)
+    const messages: string[] = []
+    const config = { ...(optionsOf(1).config as object), stateDir: '/unused' }
+    const log = ({ message }: { message: string }) => messages.push(message)
+    const node = await start(1, { config, log, dataDir: '/unused', handoverMs: 1 } as never)
+    assert.deepEqual(
+      messages.filter(message => message.startsWith('startNode ignores')),
+      [
+        'startNode ignores dataDir. Did you mean stateDir?',
+        'startNode ignores handoverMs. Did you mean handOverMs?',
+        'startNode ignores config.stateDir. Did you mean stateDir, beside config?',
+      ],
+    )
+    await assert.rejects(node.ready({ timeoutMs: 1 } as never), /must be 'waitMs' or 'signal', not 'timeoutMs'/)
   })
 
   it('keep any cluster name inside it', () => {

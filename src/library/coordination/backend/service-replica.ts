@@ -11,7 +11,7 @@ import { ClosedError, ClusterError, ConnectionLostError } from '../../core/error
 import type { ClusterHandle } from '../../core/handle.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
-import { ConnectedMachine, type OwnedMachine } from '../state/connections.js'
+import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
 import { withBackupPause } from './backup-pause.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
@@ -346,7 +346,15 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
     const cluster = this.#cluster
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
-    const machine = new ConnectedMachine(state, this.clients, () => {
+    const storage = storageOf(cluster)
+    const follower: MachineFollower = {
+      applied: (owner, number, command) => {
+        storage.noteUse()
+        this.clients.applied(owner, number, command)
+      },
+      left: owners => this.clients.left(owners),
+    }
+    const machine = new ConnectedMachine(state, follower, () => {
       this.#listener.replaced()
       this.clients.replaced(state)
     })
@@ -373,6 +381,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#setActive(state === 'active' && !this.#isStopped)
     if (state !== 'active') return
     this.#failure = undefined
+    if (this.driver !== undefined && this.isInUse) storageOf(this.#cluster).noteUse()
     this.#compareWithPrevious()
   }
 
