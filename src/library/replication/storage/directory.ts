@@ -13,8 +13,8 @@ import { type StorageFiles, writeFile } from './files.js'
 import { LogWriter } from './log-file.js'
 import type { MirroredRecord } from './mirrored-record.js'
 import { type FoundFiles, stillUnreadable } from './read-files.js'
-import { encodeImage, type Manifest } from './records.js'
-import { type Recovered, type RecoveryOptions, recover } from './recovery.js'
+import { encodeImage, type Identity, type Manifest } from './records.js'
+import { lacksIdentity, type Recovered, type RecoveryOptions, recover, writeIdentity } from './recovery.js'
 
 /** Of entries that are written at once. */
 const BATCH_BYTES = 4 << 20
@@ -74,6 +74,7 @@ export async function lockDirectory(files: StorageFiles): Promise<void> {
 
 export class ReplicaDirectory implements ReplicaStorage {
   readonly home: ReplicaId
+  readonly #identity: Identity
   readonly #files: StorageFiles
   /** Waits for the disk. */
   readonly isSynced: boolean
@@ -119,6 +120,8 @@ export class ReplicaDirectory implements ReplicaStorage {
   #imaging: Promise<void> = Promise.resolve()
 
   readonly #promiseRecord: MirroredRecord<Term>
+  /** The latest promise, and the one that is still to be written. */
+  #lastPromise: Term
   #promised: Term | undefined
   #promising: Promise<void> | undefined
   #areNamesSynced = false
@@ -128,6 +131,10 @@ export class ReplicaDirectory implements ReplicaStorage {
   #isRecovering = false
   #retry: NodeJS.Timeout | undefined
   #retryMs = RETRY_MS
+  /** The directory was removed. Its path may belong to another replica, so not even promises are written. */
+  #isRemoved = false
+  #reclaiming: Promise<void> | undefined
+  #lacksIdentity = false
   #isClosed = false
   #closing: Promise<void> | undefined
 
@@ -150,7 +157,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#salt = options.self.incarnation
     this.#found = found
     this.home = found.home
+    this.#identity = { home: found.home, name: options.name }
     this.#promiseRecord = found.promise
+    this.#lastPromise = saved.promised
     this.#manifestRecord = manifest
     this.#manifest = { ...manifest.found, unreadable: saved.unreadable }
     this.#listed = new Set(listedFiles(manifest.found))
@@ -160,6 +169,10 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#writtenLength = found.length
     this.#loggedBytes = found.logBytes
     this.#imageBytes = saved.image?.state.length ?? 0
+    files.onRemoved?.(() => {
+      this.#isRemoved = true
+      this.#fail(new Error('the directory was removed'))
+    })
   }
 
   get path(): string {
@@ -190,6 +203,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#isClosed = true
     clearTimeout(this.#retry)
     this.#write()
+    await this.#reclaiming
     await this.#promising
     await this.#imaging
     await this.#writing
@@ -245,8 +259,9 @@ export class ReplicaDirectory implements ReplicaStorage {
 
   promise(term: Term): void {
     if (this.#isClosed) return
+    this.#lastPromise = term
     this.#promised = term
-    this.#promising ??= this.#writePromises()
+    if (!this.#isRemoved) this.#promising ??= this.#writePromises()
   }
 
   get #isIdle(): boolean {
@@ -374,6 +389,9 @@ export class ReplicaDirectory implements ReplicaStorage {
     await this.#files.syncNames()
     const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
     await this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved })
+    // Only now does the directory hold all that this replica has acknowledged. Until here, a crash leaves it damaged.
+    if (this.#lacksIdentity) await writeIdentity(this.#files, this.#identity)
+    this.#lacksIdentity = false
     this.#logFiles = logs
     this.#goodLog = turn.log
     this.#imageBytes = bytes
@@ -409,7 +427,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   // Promises.
 
   async #writePromises(): Promise<void> {
-    while (this.#promised !== undefined) {
+    while (this.#promised !== undefined && !this.#isRemoved) {
       const term = this.#promised
       this.#promised = undefined
       try {
@@ -439,12 +457,39 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#core?.storageFailed()
     this.#listener?.diskTroubled(error)
     this.#listener?.wake()
+    this.#retryLater()
+  }
+
+  #retryLater(): void {
     if (this.#isClosed) return
-    this.#retry = setTimeout(() => this.#startAgain(), this.#retryMs).unref()
+    this.#retry = setTimeout(() => {
+      this.#reclaiming = this.#reclaim().then(
+        () => this.#startAgain(),
+        error => {
+          this.#isRemoved = true
+          this.#listener?.diskTroubled(error)
+          this.#retryLater()
+        },
+      )
+    }, this.#retryMs).unref()
     this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS)
   }
 
+  /** Creates the directory again if it was removed. This process still has everything that the files held. */
+  async #reclaim(): Promise<void> {
+    if (await this.#files.reclaim?.()) this.#isRemoved = true
+    if (!this.#isRemoved) return
+    await this.#writing
+    await this.#promising
+    this.#lacksIdentity = await lacksIdentity(this.#files, this.#identity)
+    await this.#writeManifest({})
+    await this.#promiseRecord.write(this.#lastPromise)
+    await this.#files.syncNames()
+    this.#isRemoved = false
+  }
+
   #startAgain(): void {
+    if (this.#isClosed) return
     this.#trouble = undefined
     this.#isRecovering = true
     this.#firstNumber = this.#lastNumber + 1

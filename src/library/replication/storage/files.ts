@@ -1,8 +1,8 @@
 // The little that replicas need of a file system, so that tests can have one that fails. Names are those of files in
 // one directory.
 
-import { constants } from 'node:fs'
-import { type FileHandle, mkdir, open, readdir, realpath, rename, rm } from 'node:fs/promises'
+import { constants, type FSWatcher, watch } from 'node:fs'
+import { type FileHandle, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { lockOpenFile } from '../../../base/sys/thread.js'
 
@@ -29,6 +29,10 @@ export interface StorageFiles {
   /** False when another replica has the directory. */
   lock(): Promise<boolean>
   unlock(): Promise<void>
+  /** Calls back when the locked directory has been removed. */
+  onRemoved?(callback: () => void): void
+  /** If the locked directory is no longer at its path, creates and locks it again, and returns true. */
+  reclaim?(): Promise<boolean>
 }
 
 const LOCK = 'lock'
@@ -42,6 +46,11 @@ const taken = new Set<string>()
 export class DirectoryFiles implements StorageFiles {
   path: string
   #lock: FileHandle | undefined
+  /** The file system on which the directory was first locked. */
+  #device: number | undefined
+  #isTaken = false
+  #watcher: FSWatcher | undefined
+  #onRemoved: (() => void) | undefined
 
   constructor(path: string) {
     this.path = resolve(path)
@@ -60,8 +69,13 @@ export class DirectoryFiles implements StorageFiles {
     this.path = await realpath(this.path)
     if (taken.has(this.path)) return false
     taken.add(this.path)
+    this.#isTaken = true
     try {
       this.#lock = await open(this.#at(LOCK), 'a', 0o600)
+      const { dev } = await this.#lock.stat()
+      this.#device ??= dev
+      // The original directory may return with its disk, and would then be an outdated copy.
+      if (dev !== this.#device) throw new Error(`${this.path} is on another file system now`)
       if (isLocked(this.#lock.fd)) return true
       await this.unlock()
       return false
@@ -74,8 +88,40 @@ export class DirectoryFiles implements StorageFiles {
   async unlock(): Promise<void> {
     const lock = this.#lock
     this.#lock = undefined
-    taken.delete(this.path)
+    this.#watcher?.close()
+    if (this.#isTaken) taken.delete(this.path)
+    this.#isTaken = false
     await lock?.close()
+  }
+
+  /** Watches the lock file, which is never written, so this costs nothing until the file is removed. */
+  onRemoved(callback: () => void): void {
+    this.#onRemoved = callback
+    const check = async (): Promise<void> => {
+      if (!(await this.#isInPlace()) && this.#lock !== undefined) callback()
+    }
+    try {
+      this.#watcher = watch(this.#at(LOCK), { persistent: false }, check).on('error', check)
+    } catch {
+      // Without inotify, the next promise or new file fails instead.
+    }
+  }
+
+  async reclaim(): Promise<boolean> {
+    if (await this.#isInPlace()) return false
+    await this.unlock()
+    if (!(await this.lock())) throw new Error(`${this.path} is used by another replica now`)
+    if (this.#onRemoved !== undefined) this.onRemoved(this.#onRemoved)
+    return true
+  }
+
+  async #isInPlace(): Promise<boolean> {
+    try {
+      const [held, named] = await Promise.all([this.#lock?.stat(), stat(this.#at(LOCK))])
+      return held?.ino === named.ino && held.dev === named.dev
+    } catch {
+      return false
+    }
   }
 
   async list(): Promise<readonly string[]> {

@@ -4,7 +4,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'
 import type { ReplicaImage } from '../consensus/journal.js'
-import type { ReplicaId } from '../consensus/replica-id.js'
+import { type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { compareTerms, NO_TERM } from '../consensus/term.js'
 import { Damage, parseFile } from './damage.js'
 import {
@@ -156,11 +156,21 @@ async function create(files: StorageFiles, identity: Identity, manifest: Manifes
 }
 
 /** Completes a creation or a migration. All other files reach the disk before the identity does. */
-async function writeIdentity(files: StorageFiles, identity: Identity): Promise<void> {
+export async function writeIdentity(files: StorageFiles, identity: Identity): Promise<void> {
   await writeFile(files, `${IDENTITY_FILE}.new`, [encodeIdentity(identity)])
   await files.syncNames()
   await files.rename(`${IDENTITY_FILE}.new`, IDENTITY_FILE)
   await files.syncNames()
+}
+
+/** True if a reclaimed directory has no identity. Throws if it has that of another replica. */
+export async function lacksIdentity(files: StorageFiles, { home }: Identity): Promise<boolean> {
+  if (!(await files.list()).includes(IDENTITY_FILE)) return true
+  const stored = await parseFile(files, IDENTITY_FILE, decodeIdentity)
+  if (stored !== undefined && !sameReplica(stored.home, home)) {
+    throw new Error(`${files.path} holds the files of another replica now`)
+  }
+  return stored === undefined
 }
 
 /** Keeps one set of damaged files: the latest that had a state. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -229,6 +229,41 @@ describe('the files of a replica', () => {
     assert.deepEqual([writer.storedLength, writer.troubles.at(-1)], [2, 'none'])
   })
 
+  it('are written again when the directory is removed, unless another replica has taken its place', async t => {
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(top, { recursive: true }))
+    const path = join(top, 'node', 'state')
+    const { writer } = await open(new DirectoryFiles(path))
+    const nextTrouble = async (): Promise<string | undefined> => {
+      while (writer.troubles.length === 0) await settle()
+      return writer.troubles.shift()
+    }
+    writer.begin().append('a').directory.promise(TERM)
+    while (writer.storedLength < 1 || writer.promised !== TERM) await settle()
+    rmSync(join(top, 'node'), { recursive: true })
+    assert.equal(await nextTrouble(), 'the directory was removed')
+
+    const other = { self: { ...SELF, incarnation: 4 } }
+    await (await open(new DirectoryFiles(join(top, 'node', 'other')), other)).writer.directory.close()
+    renameSync(join(top, 'node', 'other'), path)
+    const before = readFileSync(join(path, 'promise'))
+    const later = { ...TERM, seq: 8 }
+    writer.append('b').directory.promise(later)
+    t.mock.timers.tick(2000)
+    assert.match((await nextTrouble())!, /holds the files of another replica now/)
+    assert.deepEqual(readFileSync(join(path, 'promise')), before)
+
+    rmSync(join(top, 'node'), { recursive: true })
+    t.mock.timers.tick(4000)
+    assert.equal(await nextTrouble(), 'none')
+    await assert.rejects(open(new DirectoryFiles(path)), /used by another replica/)
+    await writer.directory.close()
+    const { found, writer: next } = await open(new DirectoryFiles(path), other)
+    assert.deepEqual([found.length, found.saved.promised, next.directory.home], [2, later, SELF])
+    await next.directory.close()
+  })
+
   it('can be restored into an empty directory only', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))
@@ -353,7 +388,6 @@ describe('replicas with a directory', () => {
     assert.match(three!.diskError.message, /^ENOENT/)
     assert.equal(await settled(cpg, one!.submit('a')), 1)
     assert.equal(one!.diskError, undefined)
-    mkdirSync(join(path, '3'))
     while (three!.diskError !== undefined) {
       await new Promise(resolve => setTimeout(resolve, 20))
       await quiesce(cpg)
