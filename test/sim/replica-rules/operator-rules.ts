@@ -158,6 +158,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'one side writes, and the other only opens handles',
     force('bookkeeping-is-no-write', true),
   ],
+  [
+    'only writes that are known to be committed are reported',
+    'a side restarts after its last write, and loses the merge',
+    force('report-tail-from-disk', false),
+  ],
   ['a merge discards writes silently', 'both sides write', skip('report-discarded-writes')],
   [
     'a node that has restarted takes over',

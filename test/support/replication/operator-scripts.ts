@@ -357,6 +357,24 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
+  'a side restarts after its last write, and loses the merge': {
+    plan: BOTH_SIDES,
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      cluster.judge.excuse('merge')
+      split(operator, one)
+      yield* operator.expectWrites([one])
+      cluster.kill(one)
+      yield* operator.wait(TURNS_PER_SECOND / 2)
+      cluster.renewRing(two)
+      yield* operator.expectWrites([two])
+      // It opens a term, and cannot commit it.
+      yield* operator.start([one])
+      yield* operator.expect('1 opens a term', () => one.process!.replica.established.length > 0)
+      one.diskStalledUntil = cluster.turns + TURNS_PER_SECOND
+    },
+  },
+
   'both sides write': {
     plan: BOTH_SIDES,
     *play(operator, [one, two]) {

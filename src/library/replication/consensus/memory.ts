@@ -24,6 +24,8 @@ export class ReplicaMemory {
   usedState: Fingerprint | undefined
   /** Set by the follower of the cluster's quorum, if there is one. */
   isInSync = false
+  /** The length of the log that came from a durable directory. It may be committed further than it knows. */
+  #resumedLength = 0
   readonly #keepsRecent: boolean
   readonly #journal: Journal
   #remembers = false
@@ -64,6 +66,11 @@ export class ReplicaMemory {
     return this.#sawBeginning
   }
 
+  /** Entries that are not known to be committed may have been acknowledged before a restart. */
+  get mayHaveAcknowledgedTail(): boolean {
+    return this.log.committed < this.#resumedLength
+  }
+
   get seen(): Term {
     return this.#seen
   }
@@ -87,6 +94,7 @@ export class ReplicaMemory {
     this.#remembers = isDurable && log.isDurable
     // rule: restarted-log-lacks-memory-commits
     this.hasRestarted = true
+    this.#resumedLength = this.#remembers ? log.point.length : 0
     this.unreadable = this.#remembers ? saved.unreadable : undefined
     this.isDamaged = saved.isDamaged ?? false
     this.see(promised)
@@ -97,6 +105,7 @@ export class ReplicaMemory {
   /** It begins a state of its own. */
   found(beginning: LogBeginning): void {
     this.log.begin(beginning)
+    this.#resumedLength = 0
     this.recent.clear()
     this.copies.end()
     this.#remembers = true
@@ -128,6 +137,7 @@ export class ReplicaMemory {
   /** Another replica begins a state, for nobody remembers one. */
   seeBeginning(beginning: LogBeginning): void {
     this.log.begin(beginning)
+    this.#resumedLength = 0
     this.recent.clear()
     this.#remembers = false
     // rule: saw-beginning-counts
@@ -163,6 +173,7 @@ export class ReplicaMemory {
   /** The log of others replaces its own. */
   adopt(log: ReplicaLog): void {
     this.log = log
+    this.#resumedLength = 0
     this.recent.clear()
     this.copies.end()
     this.#remembers = true

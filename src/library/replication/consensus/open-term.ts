@@ -413,7 +413,9 @@ export class OpenTerm {
       return undefined
     }
     const isSameState = sameFingerprint(own.stateId, log.stateId)
-    const entries = isSameState ? 0 : own.writesMissingIn(log, memory.hasRestarted && memory.remembers)
+    const entries = isSameState
+      ? 0
+      : own.writesMissingIn(log, /* rule: report-tail-from-disk */ memory.mayHaveAcknowledgedTail)
     // rule: report-discarded-writes
     if (entries > 0) options.output.lost?.({ kind: 'discarded', entries })
     const isWitness = !keepsState(options.self)
