@@ -163,6 +163,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     'a side restarts after its last write, and loses the merge',
     force('report-tail-from-disk', false),
   ],
+  [
+    'a replica stops because a term is open that nobody holds',
+    'a node stops while a ring change voids its takeover',
+    set('term-needs-another-holder', 'this.#term !== undefined && !this.follows'),
+  ],
   ['a merge discards writes silently', 'both sides write', skip('report-discarded-writes')],
   [
     'a node that has restarted takes over',

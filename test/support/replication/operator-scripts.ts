@@ -408,6 +408,26 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
+  'a node stops while a ring change voids its takeover': {
+    plan: { ...DEVICE, ...DAEMONS, onDisk: [] },
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      const { messages } = two.host.ring!
+      const sent = messages.length
+      yield* operator.stop([one])
+      yield* operator.expect('2 opens a term', () =>
+        messages.slice(sent).some(message => message.kind === 'message' && message.bytes[3] === GroupMessage.OPEN),
+      )
+      cluster.renewRing(two)
+      cluster.start(one)
+      cluster.stop(two)
+      // It reads the end of the old ring, and the next one takes a while.
+      const { inbox } = two.process!
+      while (inbox.length > 0) two.process!.handleEvent()
+      if (two.process!.replica.handover === 'done') throw new CommitViolation('2 would stop with the only copy')
+    },
+  },
+
   'a stale replica joins during a takeover': {
     plan: { ...DURABLE, ...DAEMONS, setup: 'device' },
     *play(operator, [one, two, three]) {

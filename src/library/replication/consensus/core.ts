@@ -211,7 +211,10 @@ export class ConsensusCore implements ReplicaContext {
       waitsFor === 'answers' || (waitsFor === 'disk' && (!isOnDisks || this.followsQuorum)) || memory.isInSync
     const isElecting = this.#election !== undefined && isBrief
     if (others.length > 0 && (!this.isCertain || isElecting)) return 'busy'
-    if (this.#term !== undefined && !this.follows) return 'done'
+    // A term that opens while the ring ends may have no holder at all.
+    const isBehind = !this.follows && (this.isReceiving || others.some(member => group.isHolder(member)))
+    // rule: term-needs-another-holder
+    if (isBehind) return 'done'
     // rule: hand-over-before-leaving
     if (this.follows && others.some(member => !group.isHolder(member))) return 'busy'
     // A member must not be left with the state and without its vote.
