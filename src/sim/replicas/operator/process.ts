@@ -220,7 +220,8 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     const { replica } = this
     if (this.isOld) return true
     const deadline = this.#turns + HAND_OVER_TURNS
-    if (!replica.hasDeparted) yield* this.#waitFor(() => isRoundTripOver() && this.inbox.length === 0, deadline)
+    if (!replica.hasDeparted || replica.handover === 'last')
+      yield* this.#waitFor(() => isRoundTripOver() && this.inbox.length === 0, deadline)
     const waitTurns = replica.status.missingVoters.length > 0 ? ABSENT_TURNS : 0
     let absentUntil = this.#turns + waitTurns
     while (this.#turns < deadline) {
