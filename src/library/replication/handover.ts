@@ -25,7 +25,7 @@ export interface HandoverOptions {
 export async function handOver(replica: MajorityControl, options: HandoverOptions): Promise<HandoverResult> {
   const deadline = performance.now() + options.timeoutMs
   // Unread events may say that the other holders have left.
-  if (!replica.hasDeparted) await waitFor(startProbe(options), deadline)
+  if (!replica.hasDeparted || replica.handover === 'last') await waitFor(startProbe(options), deadline)
   await waitForReceivers(replica, options, deadline)
   const { handover } = replica
   replica.depart()
