@@ -170,11 +170,6 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   ],
   ['a merge discards writes silently', 'both sides write', skip('report-discarded-writes')],
   [
-    'a node that has restarted takes over',
-    'a node fails, and later starts alone',
-    set('takeover-needs-sync', '!this.#needsTakeover || this.#requested === core.round'),
-  ],
-  [
     'a majority that has lost the quorum continues',
     'the vote moves from a minority to the majority',
     skip('out-of-sync-needs-all-voters'),

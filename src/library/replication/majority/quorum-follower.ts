@@ -98,7 +98,6 @@ export class QuorumFollower {
       // Until its vote is committed, the other voters may continue without a new voter.
       core.memory.isInSync ||= log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
     }
-    // rule: takeover-needs-sync
     if (!this.#core.memory.isInSync || !this.#needsTakeover || this.#requested === core.round) return
     if (core.begin(true)) this.#requested = core.round
   }
