@@ -1,5 +1,5 @@
 // Closes a replica without cost to its group: waits until the members that lack the state have it, then announces the
-// departure. In: a majority replica and a time limit. Out: how the wait has ended.
+// departure. In: a majority replica and a time limit. Out: the result of the wait.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { MajorityControl } from './machine/types.js'

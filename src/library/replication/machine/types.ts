@@ -96,7 +96,7 @@ export interface ReplicaHealth {
   /** Acknowledged commands survive a power cut of all nodes. */
   readonly isDurable: boolean
   readonly featureLevel: number
-  /** Changes when the state starts anew or may have lost commands. Undefined while this replica has no state. */
+  /** Changes when the state is replaced or may have lost commands. Undefined while this replica has no state. */
   readonly stateId: string | undefined
   /** The cluster id: the time of the last restore from a backup, or 0. */
   readonly restoredAt: number

@@ -30,6 +30,7 @@ import type {
 import type { ReplicaDirectory } from '../storage/directory.js'
 import type { FoundFiles } from '../storage/read-files.js'
 import { ConfiguredVoters } from './configured-voters.js'
+import { haltError } from './halt-errors.js'
 import { QuorumFollower } from './quorum-follower.js'
 import { replicaHealth } from './status.js'
 import { VoterChanges } from './voter-changes.js'
@@ -81,19 +82,6 @@ interface Submission<Result> extends CommandCallbacks<Result> {
 
 /** After a membership change, disks may take this many timeouts, about 10 s, before an active replica is read-only. */
 const SLOW_DISK_TIMEOUTS = 10
-
-const HALT_TEXTS: Record<HaltReason, string> = {
-  diverged:
-    'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
-    'move the directory away: the replica then gets the state from the others',
-  outdated: 'the state uses features of a later release. Upgrade this process',
-  'old cluster':
-    'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
-    'directory away: the replica then gets the restored state',
-  restored:
-    'its directory was restored from a backup, but the other nodes run with another state. To use the backup, stop ' +
-    'all nodes and move their directories away. To join them, move this directory away',
-}
 
 export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, ConsensusOutput, MajorityControl {
   readonly #options: MajorityReplicaOptions<Result>
@@ -530,7 +518,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   halted(reason: HaltReason): void {
-    this.#halted = new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+    this.#halted = haltError(reason)
   }
 
   // Results of the state machine.

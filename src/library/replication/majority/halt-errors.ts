@@ -1,0 +1,22 @@
+// The errors with which a replica stops when it must not join the state of its group. Each says what to do.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError } from '../../core/errors.js'
+import type { HaltReason } from '../consensus/context.js'
+
+const HALT_TEXTS: Record<HaltReason, string> = {
+  diverged:
+    'its committed history differs from that of the other replicas. Keep a copy of its directory for analysis, then ' +
+    'move the directory away: the replica then gets the state from the others',
+  outdated: 'the state uses features of a later release. Upgrade this process',
+  'old cluster':
+    'the cluster was restored from a backup, and the directory of this replica belongs to the old cluster. Move the ' +
+    'directory away: the replica then gets the restored state',
+  restored:
+    'its directory was restored from a backup, but the other nodes run with another state. To use the backup, stop ' +
+    'all nodes and move their directories away. To join them, move this directory away',
+}
+
+export function haltError(reason: HaltReason): ClusterError {
+  return new ClusterError(CsError.BAD_OPERATION, `the replica has stopped: ${HALT_TEXTS[reason]}`)
+}
