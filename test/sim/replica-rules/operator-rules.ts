@@ -199,6 +199,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
 export const BROKEN_OPERATOR_RULES: readonly BrokenRule[] = TABLE.map(([words, shown, change, firstSeed = 1]) => ({
   words,
   shown,
+  isScript: true,
   firstSeed,
   change,
 }))

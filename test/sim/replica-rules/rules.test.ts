@@ -16,7 +16,7 @@ const WORKER = fileURLToPath(new URL('../../support/replication/replica-mutant-w
 const TIMEOUT_MS = 300_000
 
 describe('it shows when', { concurrency: 2 }, () => {
-  for (const { words, shown, deliveries, firstSeed, change } of [
+  for (const { words, shown, deliveries, isScript, firstSeed, change } of [
     ...BROKEN_RULES,
     ...BROKEN_VIEW_RULES,
     ...BROKEN_OPERATOR_RULES,
@@ -25,7 +25,7 @@ describe('it shows when', { concurrency: 2 }, () => {
       const mutation = mutate(change)
       const { fault } = await askMutant<ReplicaMutantAnswer>(
         WORKER,
-        { mutation, shown, deliveries, firstSeed },
+        { mutation, shown, deliveries, isScript, firstSeed },
         TIMEOUT_MS,
       )
       assert.notEqual(fault, undefined, `nothing is wrong in: ${shown}`)

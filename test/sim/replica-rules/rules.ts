@@ -13,7 +13,9 @@ export interface BrokenRule {
   readonly shown: string | number
   /** Of the programs in that history. */
   readonly deliveries?: readonly SimDelivery[]
-  /** Set if `shown` is a script of test/support/replication/operator-scripts.ts: the first timing to try. */
+  /** `shown` is a script of test/support/replication/operator-scripts.ts. */
+  readonly isScript?: true
+  /** Where a search among seeds starts (1). A seed that is known to fail only saves time. */
   readonly firstSeed?: number
   readonly change: Change
 }
@@ -85,6 +87,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'the state goes back to that of a holder that knows less',
+    firstSeed: 54,
     shown: 400,
     change: force('state-never-goes-back', false),
   },

@@ -60,11 +60,13 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'a confirmation counts in another view',
+    firstSeed: 9,
     shown: 'members that come, go and stop in any order',
     change: force('confirmation-of-same-view', false),
   },
   {
     words: 'an opener gives two views one number',
+    firstSeed: 221,
     shown: 'members that come, go and stop in any order',
     change: set('unique-view-number', '$1 + 1'),
   },
@@ -76,26 +78,31 @@ export const BROKEN_VIEW_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'places count on when others join',
+    firstSeed: 7,
     shown: 'members that come, go and stop in any order',
     change: skip('shift-confirmations'),
   },
   {
     words: 'a process counts as the one that had its address before',
+    firstSeed: 271,
     shown: 'members that come, go and stop in any order',
     change: force('same-incarnation', true),
   },
   {
     words: 'messages of views on an earlier ring count',
+    firstSeed: 270,
     shown: 'members that come, go and stop in any order',
     change: force('views-of-current-ring', true),
   },
   {
     words: 'a view is extended that is no longer the latest',
+    firstSeed: 160,
     shown: 'members that come, go and stop in any order',
     change: force('extend-latest-view', true),
   },
   {
     words: 'a view that opens while the ring ends is certain',
+    firstSeed: 486,
     shown: 'members that come, go and stop in any order',
     change: skip('view-at-ring-end-is-uncertain'),
   },

@@ -15,7 +15,9 @@ export interface ReplicaMutantTask {
   readonly shown: string | number
   /** Of the programs in the simulator's histories, and in those by hand; without them, what these choose. */
   readonly deliveries?: readonly SimDelivery[] | undefined
-  /** Set if `shown` is a script of the operator. The search for a timing starts here. */
+  /** `shown` is a script of the operator. */
+  readonly isScript?: true | undefined
+  /** Where a search among seeds starts. */
   readonly firstSeed?: number | undefined
 }
 
@@ -24,9 +26,15 @@ export interface ReplicaMutantAnswer {
   readonly fault?: string
 }
 
-async function run({ mutation, shown, deliveries, firstSeed }: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
+async function run({
+  mutation,
+  shown,
+  deliveries,
+  isScript,
+  firstSeed = 1,
+}: ReplicaMutantTask): Promise<ReplicaMutantAnswer> {
   register('../mutants/mutant-hooks.js', import.meta.url, { data: mutation })
-  if (firstSeed !== undefined) {
+  if (isScript) {
     const { playOperatorScript } = await import('./operator-scripts.js')
     for (let seed = firstSeed; seed < firstSeed + TIMINGS; seed++) {
       const fault = playOperatorScript(String(shown), seed)
@@ -40,10 +48,10 @@ async function run({ mutation, shown, deliveries, firstSeed }: ReplicaMutantTask
     const { ReplicaStage } = await import('./replica-stage.js')
     if (deliveries !== undefined) ReplicaStage.delivery = deliveries[0]!
     const { VIEW_HISTORIES } = await import('./view-histories.js')
-    const play = REPLICA_HISTORIES[shown] ?? VIEW_HISTORIES[shown]
+    const play: ((firstSeed: number) => void) | undefined = REPLICA_HISTORIES[shown] ?? VIEW_HISTORIES[shown]
     if (play === undefined) throw new Error(`no history '${shown}'`)
     try {
-      play()
+      play(firstSeed)
     } catch (error) {
       // Any other error would only say that the mutant is broken code.
       if (error instanceof AssertionError || error instanceof CommitViolation) return { fault: String(error) }
@@ -52,7 +60,7 @@ async function run({ mutation, shown, deliveries, firstSeed }: ReplicaMutantTask
     return {}
   }
   const { runReplicaHistory } = await import('../../../src/sim/replicas/run.js')
-  for (let seed = 1; seed <= shown; seed++) {
+  for (let seed = firstSeed; seed < firstSeed + shown; seed++) {
     const { fault } = runReplicaHistory(seed, undefined, deliveries)
     if (fault !== undefined) return { fault }
   }

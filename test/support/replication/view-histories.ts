@@ -13,9 +13,16 @@ const DELAY = 200
 /** Time for a slow replica to be left out and come back, with more patience each time. */
 const ROUNDS = 20
 
-export const VIEW_HISTORIES: Readonly<Record<string, () => void>> = {
-  'members that come, go and stop in any order': () => {
-    for (let seed = 1; seed <= MODELS; seed++) new ViewModel(seed).run()
+export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number) => void>> = {
+  'members that come, go and stop in any order': (firstSeed = 1) => {
+    for (let seed = firstSeed; seed < firstSeed + MODELS; seed++) {
+      try {
+        new ViewModel(seed).run()
+      } catch (error) {
+        if (error instanceof Error) error.message = `seed ${seed}: ${error.message}`
+        throw error
+      }
+    }
   },
 
   'a view that a replica misses': () => {

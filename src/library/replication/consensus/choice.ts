@@ -288,7 +288,7 @@ function durableVerdict(
 }
 
 /**
- * Directories count, not processes: those that are in the log, each for its node, also if nothing is in it. They must
+ * Directories count, not processes: those that are in the log, each for its node, even an empty one. They must
  * have promised to take part in no earlier term.
  */
 function durableObstacleOf(

@@ -7,7 +7,7 @@ import { addressKey, type ReplicaAddress } from './replica-id.js'
 export class Copies {
   /** By address. Undefined if some may be elsewhere. */
   #replicas: Map<string, ReplicaAddress> | undefined
-  /** Those that do not move on to the next ring. The departure of one may still be delivered. */
+  /** The copies that do not move on to the next ring. The departure of one may still be delivered. */
   readonly #outside = new Set<string>()
 
   get areAccountedFor(): boolean {

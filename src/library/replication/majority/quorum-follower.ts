@@ -102,7 +102,7 @@ export class QuorumFollower {
     if (core.begin(true)) this.#requested = core.round
   }
 
-  /** A request is void if a member joins before it is answered. */
+  /** A request is void if a member joins before the term opens. */
   repliesTimedOut(): void {
     this.#requested = undefined
     this.#isLate = true

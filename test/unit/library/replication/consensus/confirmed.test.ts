@@ -16,7 +16,7 @@ describe('replicas that confirm by message', () => {
     ReplicaStage.delivery = 'direct'
   })
 
-  for (const [name, play] of Object.entries(VIEW_HISTORIES)) it(`keep what was answered through ${name}`, play)
+  for (const [name, play] of Object.entries(VIEW_HISTORIES)) it(`keep what was answered through ${name}`, () => play())
 
   it('do not wait for a program that is stopped, and take it back', () => {
     const stage = new ReplicaStage(3).submit(1, 'a').stop(3).submit(1, 'b').settle()
