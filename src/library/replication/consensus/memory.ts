@@ -136,6 +136,7 @@ export class ReplicaMemory {
 
   /** Another replica begins a state, for nobody remembers one. */
   seeBeginning(beginning: LogBeginning): void {
+    if (!this.log.isUnused) this.usedState ??= this.log.stateId
     this.log.begin(beginning)
     this.#resumedLength = 0
     this.recent.clear()

@@ -102,7 +102,9 @@ function supersedes(
 
 export function withoutSuperseded(answers: readonly ReplicaStatus[], rules: PrecedenceRules): readonly ReplicaStatus[] {
   const remembering = answers.filter(({ report }) => report.remembers)
-  const losers = remembering.filter(b => remembering.some(a => supersedes(a, b, answers, rules)))
+  const winners = remembering.filter(b => !remembering.some(a => supersedes(a, b, answers, rules)))
+  // Among the logs of one state, the terms decide.
+  const losers = remembering.filter(b => !winners.some(a => sameFingerprint(a.report.stateId, b.report.stateId)))
   // The rules are not transitive. If they leave nothing, the terms decide.
   if (losers.length === remembering.length) return answers
   return answers.map(status =>
