@@ -19,9 +19,9 @@ export function restoredAtOf({ details }: Pick<StatusReport, 'details'>): number
   return details?.restoredAt ?? 0
 }
 
-/** A log from disk may be committed further than it knows, so an uncommitted write counts too. */
+/** A log from disk may be committed further than it knows, so uncommitted and unreadable entries count too. */
 export function mayHaveWrites({ isUnused, details }: Pick<StatusReport, 'isUnused' | 'details'>): boolean {
-  return !isUnused || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
+  return !isUnused || details?.unreadable !== undefined || compareTerms(details?.written ?? NO_TERM, NO_TERM) !== 0
 }
 
 export function isVoter({ replica, report }: ReplicaStatus): boolean {
