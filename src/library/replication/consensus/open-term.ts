@@ -443,7 +443,8 @@ export class OpenTerm {
     // rule: keep-restored-directory
     if (byRestore > 0) return 'restored'
     // rule: refuse-old-cluster
-    if (byRestore < 0 && own.isDurable && memory.remembers && mayHaveWrites(reportedLog(own))) return 'old cluster'
+    if (byRestore < 0 && own.isDurable && memory.remembers && mayHaveWrites(reportedLog(own, memory.unreadable)))
+      return 'old cluster'
     if (!sameFingerprint(own.stateId, log.stateId)) return undefined
     // rule: stop-when-diverged
     return own.committedIn(log) < own.committed || own.differsFrom(log) ? 'diverged' : undefined
