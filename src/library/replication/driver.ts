@@ -64,6 +64,7 @@ export class ReplicaDriver<Result> implements Leaver {
   readonly #timeouts: ReplicaTimeouts
   readonly #changes: ReplicaChanges
   #failure: Error | undefined
+  #wasActive = false
 
   constructor(cluster: ClusterHandle, name: string, options: ReplicaDriverOptions<Result>) {
     this.name = name
@@ -85,6 +86,7 @@ export class ReplicaDriver<Result> implements Leaver {
     const output: ReplicaOutput = {
       wake: () => this.#groups.wake(),
       changed: () => {
+        this.#wasActive ||= this.front.state === 'active'
         this.#timeouts.review()
         this.#changes.review()
       },
@@ -99,7 +101,9 @@ export class ReplicaDriver<Result> implements Leaver {
     }
     const lost: ReplicaOutput['lost'] = loss => {
       // A state that commits in memory, as locks do, continues like this after every stop of all nodes.
-      if (loss.kind === 'recovered' && this.#options.commitsInMemory && this.status.isDurable) {
+      // A replica that starts late may then have more on its disk, but only locks of processes that have exited.
+      const isExpected = loss.kind === 'recovered' || (loss.kind === 'discarded' && !this.#wasActive)
+      if (isExpected && this.#options.commitsInMemory && this.status.isDurable) {
         cluster.context.log('notice', `The replicas '${this.name}' continue from their directories.`)
         return
       }
