@@ -66,9 +66,10 @@ const files = [...new Set(found.flat())]
 if (files.length <= LISTED) for (const file of files) console.log(`${file}.test.ts`)
 const withInterop = files.some(file => file.startsWith('test/interop/'))
 /**
- * Also for tests on real rings: each has hosts of its own, and most of its time it waits for a timeout of the protocol.
+ * Many tests mostly wait for a timeout of the protocol, so three files keep two cores busy. Tests with real C daemons
+ * need spare processor time.
  */
-const FILES_AT_A_TIME = 2
+const FILES_AT_A_TIME = withInterop ? 2 : 3
 const folder = mkdtempSync(join(tmpdir(), 'corosync-test-'))
 const outcomesFile = join(folder, 'outcomes')
 const reporters = ['spec', 'stdout', './scripts/test-outcomes.mjs', outcomesFile].map(
