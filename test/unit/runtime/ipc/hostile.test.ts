@@ -263,7 +263,11 @@ describe('the IPC server', () => {
 
   it('lets the oldest of those go that say nothing, when there are too many', async () => {
     const silent: RawStream[] = []
-    for (let i = 0; i < HANDSHAKES_MAX; i++) silent.push(await stream())
+    for (let i = 0; i < HANDSHAKES_MAX; i++) {
+      // A complete handshake shows that the server has emptied its listen backlog, which holds 128 connections.
+      if (i % 64 === 32) await isWell()
+      silent.push(await stream())
+    }
     assert.ok(silent.every(raw => !raw.closed))
     await isWell()
     await silent[0]!.until(() => silent[0]!.closed, 'end of the oldest')
