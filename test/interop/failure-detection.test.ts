@@ -114,6 +114,9 @@ for (const [name, config] of RINGS) {
         await until('the link to go down', 30_000, () => /host: 3 link: 0 is down/.test(cluster.log(2)) || undefined)
         await pause(STAYS_MS)
         cluster.host(3).network('nft', ['delete', 'table', 'inet', 'wall'])
+        // The next test expects a refusal on both links, which only a link that is up can report.
+        const isBack = /host: 3 link: 0 is down[\s\S]*host: 3 link: 0 is up/
+        await until('the link to come up', 30_000, () => isBack.test(cluster.log(2)) || undefined)
         assert.equal(rings(), before, cluster.log(2))
       })
     }
