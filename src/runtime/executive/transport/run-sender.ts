@@ -31,7 +31,7 @@ const TRIES_MAX = 3
  * data there: a traffic shaper drops the part of a run that does not fit its queue, and reports success.
  */
 export const LONG_QUEUE_BYTES = 256 << 10
-/** The queue is measured once per this many bytes of runs, which costs less than 1 % of sending them. */
+/** The queue is measured once per this many bytes of runs, because each measurement is a system call. */
 export const QUEUE_CHECK_BYTES = 128 << 10
 
 /** The transmit queue of the interface is full (ENOBUFS), or the buffer of the socket is (EAGAIN). */
