@@ -32,12 +32,13 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
     const stage = start(2)
     await stage.until(/u2 standby/)
     await stage.idle()
-    const told = () => stage.lines.filter(line => !line.includes('started'))
+    // A component can get its work before `ready()` resolves, so 'started' has no fixed place.
+    const told = (after = 0) => stage.lines.slice(after).filter(line => !line.includes('started'))
     assert.deepEqual(told(), ['u1 active p 80', 'u2 standby p 80'])
     const before = stage.lines.length
     await stage.settled(stage.agents[0]!.submit({ do: 'administer', operation: 'swap', name: 'safSi=w,safApp=a' }))
     await stage.until(/u1 standby/, before)
-    assert.deepEqual(stage.lines.slice(before), ['u1 quiesce p', 'u2 active p 80', 'u1 standby p 80'])
+    assert.deepEqual(told(before), ['u1 quiesce p', 'u2 active p 80', 'u1 standby p 80'])
   })
 
   it('has what programs share, from the node inside the program that has started it', async () => {
