@@ -52,6 +52,14 @@ function* expectNoWrite(operator: Operator, node: OperatedNode): Turns {
   if (yield* operator.tryWrites([node], TURNS_PER_SECOND)) throw new CommitViolation(`node ${node.id} writes`)
 }
 
+/** Returns a test of whether an OPEN has been sent on the node's current ring since this call. */
+function watchForOpen({ host }: OperatedNode): () => boolean {
+  const { messages } = host.ring!
+  const sent = messages.length
+  return () =>
+    messages.slice(sent).some(message => message.kind === 'message' && message.bytes[3] === GroupMessage.OPEN)
+}
+
 /** Node 1 gets the device's vote in a partition. */
 function giveQuorumToOne(operator: Operator, one: OperatedNode): void {
   operator.cluster.giveVote(one)
@@ -412,12 +420,9 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     plan: { ...DEVICE, ...DAEMONS, onDisk: [] },
     *play(operator, [one, two]) {
       const { cluster } = operator
-      const { messages } = two.host.ring!
-      const sent = messages.length
+      const hasOpened = watchForOpen(two)
       yield* operator.stop([one])
-      yield* operator.expect('2 opens a term', () =>
-        messages.slice(sent).some(message => message.kind === 'message' && message.bytes[3] === GroupMessage.OPEN),
-      )
+      yield* operator.expect('2 opens a term', hasOpened)
       cluster.renewRing(two)
       cluster.start(one)
       cluster.stop(two)
@@ -480,6 +485,18 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* operator.expectWrites([one])
       operator.cluster.cutPower(one)
       yield* expectNoWrite(operator, two)
+    },
+  },
+
+  'a daemon stops while the other node takes over': {
+    plan: { ...BOTH_SIDES, ...DAEMONS },
+    *play(operator, [one, two]) {
+      const { cluster } = operator
+      const hasOpened = watchForOpen(one)
+      cluster.stop(two)
+      yield* operator.expect('1 opens a term', hasOpened)
+      cluster.cutPower(two)
+      yield* operator.expectWrites([one])
     },
   },
 

@@ -92,8 +92,10 @@ export class QuorumFollower {
     const core = this.#core
     const { log } = core.memory
     const { self } = core.options
-    if (isExcluded || (core.hasOpenTerm && !core.follows) || !log.voters.includes(self.nodeId))
-      this.#core.memory.isInSync = false
+    // A takeover that arrives while the ring ends is not followed. With no other holder, nothing is committed in it.
+    const isVoid = !core.isCertain && core.group.holders.length === 1 && core.group.isHolder(self)
+    const isBehind = core.hasOpenTerm && !core.follows && !isVoid
+    if (isExcluded || isBehind || !log.voters.includes(self.nodeId)) this.#core.memory.isInSync = false
     else if (core.isCertain && core.follows && core.followsQuorum && core.obstacle === undefined) {
       // Until its vote is committed, the other voters may continue without a new voter.
       core.memory.isInSync ||= log.isOpenCommitted && !log.votersMayChange && core.group.isHolder(self)
