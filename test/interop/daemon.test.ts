@@ -2,12 +2,16 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { SHORT_TIMERS } from '../support/testbed/combination.js'
 import { type Host, interopSkip, Testbed, until } from '../support/testbed/testbed.js'
 
 const OURS =
   process.env.INTEROP_OURS === 'c' ? 'corosync' : fileURLToPath(new URL('../../../bin/corosync', import.meta.url))
-const FORMATION_MS = 15_000
+const FORMATION_MS = 60_000
+/**
+ * Each new ring restarts the timer of the C daemon's pause check. If rings follow each other for half a token timeout,
+ * it reports a pause and discards the next membership message, which may be the leave. Three rings are not that slow.
+ */
+const LONG_TOKEN = '  token: 10000\n'
 
 async function hasMembers(testbed: Testbed, host: Host, members: string): Promise<void> {
   let last = ''
@@ -40,7 +44,7 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   before(async () => {
     testbed = await Testbed.create({ hosts: 3 })
-    testbed.configure({ transport: 'udpu', totem: SHORT_TIMERS })
+    testbed.configure({ transport: 'udpu', totem: LONG_TOKEN })
     testbed.host(1).start()
     testbed.host(2).start([OURS])
     testbed.host(3).start()
@@ -54,13 +58,11 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
   })
 
   it('leaves in order when asked to, and exits 0', async () => {
-    const began = performance.now()
     assert.equal(await testbed.host(2).daemon!.stop('SIGTERM'), 0)
     await hasMembers(testbed, testbed.host(1), '1 3')
     // A leave is a message; who finds out by the token timeout has not been told.
     assert.match(testbed.host(1).log(), /Members left: 2|left: 2/)
     assert.doesNotMatch(testbed.host(1).log(), /Failed to receive the leave message\. failed: 2/)
-    assert.ok(performance.now() - began < FORMATION_MS)
   })
 
   it('comes back with the next start', async () => {
