@@ -6,12 +6,7 @@ import { type Host, interopSkip, Testbed, until } from '../support/testbed/testb
 
 const OURS =
   process.env.INTEROP_OURS === 'c' ? 'corosync' : fileURLToPath(new URL('../../../bin/corosync', import.meta.url))
-const FORMATION_MS = 60_000
-/**
- * Each new ring restarts the timer of the C daemon's pause check. If rings follow each other for half a token timeout,
- * it reports a pause and discards the next membership message, which may be the leave. Three rings are not that slow.
- */
-const LONG_TOKEN = '  token: 10000\n'
+const FORMATION_MS = 15_000
 
 async function hasMembers(testbed: Testbed, host: Host, members: string): Promise<void> {
   let last = ''
@@ -44,7 +39,9 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
   let testbed: Testbed
   before(async () => {
     testbed = await Testbed.create({ hosts: 3 })
-    testbed.configure({ transport: 'udpu', totem: LONG_TOKEN })
+    // The default timers. Each new ring restarts the timer of the C daemon's pause check, so with a short token timeout
+    // three quick rings look like a pause, and it discards the leave message.
+    testbed.configure({ transport: 'udpu' })
     testbed.host(1).start()
     testbed.host(2).start([OURS])
     testbed.host(3).start()
@@ -58,11 +55,13 @@ describe('bin/corosync beside two C daemons', { skip: interopSkip() }, () => {
   })
 
   it('leaves in order when asked to, and exits 0', async () => {
+    const began = performance.now()
     assert.equal(await testbed.host(2).daemon!.stop('SIGTERM'), 0)
     await hasMembers(testbed, testbed.host(1), '1 3')
     // A leave is a message; who finds out by the token timeout has not been told.
     assert.match(testbed.host(1).log(), /Members left: 2|left: 2/)
     assert.doesNotMatch(testbed.host(1).log(), /Failed to receive the leave message\. failed: 2/)
+    assert.ok(performance.now() - began < FORMATION_MS)
   })
 
   it('comes back with the next start', async () => {
