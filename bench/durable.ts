@@ -4,9 +4,9 @@
 import { type Contestant, type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 
 const LOADS: readonly ContestLoad[] = [
-  { title: '100 B, one at a time, ms', figure: 'ms', bytes: 100, inFlight: 1 },
+  // V8 compiles a function after thousands of calls, which takes seconds for the loads with one call at a time.
+  { title: '100 B, one at a time, ms', figure: 'ms', bytes: 100, inFlight: 1, warmups: 5 },
   { title: '100 B, 64 in flight, writes/s', figure: 'rate', bytes: 100, inFlight: 64 },
-  // V8 compiles locks late.
   { title: 'locks taken and released, per second', figure: 'rate', kind: 'lock', bytes: 0, inFlight: 1, warmups: 5 },
   {
     title: 'restart of a node that missed 1000 writes, ms',

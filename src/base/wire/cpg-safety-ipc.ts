@@ -12,6 +12,20 @@ export const CPG_SAFETY_KEY = 'stats.cpg.safe_delivery'
 export const JOIN_SAFELY = 0x100
 
 /**
+ * With JOIN_SAFELY: a *receipt* waits only for the events before it. Receipts are the messages whose first four bytes
+ * are RECEIPT_PREFIX, little-endian. Daemons that predate this flag refuse it with INVALID_PARAM.
+ */
+export const JOIN_EARLY_RECEIPTS = 0x200
+export const RECEIPT_PREFIX = 0x29024d52
+
+/** The flags of JOIN that `deliverSafely` takes. */
+export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
+
+export function isReceipt(buf: Uint8Array, off: number, len: number): boolean {
+  return len >= 4 && readU32(buf, off, true) === RECEIPT_PREFIX
+}
+
+/**
  * A guarantee of multicasts (cpg-ipc.ts), beside the four of the C library: the sender is told when every node has the
  * message. Of a message in pieces it counts in the last one.
  */

@@ -4,7 +4,7 @@
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
-import { JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
+import { JOIN_EARLY_RECEIPTS, JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
 import { textBytes } from '../../base/wire/text.js'
 import {
   CPG_DELIVER_INITIAL_TOTEM_CONF,
@@ -55,6 +55,9 @@ export interface SendOptions {
   readonly safe?: boolean
 }
 
+/** An option for replicas only. See JOIN_EARLY_RECEIPTS. */
+export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
+
 const SAFE_LIMIT = 'this daemon, of C corosync or an older corosync-ts, does not tell what every node has'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
 
@@ -67,6 +70,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #engine: EngineConnection
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
+  readonly #hasEarlyReceipts: boolean
   readonly #member: MemberConnection
   /** Events that arrived while joining, not yet delivered. */
   readonly #early = new Fifo<SafeGroupEvent>()
@@ -106,6 +110,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     // The cast is safe: agreed delivery produces only the events of its type.
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
+    this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
     this.#member = engine.open()
   }
 
@@ -230,7 +235,8 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    * @deprecated `cluster.cpg.join` has already joined.
    */
   async start(): Promise<void> {
-    const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | (this.#isSafe ? JOIN_SAFELY : 0)
+    const safety = (this.#isSafe ? JOIN_SAFELY : 0) | (this.#hasEarlyReceipts ? JOIN_EARLY_RECEIPTS : 0)
+    const flags = CPG_DELIVER_INITIAL_TOTEM_CONF | safety
     const code = await this.#member.join(this.#nameBytes, process.pid, flags)
     if (code !== CsError.OK) {
       const isFull = code === CsError.NO_RESOURCES && this.#endError === undefined && !this.#member.ended
@@ -260,12 +266,12 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
-   * Handles completed requests and new events.
+   * Handles completed requests and new events. `ifChanged`: only if the node has something new for this group.
    * @internal
    * @deprecated Not part of the API.
    */
-  service(): void {
-    if (this.#state === 'ended') return
+  service(ifChanged = false): void {
+    if (this.#state === 'ended' || (ifChanged && this.#member.takeChanged?.() === false)) return
     this.#member.service()
     // The node has closed the membership, so queued messages will not be sent. The last event has the reason.
     if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)

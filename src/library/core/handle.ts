@@ -218,7 +218,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
 
   readonly #serviceGroups = (): void => {
     for (const group of this.#groups) {
-      group.service()
+      group.service(true)
       if (group.finished) this.#groups.delete(group)
     }
   }

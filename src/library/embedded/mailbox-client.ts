@@ -152,6 +152,11 @@ export class MailboxClient {
     if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) !== 0) this.#ring()
   }
 
+  /** True once after the executive has rung for this mailbox. */
+  takeChanged(): boolean {
+    return this.#control[MailboxWord.CHANGED] !== 0 && Atomics.exchange(this.#control, MailboxWord.CHANGED, 0) !== 0
+  }
+
   /** The executive has rung: settles what was performed, and writes what waits. */
   service(): void {
     if (this.#refusal !== undefined) return

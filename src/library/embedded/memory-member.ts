@@ -64,6 +64,10 @@ export class MemoryMemberConnection implements MemberConnection {
     return this.#mailbox.ended
   }
 
+  takeChanged(): boolean {
+    return this.#mailbox.takeChanged()
+  }
+
   service(): void {
     this.#mailbox.service()
   }

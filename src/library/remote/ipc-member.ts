@@ -23,6 +23,7 @@ import {
 import {
   ANSWERED_GUARANTEE,
   CpgSafetyEvent,
+  JOIN_EARLY_RECEIPTS,
   JOIN_SAFELY,
   readSafetyEvent,
   type SafetyEvent,
@@ -132,7 +133,9 @@ export class IpcMemberConnection implements MemberConnection {
       this.#client.close()
       return this.#refusal
     }
-    return this.#insist(joinRequest(name, pid, flags))
+    const code = await this.#insist(joinRequest(name, pid, flags))
+    const isOlderDaemon = code === CsError.INVALID_PARAM && (flags & JOIN_EARLY_RECEIPTS) !== 0
+    return isOlderDaemon ? this.#insist(joinRequest(name, pid, flags & ~JOIN_EARLY_RECEIPTS)) : code
   }
 
   async leave(name: Uint8Array, pid: number): Promise<CsErrorCode> {

@@ -7,7 +7,7 @@ import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
 import { AlreadyJoinedError, ClusterError } from '../core/errors.js'
 import type { GroupEvent, Member, SafeGroupEvent } from '../core/events.js'
-import type { Group, SafeJoinOptions } from '../core/group.js'
+import { EARLY_RECEIPTS, type Group, type SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
 import { concernsUpgrade } from './upgrade/messages.js'
@@ -70,7 +70,7 @@ export class ReplicaGroups {
       throw error instanceof AlreadyJoinedError ? new AlreadyJoinedError(this.#name, error.pid) : error
     }
     // The cast is safe: agreed delivery produces a subset of the events.
-    const options = { delivery, onEvent: this.#onEvent, onEnd: this.#onEnd } as SafeJoinOptions
+    const options = { delivery, [EARLY_RECEIPTS]: true, onEvent: this.#onEvent, onEnd: this.#onEnd } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
     this.wake()
   }

@@ -251,7 +251,8 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   readonly #rung = (): void => {
-    Atomics.store(this.#words, SharedWord.TO_MAIN, 0)
+    // An exchange, so that plain reads see what the executive wrote before it rang.
+    Atomics.exchange(this.#words, SharedWord.TO_MAIN, 0)
     try {
       this.#listener.rung?.()
     } finally {

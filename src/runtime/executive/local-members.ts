@@ -5,7 +5,7 @@
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
-import { JOIN_SAFELY } from '../../base/wire/cpg-safety-ipc.js'
+import { JOIN_EARLY_RECEIPTS, JOIN_SAFELY, JOIN_SAFETY_FLAGS } from '../../base/wire/cpg-safety-ipc.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import {
   type CpgConnection,
@@ -82,12 +82,20 @@ class LocalMember implements CpgListener {
   /** The membership is over: no request is performed and nothing more is told, but what is queued still goes out. */
   #ended = false
   #closed = false
-  /** Something has changed that the user's side wants to know. */
-  changed = false
-  /** Among it is a message of its own that has come back, or word that all nodes have one. */
-  isAnswered = false
+  /** The members whose user's side has something new to see; shared by all. */
+  readonly #changed: LocalMember[]
+  #hasChanged = false
+  /** A message of its own has come back, or word that all nodes have one. */
+  #isAnswered = false
 
-  constructor(cpg: CpgConnector, nodeId: number, memory: SharedMemory, maxQueuedBytes: number, leaving: LeavingRoom) {
+  constructor(
+    cpg: CpgConnector,
+    nodeId: number,
+    memory: SharedMemory,
+    maxQueuedBytes: number,
+    leaving: LeavingRoom,
+    changed: LocalMember[],
+  ) {
     const layout = mailboxLayoutOf(memory)
     this.#control = new Int32Array(memory, 0, MAILBOX_WORDS)
     this.#doubtfulNodes = new Uint32Array(memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
@@ -96,6 +104,7 @@ class LocalMember implements CpgListener {
     this.#maxQueuedBytes = maxQueuedBytes
     this.#nodeId = nodeId
     this.#leaving = leaving
+    this.#changed = changed
     this.#connection = cpg.connect(this)
   }
 
@@ -139,13 +148,27 @@ class LocalMember implements CpgListener {
       }
       if (isLeaving) {
         Atomics.store(this.#control, MailboxWord.LEAVING, (this.#control[MailboxWord.COMPLETED]! + 1) | 0)
-        this.isAnswered = true
+        this.#isAnswered = true
       }
       Atomics.add(this.#control, MailboxWord.COMPLETED, 1)
-      if (!isQuiet) this.changed = true
+      if (!isQuiet) this.#noteChange()
     }
-    if (Atomics.exchange(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 0) !== 0) this.changed = true
+    if (Atomics.exchange(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 0) !== 0) this.#noteChange()
     return accepted
+  }
+
+  /** Marks the mailbox for the user's side. Returns whether the member has had an answer. */
+  publishChanges(): boolean {
+    const isAnswered = this.#isAnswered
+    this.#hasChanged = false
+    this.#isAnswered = false
+    Atomics.store(this.#control, MailboxWord.CHANGED, 1)
+    return isAnswered
+  }
+
+  #noteChange(): void {
+    if (!this.#hasChanged) this.#changed.push(this)
+    this.#hasChanged = true
   }
 
   /** The last touch of a finished member's mailbox. */
@@ -160,11 +183,11 @@ class LocalMember implements CpgListener {
     this.#closed = true
     this.#connection.close()
     Atomics.store(this.#control, MailboxWord.ENDED, 1)
-    this.changed = true
+    this.#noteChange()
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    if (nodeId === this.#nodeId && pid === this.#pid) this.isAnswered = true
+    if (nodeId === this.#nodeId && pid === this.#pid) this.#isAnswered = true
     this.#tell(EventKind.DELIVER, nodeId, pid, 0, buf, off, len)
   }
 
@@ -211,7 +234,7 @@ class LocalMember implements CpgListener {
   }
 
   sendsAnswered(messages: number, unknown: readonly number[]): void {
-    this.isAnswered = true
+    this.#isAnswered = true
     this.#answers.push({ messages, unknown })
     this.#writeAnswers()
   }
@@ -228,7 +251,7 @@ class LocalMember implements CpgListener {
       }
       Atomics.add(this.#control, MailboxWord.ANSWERED, messages)
       this.#answers.shift()
-      this.changed = true
+      this.#noteChange()
     }
   }
 
@@ -237,8 +260,8 @@ class LocalMember implements CpgListener {
     switch (this.#requests.kind) {
       case RequestKind.JOIN:
         this.#pid = a
-        if ((b & JOIN_SAFELY) !== 0) this.#connection.deliverSafely()
-        return this.#connection.join(buf.slice(off, off + len), a, b & ~JOIN_SAFELY)
+        if ((b & JOIN_SAFELY) !== 0) this.#connection.deliverSafely((b & JOIN_EARLY_RECEIPTS) !== 0)
+        return this.#connection.join(buf.slice(off, off + len), a, b & ~JOIN_SAFETY_FLAGS)
       case RequestKind.LEAVE:
         return this.#connection.leave(buf.slice(off, off + len), a)
       case RequestKind.MCAST:
@@ -252,7 +275,7 @@ class LocalMember implements CpgListener {
 
   #tell(kind: number, a: number, b: number, c: number, buf: Uint8Array, off: number, len: number): void {
     if (this.#ended) return
-    this.changed = true
+    this.#noteChange()
     if (this.#queue.length === 0) {
       const written = this.#events.write(kind, a, b, c, buf, off, len, 0)
       if (written === len) return
@@ -286,7 +309,7 @@ class LocalMember implements CpgListener {
       const { kind, a, b, c, bytes } = event
       const written = this.#events.write(kind, a, b, c, bytes, 0, bytes.length, this.#written)
       if (written < 0) return
-      this.changed = true
+      this.#noteChange()
       this.#written = written
       if (written < bytes.length) return
       this.#queue.shift()
@@ -311,6 +334,9 @@ export class LocalMembers {
   /** Whom to serve first: whoever comes first gets the room that the ring's queue has left. */
   #turn = 0
   #blocked = false
+  /** A member has ended, and its connection is still open. */
+  #hasEnded = false
+  readonly #changed: LocalMember[] = []
   readonly #leaving: LeavingRoom = { bytes: 0 }
 
   constructor(options: LocalMembersOptions) {
@@ -324,13 +350,13 @@ export class LocalMembers {
 
   /** To be called when the node has worked: performs what had to wait, and rings the user's side if there is news. */
   worked(): void {
-    if (this.#blocked || this.#members.some(member => member.ended)) this.service()
+    if (this.#blocked || this.#hasEnded || this.#changed.some(hasEnded)) this.service()
     else this.notify()
   }
 
   add(memory: SharedMemory): void {
     const { cpg, nodeId } = this.#options
-    this.#members.push(new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving))
+    this.#members.push(new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving, this.#changed))
     this.service()
   }
 
@@ -341,6 +367,7 @@ export class LocalMembers {
   service(leaves = false): boolean {
     const members = this.#members
     this.#blocked = false
+    this.#hasEnded = false
     this.#leaving.bytes = leaves ? LEAVING_BYTES_MAX : 0
     let finished = false
     this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length
@@ -362,19 +389,21 @@ export class LocalMembers {
    * answers.
    */
   notify(): boolean {
-    let changed = false
+    if (this.#changed.length === 0) return false
     let isAnswered = false
-    for (const member of this.#members) {
-      changed ||= member.changed
-      isAnswered ||= member.isAnswered
-      member.changed = false
-      member.isAnswered = false
+    for (let member = this.#changed.pop(); member !== undefined; member = this.#changed.pop()) {
+      if (member.publishChanges()) isAnswered = true
+      this.#hasEnded ||= member.ended
     }
-    if (changed) this.#options.ringUser()
+    this.#options.ringUser()
     return isAnswered
   }
 
   closeAll(): void {
     for (const member of this.#members) member.close()
   }
+}
+
+function hasEnded(member: LocalMember): boolean {
+  return member.ended
 }

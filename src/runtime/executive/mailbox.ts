@@ -52,6 +52,8 @@ export const MailboxWord = {
   DOUBTFUL_NODES: 11,
   /** COMPLETED after the last message sent as HASTY that leaves at once. Set before COMPLETED counts it. */
   LEAVING: 12,
+  /** Set by the executive before it rings for this mailbox, so that the user's side can skip the others. */
+  CHANGED: 13,
 } as const
 
 /** Added to `a` of MCAST and PARTIAL: the sender wants to know when every node has the message. */

@@ -3,6 +3,7 @@
 // and gaps. No Totem, no process groups: thousands of histories a minute. In: single steps, each of one node. Out:
 // events for the programs of the nodes.
 
+import { isReceipt } from '../../base/wire/cpg-safety-ipc.js'
 import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
 
@@ -188,7 +189,7 @@ export class SafeBus {
     return true
   }
 
-  /** The next message is delivered: safely if all nodes of the ring have it. */
+  /** The next message is delivered: safely if all nodes of the ring have it, or if it is a receipt. */
   tell(host: BusHost): boolean {
     const { ring } = host
     if (ring === undefined) return false
@@ -199,7 +200,8 @@ export class SafeBus {
       const message = ring.messages[told]!
       const isEverywhere = ring.hosts.every(other => other.isUp && other.ring === ring && other.whole > told)
       // The exchange of members is not an application's message.
-      if (isSafe && !isEverywhere && message.kind !== 'begin') continue
+      const isEarly = message.kind === 'message' && isReceipt(message.bytes, 0, message.bytes.length)
+      if (isSafe && !isEverywhere && message.kind !== 'begin' && !isEarly) continue
       delivery.told++
       delivery.deliver(ring, message)
       isTold = true

@@ -93,7 +93,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     })
     this.connection = host.node!.cpg!.connect(this)
     if (host.index < (plan.agreed ?? 0)) this.core.confirmByMessage()
-    else this.connection.deliverSafely()
+    else this.connection.deliverSafely(true)
     this.sender = new ReplicaSender(context, this)
     committed.started(copy)
     this.#watch(host.now)

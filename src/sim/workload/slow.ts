@@ -203,7 +203,7 @@ export class SlowProgram {
       },
     })
     return {
-      deliverSafely: () => connection.deliverSafely(),
+      deliverSafely: hasEarlyReceipts => connection.deliverSafely(hasEarlyReceipts),
       join: (group, pid, flags) => {
         const code = connection.join(group, pid, flags)
         if (code !== CsError.OK) return code

@@ -92,7 +92,7 @@ export class SimReplica implements CpgListener {
     if (configured === undefined) return new OptimisticReplica(core)
     const upgrading = new UpgradingReplica({ ...core, configured, quorum: 0, oldQuorum: core.quorum })
     if (isAgreed) upgrading.confirmByMessage()
-    else this.connection.deliverSafely()
+    else this.connection.deliverSafely(true)
     return upgrading
   }
 

@@ -93,10 +93,10 @@ export class LocalConnection implements CpgConnection {
     this.serial = serial
   }
 
-  deliverSafely(): void {
+  deliverSafely(hasEarlyReceipts = false): void {
     if (this.safe !== undefined) return
     const { port } = this.#host
-    this.safe = new SafeDelivery(this.listener, () => port.position)
+    this.safe = new SafeDelivery(this.listener, () => port.position, hasEarlyReceipts)
     this.listener = this.safe
     this.#host.followsSafety(this)
   }

@@ -39,7 +39,14 @@ import {
   writeMembership,
   writePartialHead,
 } from '../../../base/wire/cpg-ipc.js'
-import { ANSWERED_GUARANTEE, CpgSafetyEvent, JOIN_SAFELY, safetyEvent } from '../../../base/wire/cpg-safety-ipc.js'
+import {
+  ANSWERED_GUARANTEE,
+  CpgSafetyEvent,
+  JOIN_EARLY_RECEIPTS,
+  JOIN_SAFELY,
+  JOIN_SAFETY_FLAGS,
+  safetyEvent,
+} from '../../../base/wire/cpg-safety-ipc.js'
 import { readU32, writeU32 } from '../../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from '../../../base/wire/service.js'
 import type { RingIdentity } from '../../totem/types.js'
@@ -273,8 +280,8 @@ export class CpgLibrary implements LibraryInterface {
     }
     const pid = readU32(buf, off + JOIN_PID, true)
     const flags = readU32(buf, off + JOIN_FLAGS, true)
-    if ((flags & JOIN_SAFELY) !== 0) program.connection.deliverSafely()
-    const result = program.connection.join(name, pid, flags & ~JOIN_SAFELY)
+    if ((flags & JOIN_SAFELY) !== 0) program.connection.deliverSafely((flags & JOIN_EARLY_RECEIPTS) !== 0)
+    const result = program.connection.join(name, pid, flags & ~JOIN_SAFETY_FLAGS)
     if (result === CsError.OK) program.listener.joined(name)
     this.#respond(client, CpgResponse.join, result)
   }

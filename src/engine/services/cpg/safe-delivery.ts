@@ -6,6 +6,7 @@
 //   uncertain    The ring has ended. What waited comes now, and what still belongs to that ring at once: other nodes
 //                may lack it. Ends with the news of the next ring.
 
+import { isReceipt } from '../../../base/wire/cpg-safety-ipc.js'
 import type { RingIdentity } from '../../totem/types.js'
 import { KeptEvents } from './kept-events.js'
 import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.js'
@@ -14,14 +15,16 @@ export class SafeDelivery implements CpgListener {
   readonly #listener: CpgListener
   /** The place of the event being told in the order of the ring. */
   readonly #position: () => number
+  readonly #hasEarlyReceipts: boolean
   readonly #kept = new KeptEvents()
   #isCertain = true
   /** The listener knows that earlier messages may be missing. */
   #isTorn = false
 
-  constructor(listener: CpgListener, position: () => number) {
+  constructor(listener: CpgListener, position: () => number, hasEarlyReceipts = false) {
     this.#listener = listener
     this.#position = position
+    this.#hasEarlyReceipts = hasEarlyReceipts
   }
 
   /** Events wait for the ring to become safe. */
@@ -49,6 +52,12 @@ export class SafeDelivery implements CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
+    if (this.#isCertain && this.#hasEarlyReceipts && isReceipt(buf, off, len)) {
+      // Position 0 is always safe, so the receipt is released together with the event before it.
+      if (this.#kept.isEmpty) this.#listener.deliver(nodeId, pid, buf, off, len)
+      else this.#kept.message(0, nodeId, pid, buf, off, len)
+      return
+    }
     // rule: hold-until-safe
     if (this.#isCertain) this.#kept.message(this.#position(), nodeId, pid, buf, off, len)
     else {

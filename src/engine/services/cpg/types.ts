@@ -71,8 +71,8 @@ export interface CpgListener {
 
 /** One local process's handle on at most one group. */
 export interface CpgConnection {
-  /** From the next join on, events come when every node of the ring has them. */
-  deliverSafely(): void
+  /** From the next join on, events come when every node of the ring has them. See JOIN_EARLY_RECEIPTS. */
+  deliverSafely(hasEarlyReceipts?: boolean): void
   join(group: Uint8Array, pid: number, flags: number): CsErrorCode
   leave(group: Uint8Array, pid: number): CsErrorCode
   /**

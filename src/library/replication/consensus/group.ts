@@ -21,6 +21,13 @@ export interface StoredLog {
   readonly length: number
 }
 
+interface StoredLengthMemo {
+  readonly stored: readonly StoredLog[]
+  readonly voters: readonly number[]
+  readonly homes: readonly ReplicaId[]
+  readonly length: number
+}
+
 export class ReplicaGroup {
   #members: readonly ReplicaAddress[] = []
   /** Members that have spoken since they came, or since the ring did. */
@@ -34,6 +41,7 @@ export class ReplicaGroup {
   #holderNodes: ReadonlySet<number> = new Set()
   /** Of a durable state, one for each holder that has said so. */
   #stored: readonly StoredLog[] = []
+  #lastStoredLength: StoredLengthMemo | undefined
   /** Members that have asked for the state since the last transfer to their kind began. */
   readonly #needy = new Map<string, ReplicaStatus>()
   /** Needy members that have been refused since they last asked. */
@@ -206,13 +214,24 @@ export class ReplicaGroup {
   }
 
   addStored(stored: StoredLog): void {
-    this.setStored([...this.#stored.filter(({ replica }) => !sameReplica(replica, stored.replica)), stored])
+    const others = this.#stored.filter(({ replica }) => !sameReplica(replica, stored.replica))
+    if (this.isHolder(stored.replica)) others.push(stored)
+    this.#stored = others
   }
 
   /** Up to there, the quorum has the log in the directories that count. */
   storedLength(voters: readonly number[], homes: readonly ReplicaId[]): number {
-    const lengths = voters.map(voter => this.#lengthOf(voter, homes)).sort((a, b) => b - a)
-    return lengths[Math.max(majorityOf(voters), Math.min(this.#quorum, voters.length)) - 1] ?? 0
+    // Called several times for each message. All three lists are replaced, never changed.
+    const last = this.#lastStoredLength
+    if (last?.stored === this.#stored && last.voters === voters && last.homes === homes) return last.length
+    const needed = Math.max(majorityOf(voters), Math.min(this.#quorum, voters.length))
+    const lengths = voters.map(voter => this.#lengthOf(voter, homes))
+    let length = 0
+    for (const candidate of lengths) {
+      if (candidate > length && lengths.filter(other => other >= candidate).length >= needed) length = candidate
+    }
+    this.#lastStoredLength = { stored: this.#stored, voters, homes, length }
+    return length
   }
 
   /** Those of the voters of which no directory counts. */

@@ -53,6 +53,7 @@ export const GroupMessage = {
   CHUNK: 38,
   READY: 39,
   SYNC: 40,
+  /** Its first four bytes are RECEIPT_PREFIX: it is true whether or not the other nodes receive it. */
   STORED: 41,
   LEAVE: 42,
   CATCH_UP: 43,

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
+import { encodeGroupMessage, GroupMessage } from '../../../../src/library/replication/consensus/messages.js'
+import { NO_TERM } from '../../../../src/library/replication/consensus/term.js'
 import { CpgClient } from '../../../support/engine/cpg-client.js'
 import { FakeCluster, type Ring } from '../../../support/engine/fake-ring.js'
 import { type ServiceNode, startNode } from '../../../support/engine/service-node.js'
@@ -17,9 +19,9 @@ class World {
     this.cluster.run(this.ring)
   }
 
-  client(node: number, isSafe = true): CpgClient {
+  client(node: number, isSafe = true, hasEarlyReceipts = false): CpgClient {
     const client = new CpgClient(this.nodes[node - 1]!, 10 * node)
-    if (isSafe) client.connection.deliverSafely()
+    if (isSafe) client.connection.deliverSafely(hasEarlyReceipts)
     assert.equal(client.join('g'), CsError.OK)
     this.run()
     return client
@@ -36,6 +38,28 @@ class World {
 }
 
 describe('a connection with safe delivery', () => {
+  it('gets a receipt as soon as it has the events before, if it has asked for that', () => {
+    const world = new World()
+    const [early, plain] = [world.client(1, true, true), world.client(2)]
+    world.safe()
+    const counts = () => [early.look().length, plain.look().length]
+    counts()
+    const home = { nodeId: 2, pid: 20, incarnation: 1 }
+    const receipt = encodeGroupMessage({ type: GroupMessage.STORED, incarnation: 1, term: NO_TERM, home, length: 7 })
+    plain.mcast(receipt)
+    plain.mcast('a')
+    world.run()
+    assert.deepEqual(counts(), [1, 0])
+    const { layer, queue } = world.nodes[0]!
+    const between = queue.position
+    plain.mcast(receipt)
+    plain.mcast('b')
+    world.run()
+    assert.deepEqual(counts(), [0, 0])
+    layer.safeReached(between)
+    assert.deepEqual(counts(), [2, 0])
+  })
+
   it('gets each event when every node has it, in the order of the others', () => {
     const world = new World()
     const careful = world.client(1)
