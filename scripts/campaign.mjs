@@ -52,6 +52,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'mutations',
+      what: 'the rules of storage, fencing tokens, size limits and backups, each broken to see that a test fails',
+      file: 'dist/test/support/mutants/test-campaign.js',
+      usage: '[RULE...]',
+    },
+    {
       name: 'power-cuts',
       what: 'acknowledged writes across power cuts of a qemu guest with three nodes',
       file: 'dist/test/support/power-cuts/campaign.js',

@@ -116,7 +116,9 @@ async function readContent(file: FileHandle, path: string): Promise<BackupConten
   const end = size - CHECKSUM_BYTES
   const hash = createHash('sha256')
   for (let at = 0; at < end; at += CHUNK_BYTES) hash.update(await read(at, Math.min(CHUNK_BYTES, end - at)))
+  // rule: backup-checksum
   if (!hash.digest().equals(await read(end, CHECKSUM_BYTES))) throw invalid(path, 'is damaged: its checksum is wrong')
+  // rule: refuse-newer-backup
   if (version > VERSION) throw newerBackup(path, `it has version ${version}, and this release reads ${VERSION}`)
 
   let at = HEADER_BYTES + indexBytes

@@ -26,8 +26,10 @@ export interface RestoreInfo {
 export async function restoreNode(path: string, directory: string, nodeId: number): Promise<RestoreInfo> {
   const content = await readBackupFile(path)
   // The new cluster id, which is also the floor of all counters. The clock may be behind that of the source.
+  // rule: restore-floor
   const restoredAt = Math.max(clock(), content.takenAt, ...content.snapshots.map(each => each.restoredAt)) + 1
   await withFileErrors(`cannot restore into ${directory}`, async () => {
+    // rule: restore-needs-empty-folder
     await checkEmpty(directory)
     const states = restoredStates(path, content, restoredAt)
     await replaceEmptyFolder(directory, async folder => {

@@ -1,6 +1,7 @@
 // The marker comments in src/ and the tables of mutations match, and each operation edits what it should.
 
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { runInNewContext } from 'node:vm'
@@ -9,6 +10,7 @@ import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
+import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
 import { fileOfRule, findMarkers, parseModule } from '../../support/mutants/switch-points.js'
@@ -19,7 +21,10 @@ const SRC = fileURLToPath(new URL('../../../../src/', import.meta.url))
 
 describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
-  const changes = [RESET_ON_JOIN, ...tables.flatMap(table => table.map(({ change }) => change))]
+  const changes = [
+    RESET_ON_JOIN,
+    ...[...tables, DURABILITY_MUTATIONS].flatMap(table => table.map(({ change }) => change)),
+  ]
 
   it('are those that the mutations use, once each', () => {
     const used = changes
@@ -32,6 +37,11 @@ describe('the switch points in src/', () => {
   it('fit their mutations', () => {
     // The parser also rejects a private name that the class no longer has.
     for (const change of changes) assert.doesNotThrow(() => parseModule(mutate(change).source), JSON.stringify(change))
+  })
+
+  it('name tests that exist', () => {
+    for (const { test } of DURABILITY_MUTATIONS)
+      assert.ok(readFileSync(test.file, 'utf8').includes(test.name), test.name)
   })
 })
 

@@ -50,6 +50,7 @@ export function withBackupPause<Result>(
     apply(command, meta) {
       const pauseMs = pauseOf(command)
       if (pauseMs !== undefined) {
+        // rule: marker-pauses-commands
         until = Math.max(until, performance.now() + pauseMs)
         isInitiator ||= meta.own
       } else if (until !== 0 && (meta.own || isInitiator || isActive())) {

@@ -84,6 +84,7 @@ function pausingDriver(service: string, { driver }: AnyServiceReplica): ReplicaD
   if (driver === undefined) {
     throw new ClusterError(CsError.TRY_AGAIN, `the service '${service}' restarted during the backup; try again`)
   }
+  // rule: backup-needs-pausing-replicas
   if (driver.status.featureLevel >= PAUSING_LEVEL) return driver
   const reason = `the service '${service}' is not upgraded yet: a voter is absent, or a replica runs an older release`
   throw new ClusterError(CsError.NOT_SUPPORTED, `no consistent backup can be taken, because ${reason}`)
@@ -103,6 +104,7 @@ async function snapshotsAtMarkers(
     if (error instanceof ResultUnknownError || error instanceof CommandOutdatedError) return undefined
     throw error
   }
+  // rule: late-marker-repeats-backup
   const isLate = used.length > 0 && performance.now() > deadline
   if (isLate || running.some(({ replica, driver }) => replica.driver !== driver)) return undefined
   // All states are still at their markers, and stay there until this synchronous call returns.
@@ -110,5 +112,6 @@ async function snapshotsAtMarkers(
     const { featureLevel, restoredAt } = driver.status
     return { service, featureLevel, restoredAt, state: replica.snapshot() }
   })
+  // rule: unused-service-stays-unused
   return (await Promise.all(unused.map(syncService))).every(isUnused) ? snapshots : undefined
 }

@@ -63,6 +63,7 @@ export class ExpiryWatch<Item extends Expiring> {
     const micros = clock()
     for (const [item, watched] of this.#watched) {
       const since = sinceOf(item)
+      // rule: downtime-counts
       if (since !== undefined) watched.until = Math.min(watched.until, now + item.ttlMs - (micros - since) / 1000)
     }
     await Promise.all(this.#sweep())

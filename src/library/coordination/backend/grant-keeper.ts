@@ -101,6 +101,7 @@ class GrantKeeper {
   async #renew(ceiling: number): Promise<void> {
     const { epoch } = this.#gate.state
     await this.#submit({ kind: 'reserve', ceiling })
+    // rule: ceiling-on-disk-first
     if (await this.#driver.flush()) await this.#submit({ kind: 'confirm', epoch, ceiling })
     else await untilGate(this.#gate, () => false, RETRY_MS)
   }
@@ -118,6 +119,7 @@ class GrantKeeper {
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
     const changeMs = absent().length === 0 ? 0 : ((await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS)
     const ms = Math.ceil(this.#pause.sinceMs + changeMs - performance.now())
+    // rule: first-grant-waits
     if (ms > 0 && absent().length > 0) {
       const reason = `a client on ${nodesInWords(absent())} may still hold one`
       cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)

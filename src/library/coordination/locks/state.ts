@@ -222,8 +222,11 @@ export class LockTable {
 
   /** Drops all tickets without reporting it. Later tokens are above the floor. */
   prepareRestore(floorMicros: number): void {
+    // rule: restore-drops-locks
     this.#locks.clear()
+    // rule: restore-drops-tickets
     this.#tickets.clear()
+    // rule: restore-raises-tokens
     this.#fence = Math.max(this.#fence, floorMicros)
   }
 

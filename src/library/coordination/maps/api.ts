@@ -129,6 +129,7 @@ export class MapService {
   async #restarted(replicas: readonly Owner[]): Promise<void> {
     // Otherwise the log on disk replays an earlier restart.
     if (!includesMember(replicas, this.replica.self)) return
+    // rule: maps-count-downtime
     const purging = this.#expiry.countDowntime(({ version }) => version)
     this.#purging = purging
     await purging

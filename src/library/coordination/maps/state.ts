@@ -137,7 +137,9 @@ export class MapTable {
   }
 
   prepareRestore(floorMicros: number): void {
+    // rule: restore-drops-ephemeral
     this.left(this.#ephemeral.owners)
+    // rule: restore-raises-versions
     this.#version = Math.max(this.#version, floorMicros)
   }
 

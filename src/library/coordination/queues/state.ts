@@ -214,7 +214,9 @@ export class QueueTable {
   }
 
   prepareRestore(floorMicros: number): void {
+    // rule: restore-requeues-jobs
     this.left(this.#tickets.owners)
+    // rule: restore-raises-job-ids
     this.#lastId = Math.max(this.#lastId, floorMicros)
   }
 

@@ -160,6 +160,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       }
       connections.add(connection)
     }
+    // rule: rules-begin-at-switch
     const admitted = this.#level < DURABLE_LEVEL ? command : this.#admit(command)
     try {
       return this.#machine.apply(admitted, owner)
@@ -172,6 +173,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** Throws on every replica alike if the command is refused. */
   #admit(command: Uint8Array): Uint8Array {
     const { stored } = this.#machine
+    // rule: size-limit
     if (stored !== undefined) checkStateSize(stored, command, this.#limitBytes)
     return this.gate?.admit(command) ?? command
   }
@@ -181,6 +183,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     // No replica has stayed: the state is new, or all nodes have stopped.
     const isRestart = this.#level >= DURABLE_LEVEL && joined.length > 0 && joined.length === members.length
     // First, so that the departures grant no lock.
+    // rule: restart-pauses-grants
     if (isRestart) this.recovered()
     const owners = left.flatMap(replica => {
       const key = ownerKey(replica)
@@ -201,6 +204,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** See `restoredSnapshot`. */
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
+    // rule: restore-recovers-gate
     this.gate?.recover()
     this.#machine.prepareRestore?.(floorMicros)
   }

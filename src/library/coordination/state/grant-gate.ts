@@ -90,6 +90,7 @@ export class GrantGate {
   /** Returns the command for the lock table. Throws for a request that must not be granted now. */
   admit(command: Uint8Array): Uint8Array {
     const { isPaused, ceiling } = this.#state
+    // rule: pause-refuses-requests
     if (isPaused && this.#locks.isRequest(command)) {
       this.#notify()
       throw new GrantsPausedError(this)
@@ -97,7 +98,9 @@ export class GrantGate {
     const { tokens } = this.#locks
     if (tokens === undefined || ceiling === 0) return command
     // Half of the margin remains for the requests that already wait.
+    // rule: refuse-near-ceiling
     if (tokens.highest() > ceiling - MARGIN / 2 && this.#locks.isRequest(command)) throw exhaustedError(ceiling)
+    // rule: clamp-to-ceiling
     return tokens.clamp(command, ceiling - MARGIN)
   }
 
@@ -112,7 +115,7 @@ export class GrantGate {
     const command = decodeWith(COMMAND, bytes)
     const state = this.#state
     if (command.kind === 'reserve') this.state = { ...state, reserved: Math.max(state.reserved, command.ceiling) }
-    else if (command.epoch !== state.epoch) return
+    else if (/* rule: ignore-earlier-epoch */ command.epoch !== state.epoch) return
     else if (command.kind === 'resume') this.state = { ...state, isPaused: false }
     else if (this.#isUsable(command.ceiling)) this.state = { ...state, ceiling: command.ceiling }
   }
@@ -120,12 +123,14 @@ export class GrantGate {
   /** While no ceiling was in force, tokens may have passed the reserved one. */
   #isUsable(ceiling: number): boolean {
     const highest = this.#locks.tokens?.highest() ?? 0
+    // rule: ceiling-is-above-tokens
     return ceiling > this.#state.ceiling && ceiling <= this.#state.reserved && highest <= ceiling - MARGIN
   }
 
   /** Grants may have been made that this state does not know. */
   recover(): void {
     const { epoch, reserved } = this.#state
+    // rule: continue-above-ceiling
     this.#locks.recover(reserved)
     this.state = { epoch: epoch + 1, isPaused: true, reserved, ceiling: 0 }
   }

@@ -25,6 +25,7 @@ export function checkStateSize(size: StateSize, command: Uint8Array, limitBytes:
   // Far from the limit, the command need not be decoded.
   if (bytes + command.length + AMPLIFICATION_BYTES_MAX <= limitBytes) return
   const growth = size.growthOf(command)
+  // rule: full-state-may-shrink
   if (growth <= 0 || bytes + growth <= limitBytes) return
   const limit = `the size limit of ${limitBytes / MIB} MiB for each service`
   const error = new ClusterError(

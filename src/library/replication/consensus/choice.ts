@@ -104,7 +104,13 @@ export function chooseLog(input: ChoiceInput): Choice {
   const old = answers.filter(({ report }) => report.remembers && restoredAtOf(report) < restoredAt)
   if (old.length === 0) return choice
   // A backup is about to start. It replaces an unused state, such as one that the other voters have started meanwhile.
-  const used = old.filter(({ report }) => mayHaveWrites(report))
+  // With a nodelist, such a state is not durable, because that needs every voter. So a durable one belongs to the old
+  // cluster, whose other services may have writes.
+  const used = old.filter(
+    ({ report }) =>
+      mayHaveWrites(report) ||
+      /* rule: backup-spares-durable-state */ (report.isDurable && input.configured.length > 0),
+  )
   const isReplaced = used.length === 0 && votersWithout(input.voters, answers).length === 0
   const mayContinue = choice.kind === 'none' ? choice.obstacle.kind === 'answers' : !input.isOrdered
   if (mayContinue && !isReplaced) return choice

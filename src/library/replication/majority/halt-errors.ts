@@ -14,7 +14,8 @@ const HALT_TEXTS: Record<HaltReason, string> = {
     'directory away: the replica then gets the restored state',
   restored:
     'its directory was restored from a backup, but the other nodes run with another state. To use the backup, stop ' +
-    'all nodes and move their directories away. To join them, move this directory away',
+    'all nodes, move the state of every node away, and restore again. To join them, stop this node and move its ' +
+    'state away',
 }
 
 export function haltError(reason: HaltReason): ClusterError {

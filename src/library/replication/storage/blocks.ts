@@ -71,8 +71,10 @@ export function decodeBlock(bytes: Uint8Array, at: number): Block | undefined {
   const end = at + BLOCK_HEADER_BYTES + length
   if (end > bytes.length) return undefined
   const content = bytes.subarray(at + BLOCK_HEADER_BYTES, end)
+  // rule: block-checksum
   if (u32At(bytes, at + CHECKSUM_AT) !== checksumOf(bytes.subarray(at, at + CHECKSUM_AT), content)) return undefined
   const version = u32At(bytes, at + 4) >>> 16
+  // rule: refuse-newer-block
   if (version > BLOCK_VERSION) throw new NewerBlockError(`version ${version}`)
   return { kind: (u32At(bytes, at + 4) & 0xffff) as BlockKindCode, version, content, end }
 }

@@ -319,6 +319,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#writtenLength = length
     // The files of another log are listed together with its image.
     if (!this.#isListed) return
+    // rule: list-log-after-its-name
     await this.#files.syncNames()
     await this.#writeManifest({ logs: this.#logFiles, closed: undefined })
   }
@@ -351,6 +352,7 @@ export class ReplicaDirectory implements ReplicaStorage {
   }
 
   #report(): void {
+    // rule: report-only-listed-log
     if (!this.#isListed || this.#isIdle) return
     this.#core?.stored(this.#writtenLog - this.#firstLog, this.#writtenLength)
     this.#listener?.wake()
@@ -386,7 +388,9 @@ export class ReplicaDirectory implements ReplicaStorage {
   async #listImage({ turn, bytes }: WrittenImage): Promise<void> {
     if (turn.log !== this.#writtenLog || this.#isObsolete(turn)) return
     const logs = this.#logFiles.filter(number => number >= turn.number)
+    // rule: list-image-after-its-name
     await this.#files.syncNames()
+    // rule: only-another-log-resolves
     const resolved = turn.isReplaced ? { unreadable: undefined, isDamaged: false } : {}
     await this.#writeManifest({ state: turn.number, logs, closed: undefined, ...resolved })
     // Only now does the directory hold all that this replica has acknowledged. Until here, a crash leaves it damaged.
@@ -494,6 +498,7 @@ export class ReplicaDirectory implements ReplicaStorage {
     this.#isRecovering = true
     this.#firstNumber = this.#lastNumber + 1
     this.#isRewriting = true
+    // rule: rewrite-after-disk-error
     this.#core?.rewrite()
     this.#isRewriting = false
     if (this.#promised !== undefined) this.#promising ??= this.#writePromises()

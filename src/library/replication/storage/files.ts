@@ -1,7 +1,7 @@
 // The little that replicas need of a file system, so that tests can have one that fails. Names are those of files in
 // one directory.
 
-import { constants, type FSWatcher, watch } from 'node:fs'
+import { constants, type FSWatcher, type Stats, watch } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { lockOpenFile } from '../../../base/sys/thread.js'
@@ -46,8 +46,8 @@ const taken = new Set<string>()
 export class DirectoryFiles implements StorageFiles {
   path: string
   #lock: FileHandle | undefined
-  /** The file system on which the directory was first locked. */
-  #device: number | undefined
+  /** The lock file that was locked last. Its file system never changes. */
+  #locked: Stats | undefined
   #isTaken = false
   #watcher: FSWatcher | undefined
   #onRemoved: (() => void) | undefined
@@ -72,13 +72,16 @@ export class DirectoryFiles implements StorageFiles {
     this.#isTaken = true
     try {
       this.#lock = await open(this.#at(LOCK), 'a', 0o600)
-      const { dev } = await this.#lock.stat()
-      this.#device ??= dev
+      const file = await this.#lock.stat()
       // The original directory may return with its disk, and would then be an outdated copy.
-      if (dev !== this.#device) throw new Error(`${this.path} is on another file system now`)
-      if (isLocked(this.#lock.fd)) return true
-      await this.unlock()
-      return false
+      if (file.dev !== (this.#locked ?? file).dev) throw new Error(`${this.path} is on another file system now`)
+      // rule: directory-lock
+      if (!isLocked(this.#lock.fd)) {
+        await this.unlock()
+        return false
+      }
+      this.#locked = file
+      return true
     } catch (error) {
       await this.unlock()
       throw error
@@ -115,12 +118,19 @@ export class DirectoryFiles implements StorageFiles {
     return true
   }
 
-  async #isInPlace(): Promise<boolean> {
-    try {
-      const [held, named] = await Promise.all([this.#lock?.stat(), stat(this.#at(LOCK))])
-      return held?.ino === named.ino && held.dev === named.dev
-    } catch {
-      return false
+  #isInPlace(): Promise<boolean> {
+    return this.#checkInPlace().then(
+      () => true,
+      () => false,
+    )
+  }
+
+  /** Precedes every change by path: after a move, the path may lead to other files, such as a restored backup. */
+  async #checkInPlace(): Promise<void> {
+    const { dev, ino } = await stat(this.#at(LOCK))
+    // rule: write-only-locked-directory
+    if (this.#lock === undefined || this.#locked?.ino !== ino || this.#locked.dev !== dev) {
+      throw new Error(`${this.path} is no longer the directory that this replica has locked`)
     }
   }
 
@@ -144,6 +154,7 @@ export class DirectoryFiles implements StorageFiles {
   }
 
   async open(name: string, isSynced = false): Promise<StorageFile> {
+    await this.#checkInPlace()
     const flags = constants.O_RDWR | constants.O_CREAT | (isSynced && HAS_SYNCED_WRITES ? constants.O_DSYNC : 0)
     const handle = await open(this.#at(name), flags, 0o600)
     return {
@@ -160,11 +171,13 @@ export class DirectoryFiles implements StorageFiles {
     }
   }
 
-  rename(from: string, to: string): Promise<void> {
+  async rename(from: string, to: string): Promise<void> {
+    await this.#checkInPlace()
     return rename(this.#at(from), this.#at(to))
   }
 
-  remove(name: string): Promise<void> {
+  async remove(name: string): Promise<void> {
+    await this.#checkInPlace()
     return rm(this.#at(name), { force: true })
   }
 
@@ -183,6 +196,7 @@ export async function writeFile(files: StorageFiles, name: string, parts: Iterab
       bytes += part.length
     }
     await file.truncate(bytes)
+    // rule: sync-new-file
     await file.sync()
     return bytes
   } finally {

@@ -69,7 +69,7 @@ export class LogWriter {
     if (isSynced) {
       bytes.set(encodeBatchId({ salt, start: 0, end, fileBytes: bytes.length, term: NO_TERM, length }), trailerAt(end))
     }
-    const writer = new LogWriter(await files.open(name, isSynced), isSynced, salt)
+    const writer = new LogWriter(await files.open(name, /* rule: log-waits-for-disk */ isSynced), isSynced, salt)
     try {
       await writer.#file.write(bytes, 0)
       await writer.sync()
@@ -142,6 +142,7 @@ export interface LogContent {
 export function parseLog(name: string, bytes: Uint8Array): LogContent {
   const first = decodeBlock(bytes, 0)
   const start = first && decodeLogStart(first)
+  // rule: bad-first-block-is-damage
   if (first === undefined || start === undefined) throw Damage.at(name, 0)
   const idBytes = start.version === 1 ? 0 : BATCH_ID_BYTES
   const entries: StoredEntry[] = []
@@ -190,8 +191,10 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
   const next = ownId(bytes, start, end)
   const ids = [ownId(bytes, start, lastAt), next, ...trailers]
   const fileBytes = ids.reduce((most, id) => Math.max(most, id?.fileBytes ?? 0), FIRST_FILE_BYTES)
+  // rule: short-log-is-damage
   if (bytes.length < fileBytes) throw Damage.short(name, bytes.length, fileBytes)
   // A later batch was started, so the one at `end` had been on disk.
+  // rule: only-last-batch-is-torn
   if (trailers.some(id => id.start > end)) throw Damage.at(name, end)
   const id = trailers.find(each => each.start === end)
   if (id !== undefined) return { kind: 'unreadable', id }
@@ -200,6 +203,7 @@ export function examineTail({ name, bytes, start, lastAt, end }: LogContent): Lo
   if (isFiller(end)) return { kind: 'none' }
   if (trailers.some(each => each.end === end)) return { kind: 'unfinished' }
   if (next !== undefined && isFiller(trailerAt(next.end))) return { kind: 'unfinished' }
+  // rule: unexplained-tail-is-damage
   throw Damage.at(name, end)
 }
 

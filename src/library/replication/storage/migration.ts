@@ -49,6 +49,7 @@ export async function migrate(files: StorageFiles, isSynced: boolean): Promise<v
   const lastTerm = logs.findLast(log => log.entries.length > 0)?.entries.at(-1)?.entry.term ?? NO_TERM
   const term = compareTerms(lastTerm, promised) > 0 ? lastTerm : promised
   const mayLackLog = firstLog === undefined
+  // rule: doubtful-migration-is-unreadable
   const isUnreadable = isSynced && state > 0 && (isDoubtful || mayLackPromise || mayLackLog)
 
   for (const log of logs) await persistLog(files, log)

@@ -63,6 +63,7 @@ export class MirroredRecord<T> {
   private constructor(files: StorageFiles, name: string, codec: RecordCodec<T>, bytes: Uint8Array) {
     if (bytes.length < 2 * PAGE_BYTES) throw Damage.short(name, bytes.length, 2 * PAGE_BYTES)
     const copies = decodeCopies(bytes, codec)
+    // rule: no-copy-is-damage
     const latest = latestCopy(copies)
     if (latest === undefined) throw Damage.at(name, 0)
     this.name = name
@@ -78,6 +79,7 @@ export class MirroredRecord<T> {
 
   /** Completes an interrupted write, or replaces a bad copy. Call it before anything relies on `found`. */
   async repair(): Promise<void> {
+    // rule: repair-bad-copy
     if (!this.#wereEqual) await this.write(this.found)
   }
 
@@ -87,7 +89,9 @@ export class MirroredRecord<T> {
     const file = await this.#files.open(this.name, true)
     try {
       await file.write(page, this.#doubtful * PAGE_BYTES)
+      // rule: failed-copy-is-written-first
       this.#doubtful = 1 - this.#doubtful
+      // rule: record-has-two-copies
       await file.write(page, this.#doubtful * PAGE_BYTES)
       this.#doubtful = 0
     } finally {

@@ -30,7 +30,7 @@ export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
   checkPresent([PROMISE_FILE, MANIFEST_FILE])
   const promise = await MirroredRecord.read(files, PROMISE_FILE, PROMISE)
   const manifest = await MirroredRecord.read(files, MANIFEST_FILE, MANIFEST)
-  checkPresent(listedFiles(manifest.found))
+  checkPresent(/* rule: listed-file-must-exist */ listedFiles(manifest.found))
   const { state, logs, closed, isDamaged } = manifest.found
   const image = state === 0 ? undefined : await readImage(files, state)
   const imageLength = image?.length ?? 0
@@ -45,17 +45,21 @@ export async function readFiles(files: StorageFiles): Promise<FoundFiles> {
     }
     entries.length = length - imageLength
   }
-  for (const name of logs.map(logFile)) {
+  for (const name of /* rule: read-every-listed-log */ logs.map(logFile)) {
     const log = await parseFile(files, name, bytes => parseLog(name, bytes))
+    // rule: log-files-are-contiguous
     endAt(log.start.length)
     for (const entry of log.entries) entries.push(entry)
     logBytes += log.bytes.length
     last = log
   }
+  // rule: closed-log-is-complete
   if (closed !== undefined) endAt(closed.length)
   const unclosed = closed === undefined && last !== undefined ? { log: last, tail: examineTail(last) } : undefined
 
+  // rule: unreadable-outlasts-restart
   let unreadable = stillUnreadable(manifest.found.unreadable, entries)
+  // rule: report-unreadable-batch
   if (unclosed?.tail.kind === 'unreadable') {
     const { term, length } = unclosed.tail.id
     if (unreadable === undefined || reaches({ term, length }, unreadable)) unreadable = { term, length }

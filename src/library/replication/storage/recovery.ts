@@ -78,6 +78,7 @@ export async function recover(files: StorageFiles, options: RecoveryOptions): Pr
 
 async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Promise<Recovered> {
   const names = await files.list()
+  // rule: damage-outlasts-crash
   if (names.includes(REPLACING_FILE)) throw new Damage(`${REPLACING_FILE} shows that damage was found before`)
   let identity: Identity = { home: options.self, name: options.name }
   if (names.includes(IDENTITY_FILE)) {
@@ -90,7 +91,7 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
       await writeIdentity(files, identity)
       options.log?.('notice', `${files.path} was migrated to version 2 of the format. Older releases cannot read it.`)
     }
-  } else if (await isUnused(files, names)) await create(files, identity, EMPTY)
+  } else if (/* rule: missing-identity-is-damage */ await isUnused(files, names)) await create(files, identity, EMPTY)
   else throw Damage.missing(IDENTITY_FILE)
 
   const found = await readFiles(files)
@@ -98,6 +99,7 @@ async function recoverIntact(files: StorageFiles, options: RecoveryOptions): Pro
   await promise.repair()
   await manifest.repair()
   // The batch before an unreadable one is on disk, and the evidence must stay until the manifest has the bound.
+  // rule: rewrite-last-batch
   if (unclosed !== undefined && unclosed.tail.kind !== 'unreadable') await persistLog(files, unclosed.log)
   const listed = new Set(listedFiles(manifest.found))
   for (const name of names) {
@@ -131,6 +133,7 @@ function checkIdentity(files: StorageFiles, { home, name }: Identity, { self, na
   if (name !== own) {
     throw new ReplicaFilesError(CsError.INVALID_PARAM, `${files.path} belongs to the state '${name}', not '${own}'`)
   }
+  // rule: refuse-copied-directory
   if (home.nodeId !== self.nodeId) {
     throw new ReplicaFilesError(
       CsError.INVALID_PARAM,
@@ -167,6 +170,7 @@ export async function writeIdentity(files: StorageFiles, identity: Identity): Pr
 export async function lacksIdentity(files: StorageFiles, { home }: Identity): Promise<boolean> {
   if (!(await files.list()).includes(IDENTITY_FILE)) return true
   const stored = await parseFile(files, IDENTITY_FILE, decodeIdentity)
+  // rule: spare-other-replica
   if (stored !== undefined && !sameReplica(stored.home, home)) {
     throw new Error(`${files.path} holds the files of another replica now`)
   }
@@ -192,6 +196,7 @@ async function replaceDamaged(files: StorageFiles, identity: Identity): Promise<
     else await files.rename(name, DAMAGED_PREFIX + name)
   }
   await files.syncNames()
+  // rule: replacement-is-marked
   await create(files, identity, { ...EMPTY, isDamaged: true })
   await files.remove(REPLACING_FILE)
 }
@@ -203,6 +208,7 @@ export async function createWithImage(
   { length, image }: { readonly length: number; readonly image: ReplicaImage },
 ): Promise<void> {
   const [other] = await files.list()
+  // rule: image-needs-empty-directory
   if (other !== undefined) {
     throw new ReplicaFilesError(CsError.EXIST, `${files.path} is not empty: it contains '${other}'`)
   }

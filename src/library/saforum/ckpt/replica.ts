@@ -46,6 +46,7 @@ export class CheckpointState {
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
       restarted: (replicas: readonly Owner[]): void => {
         if (!includesMember(replicas, this.replica.self)) return
+        // rule: checkpoints-count-downtime
         this.#overdue.countDowntime(deadline => this.replica.machine.sinceOf(deadline))
       },
     }

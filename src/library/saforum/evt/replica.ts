@@ -62,6 +62,7 @@ export class EvtState {
         published: event => this.#published(event),
         forgotten: event => this.#forgotten(event),
         restarted: replicas => {
+          // rule: events-count-downtime
           if (includesMember(replicas, this.replica.self)) this.#overdue.countDowntime(event => event.publishTime)
         },
         closed: open => {

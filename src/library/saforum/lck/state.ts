@@ -133,6 +133,7 @@ export class LckTable {
 
   /** A new cluster starts without locks, orphans included. */
   prepareRestore(): void {
+    // rule: restore-drops-sa-locks
     this.restore(encodeWith(SNAPSHOT, { order: this.#order, resources: [] }))
   }
 

@@ -113,6 +113,7 @@ export class MsgState {
         this.#forgetCapacity(table, queue.name)
       },
       restarted: replicas => {
+        // rule: sa-queues-count-downtime
         if (includesMember(replicas, this.replica.self))
           this.#retained.countDowntime(({ id }) => table.retainedSince.get(id))
       },

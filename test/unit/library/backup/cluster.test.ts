@@ -17,7 +17,7 @@ import { readBackupFile, writeBackupFile } from '../../../../src/library/backup/
 import { MapTable } from '../../../../src/library/coordination/maps/state.js'
 import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import { ConnectedMachine, type OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
-import { serviceReplica } from '../../../../src/library/services.js'
+import { SERVICE_NAMES, serviceReplica } from '../../../../src/library/services.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 import { codeBySection } from '../../../support/tools/page-code.js'
 
@@ -163,6 +163,7 @@ describe('a cluster that is restored from a backup', { timeout: 120_000 }, () =>
 
   it('has its entries, events and jobs, and none of its owners, with other nodes', async () => {
     const nodes = await nodesOf('larger', [4, 5, 6, 7])
+    const beforeMicros = Date.now() * 1000
     await example('Restore', nodes[2]!)
     const [cluster] = (await startAll(nodes)) as [Cluster]
     assert.deepEqual([...(await cluster.map('orders').entries()).keys()], ['kept', 'long'])
@@ -175,6 +176,9 @@ describe('a cluster that is restored from a backup', { timeout: 120_000 }, () =>
     }
     assert.deepEqual(await cluster.locks(), [])
     assert.ok((await cluster.lock('printer')).fence > lastToken)
+    const path = join(folder, 'larger.backup')
+    await cluster.backup(path)
+    assert.ok((await readBackupFile(path)).snapshots.every(({ restoredAt }) => restoredAt > beforeMicros))
     await closeAll()
   })
 
@@ -192,6 +196,34 @@ describe('a cluster that is restored from a backup', { timeout: 120_000 }, () =>
     assert.ok((await cluster.queue('jobs').put('new')) > ahead)
     await cluster.backup(path)
     assert.ok((await readBackupFile(path)).snapshots.every(({ restoredAt }) => restoredAt > ahead))
+    await closeAll()
+  })
+
+  it('is refused in every service by a running cluster, even in unused ones, and can still start later', async () => {
+    const nodes = await nodesOf('running', [1, 2, 3])
+    const remove = (id: number) => rmSync(join(folder, 'running', `services-shop-${id}`), { recursive: true })
+    const [one, , three] = (await startAll(nodes)) as [Cluster, Cluster, Cluster]
+    await one.map('orders').set('live', 1)
+    await three.close()
+    remove(3)
+    await restoreBackup(BACKUP, nodes[2]!)
+    const restored = await start(nodes[2]!)
+    const isRefused = (service: string) =>
+      log.some(line => line.startsWith(`running 3 error: The service '${service}'`) && line.includes('was restored'))
+    await until('refusal', async () => {
+      assert.deepEqual((await (await serviceReplica(one, 'queues'))!.open()).state('jobs').jobs, [])
+      return SERVICE_NAMES.every(isRefused)
+    })
+    await assert.rejects(restored.ready({ waitMs: 0 }), /was restored from a backup/)
+    await one.queue('jobs').put('live')
+    assert.deepEqual([...(await one.map('orders').entries()).keys()], ['live'])
+    assert.equal((await one.queue('jobs').take()).value, 'live')
+
+    await closeAll()
+    for (const id of [1, 2]) remove(id)
+    const [cluster] = (await startAll(nodes)) as [Cluster]
+    assert.deepEqual([...(await cluster.map('orders').entries()).keys()], ['kept', 'long'])
+    assert.equal((await cluster.queue('jobs').take()).id, jobIds[0])
     await closeAll()
   })
 

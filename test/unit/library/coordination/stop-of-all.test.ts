@@ -14,6 +14,7 @@ import { evtStateOf } from '../../../../src/library/saforum/evt/replica.js'
 import { msgStateOf } from '../../../../src/library/saforum/msg/replica.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
 
+const WAIT_MS = 20_000
 const HOUR_MS = 3_600_000
 const HOUR_NS = 3_600_000_000_000n
 
@@ -55,7 +56,11 @@ async function threeNodes(t: TestContext) {
 }
 
 async function until(isMet: () => Promise<boolean>): Promise<void> {
-  while (!(await isMet())) await pause(10)
+  const deadline = performance.now() + WAIT_MS
+  while (!(await isMet())) {
+    assert.ok(performance.now() < deadline, `not met after ${WAIT_MS} ms: ${isMet}`)
+    await pause(10)
+  }
 }
 
 describe('after a power cut of all nodes', { timeout: 60_000 }, () => {

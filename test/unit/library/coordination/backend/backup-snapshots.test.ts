@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { BACKUP_PAUSE_MAX_MS } from '../../../../../src/library/coordination/backend/backup-pause.js'
 import { snapshotServices } from '../../../../../src/library/coordination/backend/backup-snapshots.js'
 import type { AnyServiceReplica } from '../../../../../src/library/coordination/backend/service-replica.js'
 import { NoQuorumError, ResultUnknownError } from '../../../../../src/library/core/errors.js'
@@ -40,6 +41,17 @@ describe('the snapshots for a backup', () => {
       if (maps.algorithm.markers > 0) queues.algorithm.index = 1
     }
     assert.deepEqual(await statesOf({ maps, queues }), [5, 1])
+  })
+
+  it('are taken again if a marker was committed after the pause of the others may have ended', async t => {
+    let now = 0
+    t.mock.method(performance, 'now', () => now)
+    const [maps, queues] = [fakeReplica(5), fakeReplica(5)]
+    queues.algorithm.onMarker = () => {
+      if (queues.algorithm.markers === 1) now += BACKUP_PAUSE_MAX_MS
+    }
+    await statesOf({ maps, queues })
+    assert.deepEqual([maps.algorithm.markers, queues.algorithm.markers], [2, 2])
   })
 
   it('are taken again after a membership change, but not without a majority', async () => {

@@ -129,7 +129,7 @@ describe('queues', () => {
     const queues = new ServedMachine(create)
     for (let i = 0; i < 2; i++) queues.apply(putCommand('q', bytes(1), NOW))
     for (const nodeId of [3, 2, 1]) queues.apply(take, nodeId)
-    const restored = queues.restored(2 * NOW)
+    const [restored, behind] = [queues.restored(2 * NOW), queues.restored(0)]
     queues.restartAll()
     for (const { table } of [queues, restored]) {
       const { jobs, taken, waiting } = table.state('q')
@@ -146,6 +146,7 @@ describe('queues', () => {
       )
     }
     assert.deepEqual(restored.apply(putCommand('q', bytes(1), 0)), { state: 'added', id: 2 * NOW + 1 })
+    assert.deepEqual(behind.apply(putCommand('q', bytes(1), 0)), { state: 'added', id: NOW + 2 })
   })
 })
 

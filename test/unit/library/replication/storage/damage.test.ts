@@ -137,6 +137,13 @@ describe('a damaged directory', () => {
     })
   }
 
+  it('misses its last log file, although the one before looks like the last after a crash', async () => {
+    const files = (await written(['c'])).files.restarted()
+    ;(await resume(files)).writer.append('d')
+    await settle()
+    await assert.rejects(open(new MemoryFiles(without(files.contents, 'log-4'))), /log-4 is missing/)
+  })
+
   it('knows the bound of its last batch after any one sector or page of it is zeroed', async () => {
     const { files, writer } = await written([LONG])
     writer.append(LONG, LONG)

@@ -264,6 +264,34 @@ describe('the files of a replica', () => {
     await next.directory.close()
   })
 
+  it('leave a restored directory alone that has taken their path', async t => {
+    const top = mkdtempSync(join(tmpdir(), 'replica-files-'))
+    t.after(() => rmSync(top, { recursive: true }))
+    const image = { history: Uint8Array.of(1), state: Uint8Array.of(2, 3) }
+    const acts = {
+      close: () => {},
+      promise: (writer: Writer) => writer.directory.promise(TERM),
+      image: (writer: Writer) => writer.renewImage(),
+    }
+    for (const [name, act] of Object.entries(acts)) {
+      const path = join(top, name, 'state')
+      const contents = () => readdirSync(path).map(file => [file, readFileSync(join(path, file))])
+      const { writer } = await open(new DirectoryFiles(path))
+      writer.begin().append('a')
+      while (writer.storedLength < 1) await settle()
+      renameSync(join(top, name), join(top, `${name}-moved`))
+      await writeRestoredDirectory(join(top, 'new', 'state'), { name: 'state', nodeId: 1 }, { length: 7, image })
+      renameSync(join(top, 'new'), join(top, name))
+      const restored = contents()
+      act(writer)
+      await writer.directory.close()
+      assert.deepEqual(contents(), restored, name)
+      const moved = await open(new DirectoryFiles(join(top, `${name}-moved`, 'state')))
+      await moved.writer.directory.close()
+      assert.equal(moved.found.length, 1, name)
+    }
+  })
+
   it('can be restored into an empty directory only', async t => {
     const path = mkdtempSync(join(tmpdir(), 'replica-files-'))
     t.after(() => rmSync(path, { recursive: true }))

@@ -1,0 +1,202 @@
+// The rules of storage, fencing tokens, the size limit and backups, each broken, and the unit test that then fails.
+// `npm run campaign mutations` runs them (test-campaign.ts).
+
+import { fileURLToPath } from 'node:url'
+import { NO_TERM } from '../../../src/library/replication/consensus/term.js'
+import { type Change, force, rewrite, set, skip } from './edits.js'
+
+export interface NamedTest {
+  /** The compiled test file. */
+  readonly file: string
+  /** A part of the name of a test. */
+  readonly name: string
+}
+
+export interface TestedMutation {
+  readonly words: string
+  readonly change: Change
+  readonly test: NamedTest
+}
+
+/** By the name of a test, the mutations that it catches. */
+type Table = Readonly<Record<string, readonly (readonly [words: string, change: Change])[]>>
+
+function caughtIn(path: string, table: Table): readonly TestedMutation[] {
+  const file = fileURLToPath(new URL(`../../unit/library/${path}.test.js`, import.meta.url))
+  return Object.entries(table).flatMap(([name, rows]) => {
+    const test = { file, name }
+    return rows.map(([words, change]) => ({ words, change, test }))
+  })
+}
+
+const NO_PROMISE = JSON.stringify({ count: 0, value: NO_TERM })
+
+export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
+  ...caughtIn('replication/storage/damage', {
+    'never loses anything silently': [
+      ['checksums are not compared', skip('block-checksum')],
+      ['a directory without an identity is new', force('missing-identity-is-damage', true)],
+      [
+        'a log file with a damaged first block is empty',
+        rewrite(
+          'bad-first-block-is-damage',
+          'if ($1) return { name, bytes, start: { length: 1 }, entries: [], end: 0 }',
+        ),
+      ],
+      ['a log file may end before the next one starts', skip('log-files-are-contiguous')],
+      ['a damaged tail after a clean close is dropped', skip('closed-log-is-complete')],
+      ['a short preallocated file is accepted', skip('short-log-is-damage')],
+      [
+        'damage before the last batch counts as a torn write',
+        rewrite('only-last-batch-is-torn', "if ($1) return { kind: 'unfinished' }"),
+      ],
+      ['a zeroed tail counts as a torn write', rewrite('unexplained-tail-is-damage', "return { kind: 'unfinished' }")],
+      ['a damaged last batch is dropped silently', skip('report-unreadable-batch')],
+      [
+        'a promise with two bad copies was never made',
+        set('no-copy-is-damage', `$it ?? (name === 'promise' ? ${NO_PROMISE} : undefined)`),
+      ],
+      ['the latest promise has one copy', skip('record-has-two-copies')],
+    ],
+    'misses its last log file': [
+      [
+        'a missing log file is skipped',
+        [
+          ...set('listed-file-must-exist', '$it.slice(0, 1)'),
+          ...set('read-every-listed-log', '$it.filter(name => names.has(name))'),
+        ],
+      ],
+    ],
+    'repairs one bad copy of the promise': [['a bad copy stays', skip('repair-bad-copy')]],
+    'is set aside by a service': [
+      ['a crash while files are set aside hides the damage', skip('damage-outlasts-crash')],
+      ['a replaced directory looks new', rewrite('replacement-is-marked', 'await create(files, identity, EMPTY)')],
+      ['any image ends the damage', force('only-another-log-resolves', true)],
+    ],
+    'is reported after every restart': [
+      ['a restart forgets the unreadable batch', set('unreadable-outlasts-restart', 'undefined')],
+      ['a log file is listed before its name is on disk', skip('list-log-after-its-name')],
+    ],
+    'is not trusted by the next process': [['the page cache counts after a failed sync', skip('rewrite-last-batch')]],
+    'of a promise is repeated in the same copy': [
+      [
+        'after a failed sync, the intact copy is overwritten first',
+        [
+          ...skip('failed-copy-is-written-first'),
+          ...rewrite('record-has-two-copies', 'await file.write(page, PAGE_BYTES)'),
+        ],
+      ],
+    ],
+    'reports damage, or an unknown bound': [
+      ['a migration trusts a torn log of version 1', force('doubtful-migration-is-unreadable', false)],
+    ],
+  }),
+  ...caughtIn('replication/storage/storage', {
+    'whenever the power fails': [
+      ['batches are not synced', force('log-waits-for-disk', false)],
+      ['new files are not synced', skip('sync-new-file')],
+      ['an image is listed before its name is on disk', skip('list-image-after-its-name')],
+    ],
+    'tell apart the logs of two cores': [
+      ['entries count before their image is listed', skip('report-only-listed-log')],
+    ],
+    'are written again when the disk has failed': [['a disk error is final', skip('rewrite-after-disk-error')]],
+    'are used by one replica at a time': [['other processes may use the directory', skip('directory-lock')]],
+    'unless another replica has taken its place': [
+      ['a replica reclaims the files of another', skip('spare-other-replica')],
+    ],
+    'leave a restored directory alone': [
+      ['a replica writes to whatever has its path', skip('write-only-locked-directory')],
+    ],
+    'can be restored into an empty directory only': [
+      ['an image overwrites a directory', skip('image-needs-empty-directory')],
+    ],
+    'are refused when they belong to something else': [
+      ['a copy of the directory of another node is accepted', skip('refuse-copied-directory')],
+      ['files of a later release are read', skip('refuse-newer-block')],
+    ],
+  }),
+  ...caughtIn('coordination/state/grant-gate', {
+    'stay below it when the clock': [['a token follows the clock past the ceiling', set('clamp-to-ceiling', '$1')]],
+    'are refused when the margin is used up': [['tokens count up past the ceiling', skip('refuse-near-ceiling')]],
+    'ignore a ceiling that they passed': [
+      ['a ceiling below the tokens is confirmed', set('ceiling-is-above-tokens', '$1')],
+    ],
+    'continue above it after a power cut': [
+      ['tokens continue from the last one on disk', rewrite('continue-above-ceiling', 'this.#locks.recover(0)')],
+    ],
+    'continue above the backup and the clock': [
+      ['restored tokens ignore the clock', skip('restore-raises-tokens')],
+      ['restored tokens ignore the ceiling of the backup', skip('restore-recovers-gate')],
+      ['locks outlast a restore', [...skip('restore-drops-locks'), ...skip('restore-drops-tickets')]],
+    ],
+    'grants nothing to old waiters': [
+      ['a stop of all nodes does not pause grants', skip('restart-pauses-grants')],
+      ['requests pass during the pause', skip('pause-refuses-requests')],
+      ['a resume from before the recovery ends the pause', force('ignore-earlier-epoch', false)],
+    ],
+    'applies to SA Forum locks': [['SA Forum locks outlast a restore', skip('restore-drops-sa-locks')]],
+  }),
+  ...caughtIn('coordination/backend/grant-keeper', {
+    'confirms a ceiling only after a flush': [
+      ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
+    ],
+  }),
+  ...caughtIn('coordination/stop-of-all', {
+    'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
+    'the downtime counts against every retention time': [
+      ['downtime does not count', skip('downtime-counts')],
+      ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
+      ['downtime does not count for checkpoints', skip('checkpoints-count-downtime')],
+      ['downtime does not count for SA Forum events', skip('events-count-downtime')],
+      ['downtime does not count for SA Forum queues', skip('sa-queues-count-downtime')],
+    ],
+  }),
+  ...caughtIn('coordination/state/connections', {
+    'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],
+    'have no limit at feature level 1': [
+      ['the limit applies before all replicas have it', force('rules-begin-at-switch', false)],
+      ['a state above the limit cannot shrink', set('full-state-may-shrink', '$2')],
+    ],
+    'lose only ephemeral entries': [
+      ['ephemeral entries outlast a restore', skip('restore-drops-ephemeral')],
+      ['restored versions ignore the clock', skip('restore-raises-versions')],
+      ['restored versions ignore the backup', set('restore-raises-versions', '$2')],
+    ],
+    'requeue jobs in progress': [
+      ['jobs stay taken after a restore', skip('restore-requeues-jobs')],
+      ['restored job ids ignore the clock', skip('restore-raises-job-ids')],
+      ['restored job ids ignore the backup', set('restore-raises-job-ids', '$2')],
+    ],
+  }),
+  ...caughtIn('coordination/backend/backup-pause', {
+    'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
+  }),
+  ...caughtIn('coordination/backend/backup-snapshots', {
+    'if a marker was committed after the pause': [
+      ['a late marker is accepted', force('late-marker-repeats-backup', false)],
+    ],
+    'has used that service meanwhile': [
+      ['a first write during a backup is missed', force('unused-service-stays-unused', true)],
+    ],
+    'replicas that would not pause': [
+      ['older replicas take part in a backup', force('backup-needs-pausing-replicas', true)],
+    ],
+  }),
+  ...caughtIn('backup/file', {
+    'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],
+    'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
+    'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
+  }),
+  ...caughtIn('backup/cluster', {
+    'continues above a backup from a clock that is ahead': [
+      ['the cluster id is the local time', set('restore-floor', 'clock()')],
+    ],
+    'has its entries, events and jobs': [
+      ['counters ignore the time of the restore', set('restore-floor', 'content.takenAt + 1')],
+    ],
+    'is refused in every service': [
+      ['a backup replaces the unused services of a running cluster', force('backup-spares-durable-state', false)],
+    ],
+  }),
+]
