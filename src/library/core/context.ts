@@ -4,6 +4,7 @@
 import type { LogLevel } from '../../base/log-types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { ReplicaDeparture } from './departure.js'
+import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
@@ -19,12 +20,14 @@ export class ClusterContext {
   loopHold: { hold(isHeld: boolean): void } | undefined
   /** Groups that listings leave out: those of built-in services that an embedded node runs, and no node uses. */
   unlistedGroups: () => readonly string[] = () => []
+  /** A test cluster replaces them before any feature starts. */
+  timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()
   readonly #features = new Map<string, unknown>()
 
   log(level: LogLevel, message: string): void {
     const { logger } = this
-    logger?.({ timeMs: Date.now(), level, subsystem: 'CPG', message })
+    logger?.({ timeMs: this.timers.timeOfDay(), level, subsystem: 'CPG', message })
   }
 
   /** For messages that must not go unnoticed: without a log, they become warnings of the process. */
