@@ -6,7 +6,7 @@ import { askServerStatus } from './coordination/backend/server-requests.js'
 import { runningStatus } from './coordination/backend/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
 import { storageOf } from './coordination/backend/service-storage.js'
-import { checkObject, checkOptions, checkWord } from './core/arguments.js'
+import { checkOptions } from './core/arguments.js'
 import { ClosedError, WaitTimeoutError } from './core/errors.js'
 import type { ClusterHandle } from './core/handle.js'
 import { unlessAborted, WAIT_CHECKS, type WaitOptions } from './core/wait-options.js'
@@ -47,9 +47,7 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
 }
 
 export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
-  checkObject('options', options)
-  // A misspelled time limit would wait forever.
-  for (const name of Object.keys(options)) checkWord('an option of ready', name, Object.keys(WAIT_CHECKS))
+  checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
   if (cluster.engine === 'native' || cluster.engine === 'dgram') storageOf(cluster).noteUse()
   return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options)
 }
@@ -63,7 +61,6 @@ export function whatIsMissing(services: readonly ServiceStatus[]): string | unde
 
 /** Calls `findMissing` until it returns undefined. Rejects with WaitTimeoutError, or with the reason of the signal. */
 export async function untilReady(findMissing: () => Promise<string | undefined>, options: WaitOptions): Promise<void> {
-  checkOptions(options, WAIT_CHECKS)
   const { signal, waitMs } = options
   const until = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
   for (;;) {

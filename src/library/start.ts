@@ -26,6 +26,7 @@ import {
   checkOptions,
   checkText,
   checkWord,
+  unchecked,
   wrongArgument,
 } from './core/arguments.js'
 import { checkHandOver, HAND_OVER_MS } from './core/departure.js'
@@ -69,6 +70,8 @@ export interface StartOptions {
   readonly record?: string
   /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
   readonly maxQueuedBytes?: number
+  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  readonly strict?: boolean
 }
 
 /** The configuration is invalid, or uses unsupported settings. */
@@ -100,6 +103,7 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   const cluster = await starting
   const { context } = cluster
   if (typeof options.log !== 'function') context.logger = undefined
+  context.isStrict = options.strict === true
   context.unlistedGroups = () => unusedGroups(cluster)
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   cluster.once(
@@ -214,16 +218,23 @@ async function onRing(
 }
 
 export function checkStart(options: StartOptions): void {
-  checkOptions(options, {
-    engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
-    stateDir: checkText,
-    memoryOnly: checkBoolean,
-    handOverMs: checkHandOver,
-    log: checkFunction,
-    logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
-    record: checkText,
-    maxQueuedBytes: checkAmount,
-  })
+  checkOptions(
+    options,
+    {
+      engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
+      stateDir: checkText,
+      memoryOnly: checkBoolean,
+      handOverMs: checkHandOver,
+      log: checkFunction,
+      logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
+      record: checkText,
+      maxQueuedBytes: checkAmount,
+      strict: checkBoolean,
+      config: unchecked,
+    },
+    'startNode',
+    { isStrict: options?.strict === true },
+  )
   const { config } = options
   if (typeof config === 'string') return
   if (typeof config !== 'object' || config === null) {

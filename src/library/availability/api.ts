@@ -7,9 +7,10 @@ import { CsError } from '../../base/cs-errors.js'
 import type { AmfModel } from '../../engine/config/amf/model.js'
 import type { ReadOptions } from '../coordination/maps/api.js'
 import type { OpenService } from '../coordination/server.js'
-import { checkBoolean, checkOptions, checkText, wrongArgument } from '../core/arguments.js'
+import { checkBoolean, checkOptions, checkText, unchecked, wrongArgument } from '../core/arguments.js'
 import { ClusterError, EngineError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { Strictness } from '../core/ignored-input.js'
 import { checkName } from '../core/values.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
@@ -46,6 +47,7 @@ const LISTED_MAX = 10
 
 export class Availability {
   readonly #service: AmfService
+  readonly #strictness: Strictness
   readonly #agent: AmfAgent | undefined
   readonly #closed = new AbortController()
   /** Why the cluster has ended, if the program has not closed it. */
@@ -57,7 +59,7 @@ export class Availability {
     options: AvailabilityOptions,
     openService: OpenService,
   ): Promise<Availability> {
-    checkOptions(options, { node: checkName, model: checkModel, socket: checkText })
+    checkOptions(options, { node: checkName, model: checkModel, socket: checkText }, 'availability', cluster.context)
     const model = options.model === undefined ? undefined : loadAmfModel(options.model)
     const { node } = options
     const problem = node === undefined ? undefined : guardProblem()
@@ -87,6 +89,7 @@ export class Availability {
     openService: OpenService,
     socket: string | undefined,
   ) {
+    this.#strictness = cluster.context
     this.#service = amfServiceOf(cluster)
     cluster.once('end', error => {
       this.#lost = error
@@ -111,14 +114,14 @@ export class Availability {
 
   /** Applications, and what runs where. */
   async state(options: ReadOptions = {}): Promise<AmfOverview> {
-    checkOptions(options, { local: checkBoolean })
+    checkOptions(options, { local: checkBoolean }, 'availability.state', this.#strictness)
     return overviewOfAmf((await this.#managed(options)).state)
   }
 
   /** Why something is as it is, what it waits for, and the next step: lines for people, the answer first. */
   async explain(typed: string, options: ReadOptions = {}): Promise<readonly string[]> {
     checkText('name', typed)
-    checkOptions(options, { local: checkBoolean })
+    checkOptions(options, { local: checkBoolean }, 'availability.explain', this.#strictness)
     const { state, catalog } = await this.#managed(options)
     return explainAmf(state, findName(catalog, typed, 'explain')) ?? []
   }
@@ -135,7 +138,9 @@ export class Availability {
   }
 
   /** Resolves when everything that was decided about it is done. False: not before the signal. */
-  async settled(typed: string, { signal }: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
+  async settled(typed: string, options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
+    checkOptions(options, { signal: unchecked }, 'availability.settled', this.#strictness)
+    const { signal } = options
     checkText('name', typed)
     const name = findName((await this.#managed()).catalog, typed, 'explain')
     const ends = AbortSignal.any([this.#closed.signal, ...(signal === undefined ? [] : [signal])])

@@ -42,10 +42,12 @@ import {
   checkText,
   checkWhole,
   checkWord,
+  unchecked,
   wrongArgument,
 } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
+import { LENIENT, type Strictness } from './ignored-input.js'
 import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
 
 /** A change of a key. */
@@ -85,10 +87,12 @@ const STEP_MAX = 0x7fffffff
 export class ConfigurationMap {
   readonly #client: ServiceClient
   readonly #trackings = new Map<number, EventStream<MapChange>>()
+  readonly #strictness: Strictness
   #serial = 0
 
   /** Created by `connect`. */
-  constructor(map: keyof typeof CmapMapId, access: ServiceAccess) {
+  constructor(map: keyof typeof CmapMapId, access: ServiceAccess, strictness = LENIENT) {
+    this.#strictness = strictness
     this.#client = new ServiceClient(
       'cmap',
       access,
@@ -186,7 +190,7 @@ export class ConfigurationMap {
    */
   async track(key: string, options: TrackOptions = {}): Promise<Tracking<MapChange>> {
     if (key !== '') checkKey(key)
-    checkOptions(options, { events: checkEvents })
+    checkOptions(options, { prefix: unchecked, events: checkEvents }, 'cmap.track', this.#strictness)
     const { prefix = false, events = EVENTS } = options
     const mask = events.reduce((bits, event) => bits | EVENT_BITS[event], prefix ? CMAP_TRACK_PREFIX : 0)
     const serial = ++this.#serial

@@ -9,6 +9,8 @@ import { SYSTEM_TIMERS, type Timers } from './timers.js'
 export class ClusterContext {
   /** The `log` option of `startNode` or `connect`. */
   logger: ((record: LogRecord) => void) | undefined
+  /** The `strict` option of `startNode` or `connect`. */
+  isStrict = false
   /** False for a client of a daemon without a nodelist, which knows only its own node. */
   hasNodelist = true
   /**

@@ -26,6 +26,7 @@ import {
   serviceError,
 } from './errors.js'
 import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
+import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
 
 interface EventOptions<Event> {
@@ -55,6 +56,9 @@ export interface SendOptions {
   readonly safe?: boolean
 }
 
+const JOIN_CHECKS = { onEvent: checkFunction, onEnd: checkFunction, onMissed: checkFunction, delivery: checkDelivery }
+const SEND_CHECKS = { safe: checkBoolean }
+
 /** An option for replicas only. See JOIN_EARLY_RECEIPTS. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 
@@ -68,6 +72,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly name: string
   readonly #nameBytes: Uint8Array
   readonly #engine: EngineConnection
+  readonly #strictness: Strictness
   readonly #options: EventOptions<SafeGroupEvent>
   readonly #isSafe: boolean
   readonly #hasEarlyReceipts: boolean
@@ -92,14 +97,10 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   #wake: (() => void)[] = []
 
   /** Created by `cluster.cpg.join`. */
-  constructor(engine: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions) {
+  constructor(engine: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions, strictness: Strictness) {
     checkText('name', name)
-    checkOptions(options, {
-      onEvent: checkFunction,
-      onEnd: checkFunction,
-      onMissed: checkFunction,
-      delivery: checkDelivery,
-    })
+    checkOptions(options, JOIN_CHECKS, 'cpg.join', strictness)
+    this.#strictness = strictness
     this.name = name
     this.#nameBytes = textBytes(name)
     if (this.#nameBytes.length > CPG_MAX_NAME_LENGTH) {
@@ -135,7 +136,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
    */
   async send(data: Bytes, options?: SendOptions): Promise<void> {
     const bytes = bytesOf('data', data)
-    if (options !== undefined) checkOptions(options, { safe: checkBoolean })
+    if (options !== undefined) checkOptions(options, SEND_CHECKS, 'group.send', this.#strictness)
     if (this.#state !== 'joined') throw this.#endError ?? this.#notJoined()
     if (bytes.length > MAX_GROUP_MESSAGE_BYTES) {
       const limit = `messages have at most ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${bytes.length}`

@@ -93,11 +93,11 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
       ended: error => this.#ended(error),
     })
     const { services } = this.#engine
-    this.cmap = new ConfigurationMap('default', services)
-    this.stats = new ConfigurationMap('stats', services)
+    this.cmap = new ConfigurationMap('default', services, this.#context)
+    this.stats = new ConfigurationMap('stats', services, this.#context)
     this.cfg = new ClusterConfiguration(services)
-    this.quorum = new Quorum(services)
-    this.votequorum = new VoteQuorum(services)
+    this.quorum = new Quorum(services, this.#context)
+    this.votequorum = new VoteQuorum(services, this.#context)
     this.#directory = new GroupDirectory(services)
   }
 
@@ -205,7 +205,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
     for (const group of this.#groups) {
       if (group.name === name && !group.released) throw new AlreadyJoinedError(name)
     }
-    const group = new Group<SafeGroupEvent>(this.#engine, name, options)
+    const group = new Group<SafeGroupEvent>(this.#engine, name, options, this.#context)
     this.#groups.add(group)
     try {
       await group.start()

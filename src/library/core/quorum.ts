@@ -16,9 +16,10 @@ import {
   readQuorumV1Quorum,
   TrackFlag,
 } from '../../base/wire/quorum-ipc.js'
-import { checkOptions, checkWord } from './arguments.js'
+import { checkOptions, checkWord, unchecked } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
+import { LENIENT, type Strictness } from './ignored-input.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 
@@ -56,12 +57,16 @@ export interface QuorumTrackOptions {
   readonly current?: boolean
 }
 
+const TRACK_CHECKS = { model: (name: string, value: unknown) => checkWord(name, value, [0, 1]), current: unchecked }
+
 export class Quorum {
   readonly #client: ServiceClient
+  readonly #strictness: Strictness
   readonly #trackings: Trackings<QuorumTrackEvent>
 
   /** Created by `connect`. */
-  constructor(access: ServiceAccess) {
+  constructor(access: ServiceAccess, strictness = LENIENT) {
+    this.#strictness = strictness
     this.#client = new ServiceClient('quorum', access)
     this.#trackings = new Trackings('quorum', access, readEvent)
   }
@@ -83,7 +88,7 @@ export class Quorum {
 
   /** Follows quorum decisions and memberships. */
   async track(options: QuorumTrackOptions = {}): Promise<Tracking<QuorumTrackEvent>> {
-    checkOptions(options, { model: (name, value) => checkWord(name, value, [0, 1]) })
+    checkOptions(options, TRACK_CHECKS, 'quorum.track', this.#strictness)
     const { model = 1, current = true } = options
     return this.#trackings.start('tracking quorum', async client => {
       const number = model === 1 ? QUORUM_MODEL_1 : QUORUM_MODEL_0

@@ -1,14 +1,27 @@
 // How values and names of programs travel: as JSON, or as the bytes that they are; as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
-import { bytesOf, checkBoolean, checkOptions, checkText, isPromise, wrongArgument } from './arguments.js'
+import {
+  bytesOf,
+  checkBoolean,
+  checkOptions,
+  checkText,
+  isPromise,
+  type OptionChecks,
+  wrongArgument,
+} from './arguments.js'
 import { ClusterError } from './errors.js'
+import { LENIENT, reportIgnored, type Strictness } from './ignored-input.js'
+import { findJsonLoss } from './json-loss.js'
 
 export interface ValueFormat<Value> {
   encode(value: Value): Uint8Array
   /** Throws a ClusterError for a value of the other format. */
   decode(bytes: Uint8Array): Value
 }
+
+/** Longest part of the path to a field that a warning shows. */
+const PATH_MAX = 200
 
 export const JSON_VALUES: ValueFormat<unknown> = {
   encode(value) {
@@ -49,9 +62,34 @@ export interface ByteOptions {
 
 export type ValueOptions = JsonOptions | ByteOptions
 
-/** Checks the arguments of `map`, `queue` or `channel`, and returns the format that they select. */
-export function valueFormatOf<Value>(name: string, options: ValueOptions = {}): ValueFormat<Value> {
+/**
+ * Checks the arguments of `map`, `queue` or `channel`, and returns the format that they select. `more` has the checks
+ * of the options other than `bytes`.
+ */
+export function valueFormatOf<Value>(
+  name: string,
+  options: ValueOptions = {},
+  call = 'this call',
+  strictness = LENIENT,
+  more: OptionChecks<Record<string, unknown>> = {},
+): ValueFormat<Value> {
   checkName('name', name)
-  checkOptions(options, { bytes: checkBoolean })
-  return (options.bytes === true ? BYTE_VALUES : JSON_VALUES) as ValueFormat<Value>
+  checkOptions(options, { bytes: checkBoolean, ...more }, call, strictness)
+  if (options.bytes === true) return BYTE_VALUES as ValueFormat<Value>
+  const encode = (value: unknown): Uint8Array => {
+    const bytes = JSON_VALUES.encode(value)
+    checkJson(value, call, name, strictness)
+    return bytes
+  }
+  return { encode, decode: JSON_VALUES.decode } as ValueFormat<Value>
+}
+
+function checkJson(value: unknown, call: string, name: string, strictness: Strictness): void {
+  const loss = findJsonLoss(value)
+  if (loss === undefined) return
+  const { path, found, effect } = loss
+  // The same mistake in another item of an array, or under another name, is not reported again.
+  const key = `${call} ${found} ${path.replace(/\d+/g, '').slice(0, PATH_MAX)}`
+  const describe = (): string => `In ${call} '${name}', value${path.slice(0, PATH_MAX)} is ${found}: ${effect}.`
+  reportIgnored('COROSYNC_LOSSY_VALUE', key, strictness, describe)
 }

@@ -17,9 +17,10 @@ import {
   type VotequorumRequestFields,
   writeVotequorumRequest,
 } from '../../base/wire/votequorum-ipc.js'
-import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './arguments.js'
+import { checkBoolean, checkObject, checkOptions, checkText, checkWhole, U32_MAX, unchecked } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
+import { LENIENT, type Strictness } from './ignored-input.js'
 import type { RingId } from './quorum.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
@@ -88,10 +89,12 @@ export class VoteQuorum {
   /** Calls of the program that is the quorum device of this node. */
   readonly device: QuorumDevice
   readonly #client: ServiceClient
+  readonly #strictness: Strictness
   readonly #trackings: Trackings<VoteTrackEvent>
 
   /** Created by `connect`. */
-  constructor(access: ServiceAccess) {
+  constructor(access: ServiceAccess, strictness = LENIENT) {
+    this.#strictness = strictness
     this.#client = new ServiceClient('votequorum', access)
     this.#trackings = new Trackings('votequorum', access, readEvent)
     this.device = new QuorumDevice((what, request, fields) => this.#call(what, request, fields))
@@ -153,7 +156,9 @@ export class VoteQuorum {
    * Follows quorum decisions, memberships and changes of the expected votes. By default it starts with the current
    * state.
    */
-  async track({ current = true }: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
+  async track(options: { readonly current?: boolean } = {}): Promise<Tracking<VoteTrackEvent>> {
+    checkOptions(options, { current: unchecked }, 'votequorum.track', this.#strictness)
+    const { current = true } = options
     const flags = TrackFlag.CHANGES | (current ? TrackFlag.CURRENT : TrackFlag.CHANGES_ONLY)
     return this.#trackings.start('tracking votes', async client => {
       await client.call('tracking votes', writeVotequorumRequest(VotequorumRequest.trackStart, { flags }))

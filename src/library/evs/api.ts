@@ -35,6 +35,8 @@ const GUARANTEES = ['unordered', 'fifo', 'agreed', 'safe'] as const
 /** The first three are the same: all messages come in one order. */
 export type EvsGuarantee = (typeof GUARANTEES)[number]
 
+const MULTICAST_CHECKS = { guarantee: (name: string, value: unknown) => checkWord(name, value, GUARANTEES) }
+
 export interface MulticastOptions {
   /**
    * With `safe`, the call resolves when every node of the ring has the message. A daemon of C corosync cannot tell, and
@@ -277,7 +279,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
 
   async #send(data: Bytes, options: MulticastOptions, keys?: readonly string[]): Promise<void> {
     const bytes = bytesOf('data', data)
-    checkOptions(options, { guarantee: (name, value) => checkWord(name, value, GUARANTEES) })
+    checkOptions(options, MULTICAST_CHECKS, 'evs.multicast', this.#cluster.context)
     const { connection } = await this.#open()
     await connection.multicast(bytes, options.guarantee ?? 'agreed', keys)
   }

@@ -3,7 +3,7 @@
 
 import { CPG_SAFETY_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import type { LogRecord } from '../../runtime/log/record.js'
-import { checkAmount, checkFunction, checkOptions, checkText } from '../core/arguments.js'
+import { checkAmount, checkBoolean, checkFunction, checkOptions, checkText } from '../core/arguments.js'
 import { ClusterConfiguration } from '../core/cfg.js'
 import { ConfigurationMap } from '../core/cmap.js'
 import { checkHandOver, HAND_OVER_MS } from '../core/departure.js'
@@ -21,6 +21,8 @@ export interface ConnectOptions extends DaemonAddress {
   readonly handOverMs?: number
   /** Receives the library's log messages. The daemon has a log of its own. */
   readonly log?: (record: LogRecord) => void
+  /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
+  readonly strict?: boolean
 }
 
 const MAX_QUEUED_BYTES = 64 << 20
@@ -33,14 +35,20 @@ export async function connectHandle<Handle extends ClusterHandle>(
   HandleClass: new (attach: AttachEngine) => Handle,
   options: ConnectOptions = {},
 ): Promise<Handle> {
-  checkOptions(options, {
-    prefix: checkText,
-    sockets: checkText,
-    timeoutMs: checkAmount,
-    maxQueuedBytes: checkAmount,
-    handOverMs: checkHandOver,
-    log: checkFunction,
-  })
+  checkOptions(
+    options,
+    {
+      prefix: checkText,
+      sockets: checkText,
+      timeoutMs: checkAmount,
+      maxQueuedBytes: checkAmount,
+      handOverMs: checkHandOver,
+      log: checkFunction,
+      strict: checkBoolean,
+    },
+    'connect',
+    { isStrict: options?.strict === true },
+  )
   const daemon = daemonOptions(options)
   const access = daemonAccess(daemon)
   const nodeId = await localNodeId(access)
@@ -59,6 +67,7 @@ export async function connectHandle<Handle extends ClusterHandle>(
   })
   const { context } = cluster
   context.hasNodelist = listed.length > 0
+  context.isStrict = options.strict === true
   context.logger = options.log ?? undefined
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   context.loopHold = daemon.hold

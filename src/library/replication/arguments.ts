@@ -18,7 +18,7 @@ import type { GivenSnapshot, StateMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'
 
-function checkGroup(cluster: unknown, name: unknown): void {
+function checkGroup(cluster: unknown, name: unknown): asserts cluster is ClusterHandle {
   const { cpg, context } = (cluster ?? {}) as Partial<ClusterHandle>
   if (typeof cpg?.join !== 'function' || context === undefined) {
     throw wrongArgument('cluster', 'what startNode or connect gave', cluster)
@@ -28,7 +28,7 @@ function checkGroup(cluster: unknown, name: unknown): void {
 
 export function checkWitness(cluster: ClusterHandle, name: string, options: WitnessOptions): void {
   checkGroup(cluster, name)
-  checkOptions(options, { onChange: checkFunction, onEnd: checkFunction })
+  checkOptions(options, { onChange: checkFunction, onEnd: checkFunction }, 'witness', cluster.context)
   checkNodelist(cluster, 'a witness needs')
 }
 
@@ -45,16 +45,21 @@ export function checkReplicate(cluster: unknown, name: unknown, machine: object,
   for (const [part, value] of Object.entries({ apply, snapshot, restore, membersChanged })) {
     checkFunction(`machine.${part}`, value)
   }
-  checkOptions(options, {
-    quorum: checkQuorum,
-    followConfiguration: checkBoolean,
-    quorumTimeoutMs: checkAmount,
-    directory: checkText,
-    fsync: checkBoolean,
-    onDiscarded: checkFunction,
-    onChange: checkFunction,
-    onEnd: checkFunction,
-  })
+  checkOptions(
+    options,
+    {
+      quorum: checkQuorum,
+      followConfiguration: checkBoolean,
+      quorumTimeoutMs: checkAmount,
+      directory: checkText,
+      fsync: checkBoolean,
+      onDiscarded: checkFunction,
+      onChange: checkFunction,
+      onEnd: checkFunction,
+    },
+    'replicate',
+    cluster.context,
+  )
 }
 
 /** The configured nodes. Rejects unless the quorum is a majority and at least one node is a voter. */

@@ -78,7 +78,7 @@ export function supervised(options: SupervisedOptions = {}): Promise<Supervised>
 }
 
 async function begin(options: SupervisedOptions): Promise<Supervised> {
-  checkOptions(options, { manual: checkBoolean, check: checkFunction })
+  checkOptions(options, { manual: checkBoolean, check: checkFunction }, 'supervised')
   const connection = await SupervisorConnection.open()
   await connection.watch(options)
   return {

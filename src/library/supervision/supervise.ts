@@ -15,6 +15,7 @@ import {
   checkOptions,
   checkText,
   checkWord,
+  unchecked,
   wrongArgument,
 } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
@@ -157,24 +158,37 @@ export async function superviseAs(
 }
 
 function checkSupervision(options: SuperviseOptions): void {
-  checkOptions(options, {
-    policy: (name, value) => checkWord(name, value, POLICIES),
-    quorum: checkObject,
-    cmap: checkObject,
-    intervalMs: checkAmount,
-    startupMs: checkAmount,
-    graceMs: checkAmount,
-    warnSignal: checkSignal,
-    restartLimit: (name, value) => {
-      checkObject(name, value)
-      const { restarts, withinMs } = value as NonNullable<SuperviseOptions['restartLimit']>
-      checkAmount(`${name}.restarts`, restarts)
-      checkAmount(`${name}.withinMs`, withinMs)
+  checkOptions(
+    options,
+    {
+      policy: (name, value) => checkWord(name, value, POLICIES),
+      quorum: checkObject,
+      cmap: checkObject,
+      intervalMs: checkAmount,
+      startupMs: checkAmount,
+      graceMs: checkAmount,
+      warnSignal: checkSignal,
+      restartLimit: (name, value) => {
+        checkObject(name, value)
+        const { restarts, withinMs } = value as NonNullable<SuperviseOptions['restartLimit']>
+        checkAmount(`${name}.restarts`, restarts)
+        checkAmount(`${name}.withinMs`, withinMs)
+        checkOptions(value as object, { restarts: unchecked, withinMs: unchecked }, 'restartLimit of supervise')
+      },
+      endWithChild: checkBoolean,
+      onStart: checkFunction,
+      onRestart: checkFunction,
+      onWarning: checkFunction,
+      onError: checkFunction,
+      data: unchecked,
+      cwd: unchecked,
+      env: unchecked,
+      execArgv: unchecked,
+      execPath: unchecked,
+      silent: unchecked,
+      uid: unchecked,
+      gid: unchecked,
     },
-    endWithChild: checkBoolean,
-    onStart: checkFunction,
-    onRestart: checkFunction,
-    onWarning: checkFunction,
-    onError: checkFunction,
-  })
+    'supervise',
+  )
 }

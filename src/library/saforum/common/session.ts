@@ -3,6 +3,7 @@
 // order. Must not know: what a service is for.
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
+import { checkOptions, unchecked } from '../../core/arguments.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
@@ -147,7 +148,9 @@ export class SaSession {
       get pending() {
         return isPending()
       },
-      wait: async ({ signal } = {}) => {
+      wait: async (options = {}) => {
+        checkOptions(options, { signal: unchecked }, 'wait of a selection object')
+        const { signal } = options
         signal?.throwIfAborted()
         while (!isPending() && !this.#isOver) await this.#changed(signal)
       },

@@ -1,0 +1,42 @@
+// Reports input that the library accepts but cannot honor: unknown options, and values that JSON changes. In: a
+// description of the mistake. Out: one process warning for each distinct mistake, or a TypeError in strict mode.
+
+import { CsError } from '../../base/cs-errors.js'
+import { escapeControls } from '../../base/printable.js'
+
+/** The `strict` option of `startNode` and `connect`. The context of a cluster is one of these. */
+export interface Strictness {
+  readonly isStrict: boolean
+}
+
+/** For calls that belong to no cluster. */
+export const LENIENT: Strictness = { isStrict: false }
+
+/** A mistake in a call. It has the code of corosync's error for that, too. */
+export class ArgumentError extends TypeError {
+  readonly code = 'CS_ERR_INVALID_PARAM'
+  readonly number = CsError.INVALID_PARAM
+}
+
+/** Distinct warnings of each code. Field names may come from data, so their number has no other bound. */
+export const INPUT_WARNINGS_MAX = 256
+
+const reported = {
+  COROSYNC_UNKNOWN_OPTION: new Set<string>(),
+  COROSYNC_LOSSY_VALUE: new Set<string>(),
+}
+
+/** `key` identifies the mistake. `describe` is called only if the mistake is reported. */
+export function reportIgnored(
+  code: keyof typeof reported,
+  key: string,
+  strictness: Strictness,
+  describe: () => string,
+): void {
+  if (strictness.isStrict) throw new ArgumentError(escapeControls(describe()))
+  const keys = reported[code]
+  if (keys.size === INPUT_WARNINGS_MAX || keys.has(key)) return
+  keys.add(key)
+  const last = keys.size === INPUT_WARNINGS_MAX ? ' Further warnings of this kind are suppressed.' : ''
+  process.emitWarning(`${escapeControls(describe())}${last}`, { type: 'CorosyncWarning', code })
+}

@@ -1,0 +1,68 @@
+// Finds the option that a caller probably meant. In: an unknown name, and the valid ones. Out: the nearest valid name.
+
+/** Valid options, and the names that other libraries use for them, as `plain` returns those. */
+const SYNONYMS: Readonly<Record<string, RegExp>> = {
+  waitMs: /timeout|deadline|^(max)?wait|^block/,
+  ttlMs: /^(ex|px|maxage|duration)$|expir|lease|ttl|visibility|lifetime/,
+  retainMs: /ttl|expir|retention/,
+  signal: /abort|cancel/,
+  stateDir: /^(state|data|storage)?(dir|directory|path)$/,
+  directory: /dir$|path$/,
+  bytes: /^(binary|raw|buffer)$/,
+  address: /^(host|hostname|ip|addr|ring0addr)$/,
+  nodeId: /^id$/,
+  nodes: /^(peers|members|servers|nodelist)$/,
+  maxAttempts: /attempts|retries|tries/,
+  id: /^(job|dedup|idempotency)(id|key)$/,
+}
+
+/** Longer names are compared by their start only. */
+const COMPARED_MAX = 64
+
+function plain(name: string): string {
+  return name.slice(0, COMPARED_MAX).toLowerCase().replace(/[_-]/g, '')
+}
+
+function withoutUnit(name: string): string {
+  return name.replace(/(?<=.)(ms|millis|milliseconds|secs?|seconds)$/, '')
+}
+
+export interface NearestOption {
+  readonly name: string
+  /** False if it is only the least different one. */
+  readonly isLikely: boolean
+}
+
+/** Undefined only if there are no valid options. */
+export function nearestOption(unknown: string, valid: readonly string[]): NearestOption | undefined {
+  const given = plain(unknown)
+  const stem = withoutUnit(given)
+  const differences = valid
+    .map(plain)
+    .map(name => Math.min(difference(given, name), difference(stem, withoutUnit(name))))
+  const least = Math.min(...differences)
+  const closest = valid[differences.indexOf(least)]
+  if (closest === undefined) return undefined
+  if (least <= 1 / 3) return { name: closest, isLikely: true }
+  const overlaps = (name: string): boolean =>
+    Math.min(stem.length, name.length) > 2 && (name.includes(stem) || stem.includes(name))
+  const related =
+    valid.find(name => SYNONYMS[name]?.test(stem)) ?? valid.find(name => overlaps(withoutUnit(plain(name))))
+  return { name: related ?? closest, isLikely: related !== undefined }
+}
+
+/** The edit distance, in which a swap of two neighbors is one edit, as a share of the longer word. */
+function difference(a: string, b: string): number {
+  const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)]
+  for (let i = 1; i <= a.length; i++) {
+    const above = rows[i - 1]!
+    const row = [i]
+    for (let j = 1; j <= b.length; j++) {
+      const edits = Math.min(above[j]! + 1, row[j - 1]! + 1, above[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1))
+      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
+      row.push(isSwap ? Math.min(edits, rows[i - 2]![j - 2]! + 1) : edits)
+    }
+    rows.push(row)
+  }
+  return rows[a.length]![b.length]! / Math.max(a.length, b.length, 1)
+}
