@@ -70,14 +70,14 @@ function isBuilt() {
 }
 
 /**
- * Copies the declarations that the package's entry point reaches to dist/types, as those of CommonJS. Compilers before
- * TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
+ * Copies the declarations that the library and the test cluster reach to dist/types, as those of CommonJS. Compilers
+ * before TypeScript 5.8 refuse `require` of a package whose declarations are those of an ES module.
  */
 function copyDeclarations() {
   const types = join(dist, 'types')
   rmSync(types, { recursive: true, force: true })
   if (!existsSync(declarations)) return
-  const reached = new Set([declarations])
+  const reached = new Set([declarations, join(dist, 'src', 'testing.d.ts')].filter(existsSync))
   for (const file of reached) {
     const text = readFileSync(file, 'utf8')
     for (const [, name] of text.matchAll(/(?:from |import\()["'](\.[^"']+)\.js["']/g)) {

@@ -1,7 +1,6 @@
 // The status of all coordination services of this node, and waiting until they are ready. In: a cluster handle. Out:
 // the status of each service, from the coordination server of this host or from the replicas of this process.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { askServerStatus } from './coordination/backend/server-requests.js'
 import { runningStatus } from './coordination/backend/service-replica.js'
 import { linesByText, type ServiceStatus, unavailableStatus } from './coordination/backend/service-status.js'
@@ -9,6 +8,7 @@ import { storageOf } from './coordination/backend/service-storage.js'
 import { checkOptions } from './core/arguments.js'
 import { ClosedError, WaitTimeoutError } from './core/errors.js'
 import type { ClusterHandle } from './core/handle.js'
+import { SYSTEM_TIMERS } from './core/timers.js'
 import { unlessAborted, WAIT_CHECKS, type WaitOptions } from './core/wait-options.js'
 import { holdServices, runningServices, SERVICE_NAMES, servicesLoaded } from './services.js'
 
@@ -49,7 +49,7 @@ export async function completeStatus(cluster: ClusterHandle): Promise<readonly S
 export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): Promise<void> {
   checkOptions(options, WAIT_CHECKS, 'ready', cluster.context)
   if (cluster.engine === 'native' || cluster.engine === 'dgram') storageOf(cluster).noteUse()
-  return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options)
+  return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options, cluster.context.timers)
 }
 
 /** Undefined if all services are ready. */
@@ -60,14 +60,18 @@ export function whatIsMissing(services: readonly ServiceStatus[]): string | unde
 }
 
 /** Calls `findMissing` until it returns undefined. Rejects with WaitTimeoutError, or with the reason of the signal. */
-export async function untilReady(findMissing: () => Promise<string | undefined>, options: WaitOptions): Promise<void> {
+export async function untilReady(
+  findMissing: () => Promise<string | undefined>,
+  options: WaitOptions,
+  timers = SYSTEM_TIMERS,
+): Promise<void> {
   const { signal, waitMs } = options
-  const until = performance.now() + (waitMs ?? Number.POSITIVE_INFINITY)
+  const until = timers.now() + (waitMs ?? Number.POSITIVE_INFINITY)
   for (;;) {
     signal?.throwIfAborted()
     const missing = await (signal ? unlessAborted(signal, findMissing()) : findMissing())
     if (missing === undefined) return
-    if (performance.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
-    await pause(POLL_MS)
+    if (timers.now() >= until) throw new WaitTimeoutError(`not ready after ${waitMs} ms: ${missing}`)
+    await new Promise<void>(resolve => timers.after(POLL_MS, resolve))
   }
 }

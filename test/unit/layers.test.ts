@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 const SRC = fileURLToPath(new URL('../../../src/', import.meta.url))
 
 /** The top folders, bottom to top. */
-const LAYERS = ['base', 'engine', 'runtime', 'library', 'sim', 'daemon', 'cli']
+const LAYERS = ['base', 'engine', 'runtime', 'library', 'testing', 'sim', 'daemon', 'cli']
 
 /**
  * What each folder may import, besides itself and base/. A name without a slash stands for the files directly in that
@@ -52,6 +52,8 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            runtime/executive library/core library/embedded library/remote
                            library/coordination library/evs library/availability library/saforum
                            library/backup`,
+  'testing':              `engine/config engine/node runtime/log runtime/executive library/core library/embedded
+                           library/coordination library`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication`,

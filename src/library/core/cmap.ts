@@ -103,7 +103,7 @@ export class ConfigurationMap {
         },
       },
       async connection => {
-        await callOn(connection, 'choosing a map', cmapMapRequest(CmapMapId[map]), access.timeoutMs)
+        await callOn(connection, 'choosing a map', cmapMapRequest(CmapMapId[map]), access)
       },
     )
   }

@@ -8,6 +8,7 @@ import { HOST_LITTLE_ENDIAN } from '../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, responseError } from '../../base/wire/service.js'
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { ClosedError, type ClusterError, ConnectionLostError, callError, QueueFullError } from './errors.js'
+import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
 /** Between attempts: first, and at most. */
 export const RETRY_MIN_MS = 2
@@ -35,6 +36,8 @@ export interface ServiceConnection {
 export interface ServiceAccess {
   /** How long a busy service is asked again, in milliseconds. */
   readonly timeoutMs: number
+  /** For these retries. The default is the system's. */
+  readonly timers?: Timers
   /** Rejects with ConnectionError. */
   connect(service: string, listener: ServiceListener): Promise<ServiceConnection>
 }
@@ -87,7 +90,7 @@ export class ServiceClient {
   async call(what: string, request: Uint8Array, limits: CallLimits = {}): Promise<Uint8Array> {
     if (this.#end !== undefined) throw this.#end
     const connection = this.#connection ?? (await this.#open())
-    return callOn(connection, what, request, this.#access.timeoutMs, limits)
+    return callOn(connection, what, request, this.#access, limits)
   }
 
   /** Connects now, and not at the first call. Rejects with ConnectionError. */
@@ -138,10 +141,10 @@ export async function callOn(
   connection: ServiceConnection,
   what: string,
   request: Uint8Array,
-  timeoutMs: number,
+  { timeoutMs, timers = SYSTEM_TIMERS }: ServiceAccess,
   limits: CallLimits = {},
 ): Promise<Uint8Array> {
-  const until = performance.now() + timeoutMs
+  const until = timers.now() + timeoutMs
   for (let wait = RETRY_MIN_MS; ; wait = Math.min(wait * 2, RETRY_MAX_MS)) {
     let answer: Uint8Array
     try {
@@ -151,8 +154,8 @@ export async function callOn(
     }
     const code = answerCode(answer)
     if (code === CsError.OK) return answer
-    if (code !== CsError.TRY_AGAIN || performance.now() >= until) throw callError(code, what, limits[code])
-    await pause(wait)
+    if (code !== CsError.TRY_AGAIN || timers.now() >= until) throw callError(code, what, limits[code])
+    await timers.pause(wait)
   }
 }
 

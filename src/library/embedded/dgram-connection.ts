@@ -2,13 +2,9 @@
 // Assembles node, driver and the in-thread mailboxes.
 
 import type { LogSink } from '../../base/log-types.js'
-import { isDeathNotice } from '../../base/wire/death-notice.js'
-import { ClusterNode } from '../../engine/node/node.js'
-import type { DrivenNode } from '../../engine/node/types.js'
-import { createDeathNotice, deliverDeathNotice } from '../../runtime/executive/death-notice.js'
+import { createDeathNotice } from '../../runtime/executive/death-notice.js'
 import { DeathNoticeKeeper } from '../../runtime/executive/death-notice-keeper.js'
-import { LocalPrograms } from '../../runtime/executive/local-programs.js'
-import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from '../../runtime/executive/setup.js'
+import { type ExecutiveSetup, openRingIdStore } from '../../runtime/executive/setup.js'
 import { LogFilter } from '../../runtime/log/filter.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { EngineRecorder } from '../../runtime/recorder/engine-recorder.js'
@@ -17,8 +13,7 @@ import type { EngineConnection, EngineListener } from '../core/engine-connection
 import { EngineError } from '../core/errors.js'
 import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
-import { InlineConnection } from './inline-connection.js'
-import { inlineEnvironment } from './inline-environment.js'
+import { createInlineNode, firstAddressOf } from './inline-node.js'
 
 /** How long an orderly end waits for the services' last words, and how often it looks. */
 const DRAIN_MS = 1000
@@ -49,7 +44,6 @@ export function createDgramConnection(
     connection.ended()
   }
   const ringId = openRingIdStore(setup)
-  const config = nodeConfig(setup)
   const driver = new DgramDriver({
     transport: setup.transport,
     ringId,
@@ -63,28 +57,9 @@ export function createDgramConnection(
     recording === undefined
       ? undefined
       : new EngineRecorder(recording.memory, () => performance.timeOrigin + performance.now())
-  const host = inlineEnvironment(
-    {
-      killed: reason => {
-        end(new EngineError(reason))
-      },
-      leave: leaveFor,
-    },
-    () => node.cfg,
-  )
-  const addressesOf = (nodeId: number): readonly string[] =>
-    setup.transport.members.find(member => member.nodeId === nodeId)?.addresses.slice(0, 1) ?? []
+  const addressesOf = (nodeId: number): readonly string[] => firstAddressOf(setup, nodeId)
   const links = { ports: () => [driver.port], addressesOf }
   const deathNotice = createDeathNotice(setup.nodeId, links, notice => keeper.keep(notice), sink)
-  const node: ClusterNode = new ClusterNode({
-    config,
-    output: { ...driver.output, deathNotice },
-    random: Math.random,
-    observer,
-    map: liveMap(setup.map),
-    host,
-    addressesOf,
-  })
 
   const leave = async (): Promise<void> => {
     node.prepareToLeave(performance.now())
@@ -99,54 +74,16 @@ export function createDgramConnection(
     await leave()
     await end(undefined)
   }
-  leaveAtSignal(stop)
-  const connection = new InlineConnection(
-    {
-      nodeId: setup.nodeId,
-      configuredNodeIds: setup.memberNodeIds,
-      cpg: node.cpg,
-      programs: tell =>
-        new LocalPrograms({
-          services: node.services,
-          port: node.layer.port,
-          tellTime: () => node.advance(performance.now()),
-          tell,
-        }),
-      ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
-      served: () => driver.wake(),
-      stop,
-    },
-    listener,
-  )
-  node.onMembership(({ ring, members, synchronised }) => {
-    connection.synchronised(synchronised)
-    if (synchronised) listener.ringChanged(ring, members)
+  const { node, connection, driven } = createInlineNode(setup, listener, {
+    output: { ...driver.output, deathNotice },
+    observer,
+    now: () => performance.now(),
+    wake: () => driver.wake(),
+    isOver: () => over,
+    fail: end,
+    stop,
   })
-  node.onReady(() => connection.ready())
-
-  /** A failure inside the node is the node's end, not the program's. */
-  const guarded = (work: () => void): void => {
-    if (over) return
-    try {
-      work()
-    } catch (error) {
-      end(new EngineError(error instanceof Error ? error.message : String(error), { cause: error }))
-      return
-    }
-    connection.worked()
-  }
-  const driven: DrivenNode = {
-    start: (now, ringSequence) => guarded(() => node.start(now, ringSequence)),
-    receive: (now, buf, off, len, from) =>
-      guarded(() => {
-        if (isDeathNotice(buf, off, len)) deliverDeathNotice(node, now, buf, off)
-        else node.receive(now, buf, off, len, from)
-      }),
-    expire: now => guarded(() => node.expire(now)),
-    nextDeadline: () => node.nextDeadline(),
-    interfaceChanged: now => guarded(() => node.interfaceChanged(now)),
-    leave: now => guarded(() => node.leave(now)),
-  }
+  leaveAtSignal(stop)
   driver.open(driven).catch(error => end(new EngineError((error as Error).message, { cause: error })))
   return connection
 }

@@ -8,6 +8,7 @@ import type { FromService, ToService } from '../../runtime/executive/local-progr
 import { IpcError } from '../../runtime/ipc/errors.js'
 import { ConnectionError } from '../core/errors.js'
 import { lostError, type ServiceAccess, type ServiceConnection, type ServiceListener } from '../core/service-client.js'
+import { SYSTEM_TIMERS } from '../core/timers.js'
 import { WAITING_MAX } from './mailbox-client.js'
 
 /** How long a busy service is asked again. */
@@ -81,6 +82,8 @@ class LocalConnection implements ServiceConnection {
 
 export class LocalAccess implements ServiceAccess {
   readonly timeoutMs = TIMEOUT_MS
+  /** A test cluster replaces them. */
+  timers = SYSTEM_TIMERS
   readonly #send: (message: ToService) => void
   readonly #connections = new Map<number, LocalConnection>()
   readonly #opening = new Map<number, (known: boolean) => void>()

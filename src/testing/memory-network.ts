@@ -1,0 +1,133 @@
+// The network between the engines of a test cluster, and their clock. In: datagrams, partitions, time to pass. Out:
+// calls of the engines. Datagrams take no time, and only a partition or a stopped node loses them.
+
+import { Fifo } from '../base/fifo.js'
+import type { ClusterNode } from '../engine/node/node.js'
+import type { DrivenNode, NodeNetwork } from '../engine/node/types.js'
+
+/** Calls of engines in one turn of the event loop. The token of a busy ring never rests. */
+const CALLS_PER_TURN = 10_000
+
+export interface AttachedEngine {
+  readonly node: ClusterNode
+  readonly driven: DrivenNode
+}
+
+interface Port extends AttachedEngine {
+  readonly inbox: Fifo<{ readonly bytes: Uint8Array; readonly from: string }>
+}
+
+export class MemoryNetwork {
+  /** Grows whenever an engine has work, or the library calls one. */
+  activity = 0
+  #nowMs = 0
+  readonly #ports = new Map<number, Port>()
+  /** Nodes with the same side reach each other. Nodes without one form a side of their own. */
+  #sides: ReadonlyMap<number, number> = new Map()
+  #isAwake = false
+
+  get nowMs(): number {
+    return this.#nowMs
+  }
+
+  attach(engine: AttachedEngine): void {
+    this.#ports.set(engine.node.nodeId, { node: engine.node, driven: engine.driven, inbox: new Fifo() })
+    this.wake()
+  }
+
+  detach(nodeId: number): void {
+    this.#ports.delete(nodeId)
+  }
+
+  /** Without groups, all nodes reach each other. */
+  split(groups: readonly (readonly number[])[]): void {
+    this.#sides = new Map(groups.flatMap((group, side) => group.map(nodeId => [nodeId, side])))
+  }
+
+  interfaceOf(nodeId: number): NodeNetwork {
+    const from = `node ${nodeId}`
+    const send = (to: number, bytes: Uint8Array): void => {
+      if (to !== nodeId && this.#reaches(nodeId, to)) this.#ports.get(to)?.inbox.push({ bytes, from })
+    }
+    return {
+      unicast: (to, buf, off, len) => send(to, buf.slice(off, off + len)),
+      multicast: (buf, off, len) => {
+        const bytes = buf.slice(off, off + len)
+        for (const to of this.#ports.keys()) send(to, bytes)
+      },
+      discardInput: () => {
+        const inbox = this.#ports.get(nodeId)?.inbox
+        let count = 0
+        while (inbox?.shift() !== undefined) count++
+        return count
+      },
+    }
+  }
+
+  /** True if every running node is in a working ring with exactly the nodes that it reaches. */
+  get isStable(): boolean {
+    const nodeIds = [...this.#ports.keys()]
+    return [...this.#ports.values()].every(({ node }) => {
+      const { members, synchronised } = node.membership
+      const reached = nodeIds.filter(other => this.#reaches(node.nodeId, other))
+      const isComplete = members.length === reached.length && reached.every(other => members.includes(other))
+      return node.ring.state === 'operational' && synchronised && isComplete
+    })
+  }
+
+  /** The time until the next deadline of an engine. */
+  get dueInMs(): number {
+    let dueMs = Number.POSITIVE_INFINITY
+    for (const { driven } of this.#ports.values()) dueMs = Math.min(dueMs, driven.nextDeadline())
+    return Math.max(0, Math.ceil(dueMs - this.#nowMs))
+  }
+
+  /** Stops at the next deadline, so no engine is ever late. An idle ring thus skips most rotations of its token. */
+  pass(ms: number): void {
+    this.#nowMs += Math.min(ms, this.dueInMs)
+    this.#run()
+  }
+
+  /** An engine was called from outside, and may have work. */
+  wake(): void {
+    this.activity++
+    if (this.#isAwake) return
+    this.#isAwake = true
+    setImmediate(() => {
+      this.#isAwake = false
+      this.activity++
+      this.#run()
+    })
+  }
+
+  #run(): void {
+    for (let calls = 0; calls < CALLS_PER_TURN; calls++) {
+      if (!this.#deliver() && !this.#expire()) return
+    }
+    this.wake()
+  }
+
+  #deliver(): boolean {
+    let hasDelivered = false
+    for (const { inbox, driven } of this.#ports.values()) {
+      for (let next = inbox.shift(); next !== undefined; next = inbox.shift()) {
+        driven.receive(this.#nowMs, next.bytes, 0, next.bytes.length, next.from)
+        hasDelivered = true
+      }
+    }
+    return hasDelivered
+  }
+
+  #expire(): boolean {
+    for (const { driven } of this.#ports.values()) {
+      if (driven.nextDeadline() > this.#nowMs) continue
+      driven.expire(this.#nowMs)
+      return true
+    }
+    return false
+  }
+
+  #reaches(a: number, b: number): boolean {
+    return this.#sides.get(a) === this.#sides.get(b)
+  }
+}

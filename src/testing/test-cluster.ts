@@ -1,0 +1,231 @@
+// A cluster in one process for the unit tests of applications. In: faults, and time to pass. Out: nodes that are real
+// `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
+
+import type { Cluster } from '../library/cluster.js'
+import { checkFunction, checkOptions, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
+import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
+import type { LogRecord } from '../runtime/log/record.js'
+import { MemoryNetwork } from './memory-network.js'
+import { checkRealImmediates, Scheduler } from './scheduler.js'
+import { TestNode, type TestSite } from './test-node.js'
+
+const DEFAULT_NODES = 3
+const NODES_MAX = 16
+/** Far more than any ring change takes. */
+const RING_LIMIT_MS = 120_000
+const DEFAULT_LIMIT_MS = 600_000
+const LEASE_MS = 10_000
+
+export interface TestClusterOptions {
+  /** The number of nodes, 1 to 16 (3). Their ids count from 1. */
+  readonly nodes?: number
+  /** Receives the log lines of all nodes. */
+  readonly log?: (record: LogRecord, nodeId: number) => void
+}
+
+export interface AdvanceOptions {
+  /** The most time that may pass on the clock of the cluster (10 minutes). */
+  readonly limitMs?: number
+}
+
+/** Resolves when all nodes are in one ring and ready. */
+export async function createTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const checkCount = (name: string, value: unknown): void => checkWhole(name, value, 1, NODES_MAX)
+  checkOptions(options, { nodes: checkCount, log: checkFunction }, 'createTestCluster', { isStrict: true })
+  checkRealImmediates()
+  return TestCluster.start(options)
+}
+
+function checkDuration(name: string, value: unknown): void {
+  checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
+}
+
+const openClusters = new Set<TestCluster>()
+
+/** A test that awaits a timeout or a lease on a clock that stands still would otherwise end without a cause. */
+function warnOfOpenClusters(): void {
+  const hint = 'If a call has not resolved, it may wait for the clock of the cluster: pass it to advanceUntil().'
+  process.emitWarning(`A test cluster is still open, and has nothing left to do. ${hint}`)
+}
+
+export class TestCluster {
+  readonly #site: TestSite
+  /** The latest run of each node, by id. */
+  readonly #nodes = new Map<number, TestNode>()
+  #closing: Promise<void> | undefined
+
+  /** @internal */
+  static async start(options: TestClusterOptions): Promise<TestCluster> {
+    const cluster = new TestCluster(options)
+    await cluster.#start(cluster.#site.nodeIds)
+    if (openClusters.size === 0) process.once('beforeExit', warnOfOpenClusters)
+    openClusters.add(cluster)
+    return cluster
+  }
+
+  private constructor({ nodes, log }: TestClusterOptions) {
+    const network = new MemoryNetwork()
+    this.#site = {
+      nodeIds: Array.from({ length: nodes ?? DEFAULT_NODES }, (_, i) => i + 1),
+      network,
+      scheduler: new Scheduler(network),
+      ringSequences: new Map(),
+      log: log ?? undefined,
+      left: () => this.#formRings(),
+    }
+  }
+
+  /** The running nodes, by ascending id. */
+  get nodes(): readonly Cluster[] {
+    return [...this.#nodes.values()].filter(node => node.isRunning).map(node => node.cluster)
+  }
+
+  /** The running node with that id. Throws for a node that was killed or closed. */
+  node(nodeId: number): Cluster {
+    return this.#running(nodeId).cluster
+  }
+
+  /** The clock of the cluster, in milliseconds since 1970. It starts at the real time of day. */
+  now(): number {
+    return this.#site.scheduler.timeOfDay()
+  }
+
+  /** Lets that much time pass, and resolves when the nodes are idle. With 0, it only waits for that. */
+  async advance(ms: number): Promise<void> {
+    this.#checkUsable()
+    checkDuration('ms', ms)
+    await this.#site.scheduler.pause(ms)
+  }
+
+  /** Lets time pass until the promise settles, and returns its result. Rejects with WaitTimeoutError at `limitMs`. */
+  async advanceUntil<Value>(promise: PromiseLike<Value>, options: AdvanceOptions = {}): Promise<Value> {
+    this.#checkUsable()
+    if (!isPromise(promise)) throw wrongArgument('promise', 'a promise', promise)
+    checkOptions(options, { limitMs: checkDuration }, 'advanceUntil', { isStrict: true })
+    const limitMs = options.limitMs ?? DEFAULT_LIMIT_MS
+    let isSettled = false
+    const settle = (): void => {
+      isSettled = true
+    }
+    const result = Promise.resolve(promise)
+    result.then(settle, settle)
+    await this.#site.scheduler.runUntil(() => isSettled, limitMs)
+    if (isSettled) return result
+    this.#checkUsable()
+    const hint = 'which does not wait for real timers or I/O'
+    throw new WaitTimeoutError(`the promise is still pending after ${limitMs} ms on the clock of the cluster, ${hint}`)
+  }
+
+  /**
+   * Splits the network into these groups of node ids, and one more with all other nodes. It replaces an earlier
+   * partition. Resolves when the majority, if there is one, has taken over the locks and jobs of the other nodes.
+   */
+  async partition(...groups: readonly (readonly number[])[]): Promise<void> {
+    this.#checkUsable()
+    this.#checkGroups(groups)
+    this.#site.network.split(groups)
+    await this.#failOver()
+  }
+
+  /** Ends the partition. Resolves when all running nodes are in one ring and have caught up. */
+  async heal(): Promise<void> {
+    this.#checkUsable()
+    this.#site.network.split([])
+    await this.#formRings()
+  }
+
+  /**
+   * Stops these nodes at once, as a power cut does. Each emits `end`, and its calls reject. Resolves when the majority,
+   * if there is one, has taken over their locks and jobs.
+   */
+  async kill(nodeId: number, ...more: readonly number[]): Promise<void> {
+    for (const node of [nodeId, ...more].map(id => this.#running(id))) kill(node)
+    await this.#failOver()
+  }
+
+  /** Starts the node again without its state, after killing it if it runs. Resolves with its new `Cluster`. */
+  async restart(nodeId: number): Promise<Cluster> {
+    kill(this.#latest(nodeId))
+    await this.#start([nodeId])
+    return this.#latest(nodeId).cluster
+  }
+
+  /** Closes all nodes. Later calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    openClusters.delete(this)
+    if (openClusters.size === 0) process.off('beforeExit', warnOfOpenClusters)
+    const closed = [...this.#nodes.values()].map(node => {
+      node.cluster.context.departure.handOverMs = 0
+      return node.cluster.close()
+    })
+    for (const node of this.#nodes.values()) node.end(undefined)
+    await this.#site.scheduler.stop()
+    await Promise.all(closed)
+  }
+
+  async #start(nodeIds: readonly number[]): Promise<void> {
+    const nodes = nodeIds.map(nodeId => new TestNode(this.#site, nodeId))
+    for (const node of nodes) this.#nodes.set(node.cluster.nodeId, node)
+    await this.#formRings()
+    await Promise.all(nodes.map(node => node.startServices()))
+    await this.#site.scheduler.pause(0)
+  }
+
+  async #formRings(): Promise<void> {
+    const { network, scheduler } = this.#site
+    if ((await scheduler.runUntil(() => network.isStable, RING_LIMIT_MS)) || this.#closing !== undefined) return
+    throw new EngineError(`the nodes of the test cluster have not formed their rings within ${RING_LIMIT_MS} ms`)
+  }
+
+  async #failOver(): Promise<void> {
+    await this.#formRings()
+    await this.#site.scheduler.pause(LEASE_MS)
+  }
+
+  #checkUsable(): void {
+    if (this.#closing !== undefined) throw new ClosedError('the test cluster')
+    checkRealImmediates()
+  }
+
+  #latest(nodeId: number): TestNode {
+    this.#checkUsable()
+    const node = this.#nodes.get(nodeId)
+    if (node === undefined) throw wrongArgument('nodeId', `a node id from 1 to ${this.#nodes.size}`, nodeId)
+    return node
+  }
+
+  #running(nodeId: number): TestNode {
+    const node = this.#latest(nodeId)
+    if (!node.isRunning) throw new EngineError(`node ${nodeId} is not running; restart(${nodeId}) starts it again`)
+    return node
+  }
+
+  #checkGroups(groups: readonly (readonly number[])[]): void {
+    const listed = new Set<number>()
+    for (const group of groups) {
+      if (!Array.isArray(group)) throw wrongArgument('a group', 'an array of node ids', group)
+      if (group.length === 0) throw new TypeError('a group of a partition must not be empty')
+      for (const nodeId of group) {
+        this.#latest(nodeId)
+        if (listed.has(nodeId)) throw new TypeError(`node ${nodeId} is listed twice in the partition`)
+        listed.add(nodeId)
+      }
+    }
+    if (groups.length + (listed.size < this.#nodes.size ? 1 : 0) < 2) {
+      throw new TypeError('a partition needs two sides, as in partition([1], [2, 3]); heal() ends a partition')
+    }
+  }
+}
+
+function kill(node: TestNode): void {
+  node.end(new EngineError(`node ${node.cluster.nodeId} was killed by the test`))
+}

@@ -1,0 +1,148 @@
+// One run of a node of a test cluster, from its start until it is killed or closed. In: its id, the network and the
+// clock. Out: a `Cluster` on the real engine. It is configured like a node of `startNode`, without reading the host.
+
+import type { LogSink } from '../base/log-types.js'
+import { loadConfiguration, problemLines } from '../engine/config/index.js'
+import { Cluster } from '../library/cluster.js'
+import { unusedGroups } from '../library/coordination/backend/service-replica.js'
+import { storageOf } from '../library/coordination/backend/service-storage.js'
+import { HAND_OVER_MS } from '../library/core/departure.js'
+import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
+import { EngineError } from '../library/core/errors.js'
+import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
+import { configurationText } from '../library/embedded/node-description.js'
+import { holdServices, servicesLoaded } from '../library/services.js'
+import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
+import type { LogRecord } from '../runtime/log/record.js'
+import type { MemoryNetwork } from './memory-network.js'
+import type { Scheduler } from './scheduler.js'
+
+/** How long a node that leaves waits for the last messages of its services. */
+const DRAIN_MS = 1000
+/** An idle token stops after this many rotations. The default of 30 only costs time here. */
+const IDLE_ROTATIONS = 4
+
+/** What the nodes of a test cluster share. */
+export interface TestSite {
+  readonly nodeIds: readonly number[]
+  readonly network: MemoryNetwork
+  readonly scheduler: Scheduler
+  /** By node id. It takes the place of the ring id file. */
+  readonly ringSequences: Map<number, number>
+  readonly log: ((record: LogRecord, nodeId: number) => void) | undefined
+  /** A node has left the ring by itself. Resolves when the others have noticed. */
+  left(): Promise<void>
+}
+
+export class TestNode {
+  readonly cluster: Cluster
+  readonly #site: TestSite
+  readonly #nodeId: number
+  #engine: (InlineNode & { readonly listener: EngineListener }) | undefined
+
+  constructor(site: TestSite, nodeId: number) {
+    this.#site = site
+    this.#nodeId = nodeId
+    const cluster = new Cluster(listener => this.#attach(listener))
+    const { context } = cluster
+    const { log } = site
+    context.timers = site.scheduler
+    context.isStrict = true
+    context.logger = log && (record => record.level !== 'debug' && log(record, nodeId))
+    context.unlistedGroups = () => unusedGroups(cluster)
+    context.departure.handOverMs = HAND_OVER_MS
+    storageOf(cluster).useMemory()
+    this.cluster = cluster
+    this.#engine?.driven.start(site.network.nowMs, site.ringSequences.get(nodeId) ?? 0)
+  }
+
+  get isRunning(): boolean {
+    return this.#engine !== undefined
+  }
+
+  /** Resolves when their code is loaded, which takes real time. */
+  async startServices(): Promise<void> {
+    holdServices(this.cluster)
+    await servicesLoaded(this.cluster)
+  }
+
+  /** Stops at once, without notice to the other nodes. `error` is undefined after `close`. */
+  end(error: Error | undefined): void {
+    const engine = this.#engine
+    if (engine === undefined) return
+    this.#engine = undefined
+    this.#site.network.detach(this.#nodeId)
+    engine.listener.ended(error)
+    engine.connection.ended()
+  }
+
+  #attach(listener: EngineListener): EngineConnection {
+    const { network, scheduler, ringSequences, nodeIds } = this.#site
+    const nodeId = this.#nodeId
+    const log: LogSink = (level, subsystem, message) =>
+      this.cluster.context.logger?.({ timeMs: scheduler.timeOfDay(), level, subsystem, message })
+    const rung = (): void => {
+      network.activity++
+      listener.rung()
+    }
+    const engine = createInlineNode(
+      setupOf(nodeId, nodeIds),
+      { ...listener, rung },
+      {
+        output: {
+          network: network.interfaceOf(nodeId),
+          persistRingSequence: sequence => ringSequences.set(nodeId, sequence),
+          shutdownRequested: reason => this.#leave(new EngineError(`the node has left: ${reason}`)),
+          // The engine also logs while it is constructed.
+          log: (...line) => this.isRunning && log(...line),
+        },
+        now: () => network.nowMs,
+        wake: () => network.wake(),
+        isOver: () => !this.isRunning,
+        fail: error => this.end(error),
+        stop: () => this.#leave(undefined),
+      },
+    )
+    this.#engine = { ...engine, listener }
+    network.attach(engine)
+    engine.connection.services.timers = scheduler
+    return engine.connection
+  }
+
+  async #leave(error: Error | undefined): Promise<void> {
+    const { network, scheduler } = this.#site
+    // The engine may be the caller.
+    await Promise.resolve()
+    if (this.#engine === undefined) return
+    const { node, driven } = this.#engine
+    node.prepareToLeave(network.nowMs)
+    network.wake()
+    await scheduler.runUntil(() => node.drained, DRAIN_MS)
+    driven.leave(network.nowMs)
+    network.wake()
+    this.end(error)
+    await this.#site.left()
+  }
+}
+
+/** The addresses only appear in the configuration map. They are from the range for documentation (RFC 5737). */
+function setupOf(nodeId: number, nodeIds: readonly number[]): ExecutiveSetup {
+  const addressOf = (id: number): string => `192.0.2.${id}`
+  const nodes = nodeIds.map(id => ({ nodeId: id, address: addressOf(id) }))
+  const text = configurationText({ nodeId, nodes, totem: { seqno_unchanged_const: IDLE_ROTATIONS } })
+  const result = loadConfiguration({
+    path: '(test cluster)',
+    read: () => new TextEncoder().encode(text),
+    list: () => [],
+    host: {
+      hostname: '',
+      interfaces: [{ name: 'own', family: 4, address: addressOf(nodeId), prefix: 32 }],
+      resolve: () => [],
+      userId: () => undefined,
+      groupId: () => undefined,
+    },
+    environment: {},
+  })
+  if (!result.ok) throw new EngineError(result.problems.flatMap(problemLines).join('\n'))
+  return executiveSetup(result.configuration, { otherwise: -1, ranks: {} }, { stateDir: undefined })
+}
