@@ -81,28 +81,21 @@ export class TestNode {
     const nodeId = this.#nodeId
     const log: LogSink = (level, subsystem, message) =>
       this.cluster.context.logger?.({ timeMs: scheduler.timeOfDay(), level, subsystem, message })
-    const rung = (): void => {
-      network.activity++
-      listener.rung()
-    }
-    const engine = createInlineNode(
-      setupOf(nodeId, nodeIds),
-      { ...listener, rung },
-      {
-        output: {
-          network: network.interfaceOf(nodeId),
-          persistRingSequence: sequence => ringSequences.set(nodeId, sequence),
-          shutdownRequested: reason => this.#leave(new EngineError(`the node has left: ${reason}`)),
-          // The engine also logs while it is constructed.
-          log: (...line) => this.isRunning && log(...line),
-        },
-        now: () => network.nowMs,
-        wake: () => network.wake(),
-        isOver: () => !this.isRunning,
-        fail: error => this.end(error),
-        stop: () => this.#leave(undefined),
+    const engine = createInlineNode(setupOf(nodeId, nodeIds), listener, {
+      output: {
+        network: network.interfaceOf(nodeId),
+        persistRingSequence: sequence => ringSequences.set(nodeId, sequence),
+        shutdownRequested: reason => this.#leave(new EngineError(`the node has left: ${reason}`)),
+        // The engine also logs while it is constructed.
+        log: (...line) => this.isRunning && log(...line),
       },
-    )
+      now: () => network.nowMs,
+      wake: () => network.wake(),
+      notified: () => network.activity++,
+      isOver: () => !this.isRunning,
+      fail: error => this.end(error),
+      stop: () => this.#leave(undefined),
+    })
     this.#engine = { ...engine, listener }
     network.attach(engine)
     engine.connection.services.timers = scheduler

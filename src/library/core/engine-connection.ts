@@ -6,8 +6,6 @@ import type { MemberConnection } from './member-connection.js'
 import type { ServiceAccess } from './service-client.js'
 
 export interface EngineListener {
-  /** The node has completed requests, queued events or freed space. */
-  readonly rung: () => void
   /** A ring was formed and its services are synchronized. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void
   /** The node has stopped. `error` is undefined after `stop`. This is the last call. */
@@ -27,8 +25,11 @@ export interface EngineConnection {
   readonly configuredNodeIds: readonly number[]
   /** Opens connections to the node's services. */
   readonly services: ServiceAccess
-  /** Opens the connection for a new group membership. */
-  open(): MemberConnection
+  /**
+   * Opens the connection for a new group membership. `rung` is called later, whenever the node has completed its
+   * requests, queued its events or freed its space.
+   */
+  open(rung: () => void): MemberConnection
   /** Closes the connection. An embedded node leaves the ring cleanly and stops. */
   stop(): Promise<void>
 }

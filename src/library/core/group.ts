@@ -77,6 +77,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   readonly #isSafe: boolean
   readonly #hasEarlyReceipts: boolean
   readonly #member: MemberConnection
+  readonly #onFinish: () => void
   /** Events that arrived while joining, not yet delivered. */
   readonly #early = new Fifo<SafeGroupEvent>()
   /** A ring event that preceded the first membership event, and may be repeated right after it. */
@@ -96,8 +97,14 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   /** Wakes the iterator, or a pending `join` or `leave`. */
   #wake: (() => void)[] = []
 
-  /** Created by `cluster.cpg.join`. */
-  constructor(engine: EngineConnection, name: string, options: JoinOptions | SafeJoinOptions, strictness: Strictness) {
+  /** Created by `cluster.cpg.join`. `onFinish` is called when no more events will be delivered. */
+  constructor(
+    engine: EngineConnection,
+    name: string,
+    options: JoinOptions | SafeJoinOptions,
+    strictness: Strictness,
+    onFinish: () => void,
+  ) {
     checkText('name', name)
     checkOptions(options, JOIN_CHECKS, 'cpg.join', strictness)
     this.#strictness = strictness
@@ -112,7 +119,8 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#options = options as EventOptions<SafeGroupEvent>
     this.#isSafe = options.delivery === 'safe'
     this.#hasEarlyReceipts = options.delivery === 'safe' && EARLY_RECEIPTS in options
-    this.#member = engine.open()
+    this.#onFinish = onFinish
+    this.#member = engine.open(() => this.service())
   }
 
   /** All members of the group, as of the last event that was read. */
@@ -267,12 +275,12 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
-   * Handles completed requests and new events. `ifChanged`: only if the node has something new for this group.
+   * Handles completed requests and new events.
    * @internal
    * @deprecated Not part of the API.
    */
-  service(ifChanged = false): void {
-    if (this.#state === 'ended' || (ifChanged && this.#member.takeChanged?.() === false)) return
+  service(): void {
+    if (this.#state === 'ended') return
     this.#member.service()
     // The node has closed the membership, so queued messages will not be sent. The last event has the reason.
     if (this.#member.ended && (!this.#left || this.#safeSends > 0)) this.#member.refuse(CsError.NO_RESOURCES)
@@ -368,6 +376,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#state = 'ended'
     this.#endError = error
     this.#member.close(CsError.BAD_HANDLE)
+    this.#onFinish()
     this.#changed()
     const { onEnd } = this.#options
     // Deferred until the current event has been delivered.

@@ -72,6 +72,8 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   readonly #directory: GroupDirectory
   readonly #engine: EngineConnection
   readonly #groups = new Set<Group<SafeGroupEvent>>()
+  /** The latest group of each name. Earlier ones are released, and may still have unread events. */
+  readonly #named = new Map<string, Group<SafeGroupEvent>>()
   #ring: RingEvent = { type: 'ring', ring: { nodeId: 0, seq: 0 }, members: [] }
   #end: { readonly error: Error | undefined } | undefined
   #closing: Promise<void> | undefined
@@ -88,7 +90,6 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
       processes: async () => this.#listed(await this.#directory.processes(), ({ group }) => group),
     }
     this.#engine = attach({
-      rung: this.#serviceGroups,
       ringChanged: (ring, members) => this.#ringChanged(ring, members),
       ended: error => this.#ended(error),
     })
@@ -192,35 +193,30 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   }
 
   #closeGroups(except: readonly string[]): void {
-    for (const group of this.#groups) {
-      if (except.includes(group.name)) continue
-      group.close()
-      this.#groups.delete(group)
-    }
+    for (const group of this.#groups) if (!except.includes(group.name)) group.close()
   }
 
   async #join(name: string, options: JoinOptions | SafeJoinOptions): Promise<Group<SafeGroupEvent>> {
     if (this.#end !== undefined) throw this.#end.error ?? new ClosedError('the cluster')
     if (this.#closing !== undefined) throw new ClosedError('the cluster')
-    for (const group of this.#groups) {
-      if (group.name === name && !group.released) throw new AlreadyJoinedError(name)
-    }
-    const group = new Group<SafeGroupEvent>(this.#engine, name, options, this.#context)
+    if (this.#named.get(name)?.released === false) throw new AlreadyJoinedError(name)
+    const group: Group<SafeGroupEvent> = new Group(this.#engine, name, options, this.#context, () =>
+      this.#forget(group),
+    )
     this.#groups.add(group)
+    this.#named.set(name, group)
     try {
       await group.start()
     } catch (error) {
-      this.#groups.delete(group)
+      group.close()
       throw error
     }
     return group
   }
 
-  readonly #serviceGroups = (): void => {
-    for (const group of this.#groups) {
-      group.service(true)
-      if (group.finished) this.#groups.delete(group)
-    }
+  #forget(group: Group<SafeGroupEvent>): void {
+    this.#groups.delete(group)
+    if (this.#named.get(group.name) === group) this.#named.delete(group.name)
   }
 
   #ringChanged(ring: RingIdentity, members: readonly number[]): void {

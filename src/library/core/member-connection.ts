@@ -47,8 +47,6 @@ export interface MemberConnection {
   readonly lostBy?: Error | undefined
   /** The next event, or undefined when there is none at present. */
   next(): ConnectionEvent | undefined
-  /** False if the node has had nothing for this member since the last call. */
-  takeChanged?(): boolean
   /** Resolves completed requests, and sends queued ones. */
   service(): void
   /** Fails all pending and future requests with `failure`. Events can still be read. */

@@ -5,10 +5,11 @@
 import { type CpgConnector, LocalMembers } from '../../runtime/executive/local-members.js'
 import type { FromService, LocalPrograms, ToService } from '../../runtime/executive/local-programs.js'
 import type { SharedMemory } from '../../runtime/executive/mailbox.js'
-import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
+import { BELLS_BYTES, mailboxBells } from '../../runtime/executive/mailbox-bell.js'
+import type { EngineConnection } from '../core/engine-connection.js'
 import type { MemberConnection } from '../core/member-connection.js'
 import { LocalAccess } from './local-access.js'
-import { type MailboxMemory, MemoryMemberConnection } from './memory-member.js'
+import { Mailboxes, type MailboxHost } from './mailboxes.js'
 
 export interface InlineConnectionOptions {
   readonly nodeId: number
@@ -19,27 +20,30 @@ export interface InlineConnectionOptions {
   readonly maxQueuedBytes?: number
   /** The node was called on behalf of members: its deadlines may have changed. */
   readonly served?: () => void
+  /** Members are about to be notified of their events. */
+  readonly notified?: (() => void) | undefined
   /** Leaves the ring and ends; resolves when that is done. */
   readonly stop: () => Promise<void>
 }
 
-export class InlineConnection implements EngineConnection, MailboxMemory {
+export class InlineConnection implements EngineConnection, MailboxHost {
   readonly engine = 'dgram'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly services: LocalAccess
   readonly #programs: LocalPrograms | undefined
   readonly #options: InlineConnectionOptions
-  readonly #listener: EngineListener
+  readonly #mailboxes: Mailboxes
   readonly #members: LocalMembers
   #executiveRung = false
   #userRung = false
 
-  constructor(options: InlineConnectionOptions, listener: EngineListener) {
+  constructor(options: InlineConnectionOptions) {
     this.nodeId = options.nodeId
     this.configuredNodeIds = options.configuredNodeIds
     this.#options = options
-    this.#listener = listener
+    const bells = mailboxBells(new ArrayBuffer(BELLS_BYTES))
+    this.#mailboxes = new Mailboxes(this, bells)
     this.#programs = options.programs?.(message => {
       this.services.take(message)
       return true
@@ -49,6 +53,7 @@ export class InlineConnection implements EngineConnection, MailboxMemory {
       cpg: options.cpg,
       nodeId: options.nodeId,
       ringUser: () => this.#ringUser(),
+      bells,
       ...(options.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: options.maxQueuedBytes }),
     })
   }
@@ -65,6 +70,11 @@ export class InlineConnection implements EngineConnection, MailboxMemory {
     this.#options.served?.()
   }
 
+  growMember(id: number, memory: SharedMemory): void {
+    this.#members.grow(id, memory)
+    this.ring()
+  }
+
   ring(): void {
     if (this.#executiveRung) return
     this.#executiveRung = true
@@ -75,8 +85,8 @@ export class InlineConnection implements EngineConnection, MailboxMemory {
     })
   }
 
-  open(): MemberConnection {
-    return new MemoryMemberConnection(this)
+  open(rung: () => void): MemberConnection {
+    return this.#mailboxes.open(rung)
   }
 
   stop(): Promise<void> {
@@ -119,7 +129,8 @@ export class InlineConnection implements EngineConnection, MailboxMemory {
     this.#userRung = true
     setImmediate(() => {
       this.#userRung = false
-      this.#listener.rung()
+      this.#options.notified?.()
+      this.#mailboxes.rung()
     })
   }
 }

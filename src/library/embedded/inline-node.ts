@@ -16,6 +16,8 @@ export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
   now(): number
   /** The node was called on behalf of the library: its deadlines may have changed. */
   wake(): void
+  /** Members of groups are about to be notified of their events. */
+  readonly notified?: () => void
   /** True once the node has stopped; it is not called any more. */
   isOver(): boolean
   /** Stops the node at once, without notice to the others. */
@@ -51,24 +53,22 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
     host,
     addressesOf: nodeId => firstAddressOf(setup, nodeId),
   })
-  const connection = new InlineConnection(
-    {
-      nodeId: setup.nodeId,
-      configuredNodeIds: setup.memberNodeIds,
-      cpg: node.cpg,
-      programs: tell =>
-        new LocalPrograms({
-          services: node.services,
-          port: node.layer.port,
-          tellTime: () => node.advance(driver.now()),
-          tell,
-        }),
-      ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
-      served: () => driver.wake(),
-      stop: () => driver.stop(),
-    },
-    listener,
-  )
+  const connection = new InlineConnection({
+    nodeId: setup.nodeId,
+    configuredNodeIds: setup.memberNodeIds,
+    cpg: node.cpg,
+    programs: tell =>
+      new LocalPrograms({
+        services: node.services,
+        port: node.layer.port,
+        tellTime: () => node.advance(driver.now()),
+        tell,
+      }),
+    ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
+    served: () => driver.wake(),
+    notified: driver.notified,
+    stop: () => driver.stop(),
+  })
   node.onMembership(({ ring, members, synchronised }) => {
     connection.synchronised(synchronised)
     if (synchronised) listener.ringChanged(ring, members)

@@ -8,22 +8,38 @@ import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { CPG_MAX_ATOMIC_LENGTH, CpgPartial } from '../../engine/services/cpg/types.js'
 import {
   ANSWERED,
-  DEFAULT_MAILBOX_RING_BYTES,
   HASTY,
+  MAILBOX_RING_BYTES_MAX,
+  MAILBOX_RING_BYTES_MIN,
   MAILBOX_WORDS,
   MAX_RECORD_BYTES,
   MailboxWord,
   mailboxLayout,
+  mailboxLayoutOf,
   QUIET,
   RequestKind,
   type SharedMemory,
 } from '../../runtime/executive/mailbox.js'
+import type { MailboxBell } from '../../runtime/executive/mailbox-bell.js'
 import { RingReader, RingWriter } from '../../runtime/ipc/ring-buffer.js'
 import { OpenSends, type SendAnswer } from '../core/open-sends.js'
 
 /** Bound of what waits on this side, in requests and in bytes; a program that awaits `send` never comes near. */
 export const WAITING_MAX = 65_536
 const MAX_WAITING_BYTES = 256 << 20
+
+/** Full rings are replaced by ones that are at least this many times as large. */
+const GROWTH = 4
+
+/** The executive, in this thread or another one. */
+export interface MailboxExecutive {
+  /** Memory that the executive can reach. All bytes outside the data of its rings are zero. */
+  allocate(bytes: number): SharedMemory
+  /** Hands over larger rings for a mailbox, and wakes the executive. */
+  growMember(id: number, memory: SharedMemory): void
+  /** Wakes the executive if it does not know already. */
+  ring(): void
+}
 
 interface Request {
   readonly kind: number
@@ -43,13 +59,21 @@ interface LargeMessage {
 }
 
 export class MailboxClient {
+  /** Has the control words. */
   readonly memory: SharedMemory
+  /** That one, and those with larger rings. */
+  readonly memories: SharedMemory[]
+  readonly #id: number
+  readonly #executive: MailboxExecutive
+  readonly #bell: MailboxBell
   readonly #control: Int32Array
   readonly #doubtfulNodes: Uint32Array
   readonly #requests: RingWriter
   readonly #events: RingReader
-  readonly #ring: () => void
-  readonly #halfRing: number
+  /** Of each ring of the last memory. */
+  #ringBytes = MAILBOX_RING_BYTES_MIN
+  /** The index of the last memory to which the event reader follows. */
+  #followed = 0
   /** Not in the request ring yet; the first may be there in part. */
   readonly #waiting = new Fifo<Request>()
   #waitingBytes = 0
@@ -70,16 +94,19 @@ export class MailboxClient {
   #isTogether = false
   #refusal: CsErrorCode | undefined
 
-  /** `ring` wakes the executive. */
-  constructor(allocate: (bytes: number) => SharedMemory, ring: () => void) {
-    const layout = mailboxLayout(DEFAULT_MAILBOX_RING_BYTES)
-    this.memory = allocate(layout.totalBytes)
+  constructor(id: number, executive: MailboxExecutive, bell: MailboxBell) {
+    const layout = mailboxLayout(this.#ringBytes)
+    this.memory = executive.allocate(layout.totalBytes)
+    this.memories = [this.memory]
     this.#control = new Int32Array(this.memory, 0, MAILBOX_WORDS)
     this.#doubtfulNodes = new Uint32Array(this.memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
     this.#requests = new RingWriter(this.memory, layout.requestRing, layout.ringDataBytes)
     this.#events = new RingReader(this.memory, layout.eventRing, layout.ringDataBytes, MAX_RECORD_BYTES)
-    this.#halfRing = layout.ringDataBytes / 2
-    this.#ring = ring
+    this.#control[MailboxWord.ID] = id
+    this.#control[MailboxWord.LARGEST_RING] = MAILBOX_RING_BYTES_MAX
+    this.#id = id
+    this.#executive = executive
+    this.#bell = bell
   }
 
   join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode> {
@@ -135,7 +162,7 @@ export class MailboxClient {
 
   /** The oldest event, shown in the reader's fields, or undefined. `consumeEvent` lets go of it. */
   peekEvent(): RingReader | undefined {
-    if (this.#events.peek()) return this.#events
+    if (this.#events.peek() || (this.#follow() && this.#events.peek())) return this.#events
     // What there was of a long event has been taken in: there is room for the rest.
     this.#offerSpace()
     return undefined
@@ -148,13 +175,46 @@ export class MailboxClient {
 
   /** Tells the executive that there is room, if it waits for that and it is worth its while. */
   #offerSpace(): void {
-    if (this.#control[MailboxWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#halfRing) return
-    if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) !== 0) this.#ring()
+    if (this.#control[MailboxWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#ringBytes / 2) return
+    if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) === 0) return
+    // Until the reader has followed, the ring that was full may be an earlier one.
+    if (this.#followed === this.memories.length - 1) this.#grow(0)
+    this.#ring()
+  }
+
+  /** Lets the event reader follow the executive to larger rings. False if there are none. */
+  #follow(): boolean {
+    if (this.#followed === this.memories.length - 1) return false
+    for (const moves = Atomics.load(this.#control, MailboxWord.MOVES); this.#followed < moves; ) {
+      const memory = this.memories[++this.#followed]!
+      const { eventRing, ringDataBytes } = mailboxLayoutOf(memory)
+      this.#events.follow(memory, eventRing, ringDataBytes)
+    }
+    return true
+  }
+
+  /** Moves to larger rings, in which a message of this length travels in one piece if any ring allows that. */
+  #grow(length: number): boolean {
+    if (this.#ringBytes === MAILBOX_RING_BYTES_MAX || this.#refusal !== undefined) return false
+    let bytes = GROWTH * this.#ringBytes
+    while (bytes < MAILBOX_RING_BYTES_MAX && bytes < GROWTH * length) bytes *= GROWTH
+    const { totalBytes, requestRing } = mailboxLayout(bytes)
+    const memory = this.#executive.allocate(totalBytes)
+    this.#ringBytes = bytes
+    this.memories.push(memory)
+    this.#requests.moveTo(memory, requestRing, bytes)
+    this.#executive.growMember(this.#id, memory)
+    return true
+  }
+
+  #ring(): void {
+    if (Atomics.exchange(this.#control, MailboxWord.REQUESTED, 1) === 0) this.#bell.add(this.#id)
+    this.#executive.ring()
   }
 
   /** True once after the executive has rung for this mailbox. */
   takeChanged(): boolean {
-    return this.#control[MailboxWord.CHANGED] !== 0 && Atomics.exchange(this.#control, MailboxWord.CHANGED, 0) !== 0
+    return Atomics.exchange(this.#control, MailboxWord.CHANGED, 0) !== 0
   }
 
   /** The executive has rung: settles what was performed, and writes what waits. */
@@ -300,7 +360,7 @@ export class MailboxClient {
    * Writes a record from where it stopped; false when the ring is full, and then the executive rings when it is not.
    */
   #put(kind: number, a: number, b: number, bytes: Uint8Array, off: number, len: number): boolean {
-    for (let wordLeft = false; ; wordLeft = true) {
+    for (let wordLeft = false; ; ) {
       const progress = this.#requests.write(kind, a, b, 0, bytes, off, len, this.#progress)
       if (progress >= 0) {
         this.#wrote = true
@@ -310,7 +370,9 @@ export class MailboxClient {
         this.#progress = 0
         return true
       }
+      if (this.#grow(len)) continue
       if (wordLeft) return false
+      wordLeft = true
       // The executive may have made room since: look again after leaving word, or both sides sleep.
       Atomics.store(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 1)
     }

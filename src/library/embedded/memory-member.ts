@@ -2,42 +2,24 @@
 // connection that has the memory. Out: events as programs see them. Pieces of long messages are put together here.
 
 import type { CsErrorCode } from '../../base/cs-errors.js'
-import { decodeAddresses, decodeNodeIds, EventKind, type SharedMemory } from '../../runtime/executive/mailbox.js'
+import { decodeAddresses, decodeNodeIds, EventKind } from '../../runtime/executive/mailbox.js'
 import type { RingReader } from '../../runtime/ipc/ring-buffer.js'
 import { Assembly } from '../core/assembly.js'
 import { toMember, toMemberChange } from '../core/events.js'
 import { assembledEvent, type ConnectionEvent, type MemberConnection } from '../core/member-connection.js'
 import type { SendAnswer } from '../core/open-sends.js'
-import { MailboxClient } from './mailbox-client.js'
-
-/** Where mailboxes come from and go to. */
-export interface MailboxMemory {
-  /** Memory of a mailbox, of the sort that the executive can reach. */
-  allocate(bytes: number): SharedMemory
-  /**
-   * This side is done with a mailbox's memory; it may serve another member once the executive has let go of it, too.
-   */
-  release(memory: SharedMemory): void
-  /** Hands a mailbox over: a new member that is about to join. */
-  addMember(memory: SharedMemory): void
-  /** Wakes the executive if it does not know already. */
-  ring(): void
-}
+import type { MailboxClient } from './mailbox-client.js'
 
 export class MemoryMemberConnection implements MemberConnection {
-  readonly #memory: MailboxMemory
+  readonly #onClose: () => void
   readonly #mailbox: MailboxClient
   readonly #assembly = new Assembly()
   /** Of the last UNCERTAIN. */
   #companions: readonly number[] = []
 
-  constructor(memory: MailboxMemory) {
-    this.#memory = memory
-    this.#mailbox = new MailboxClient(
-      bytes => memory.allocate(bytes),
-      () => memory.ring(),
-    )
-    memory.addMember(this.#mailbox.memory)
+  constructor(mailbox: MailboxClient, onClose: () => void) {
+    this.#mailbox = mailbox
+    this.#onClose = onClose
   }
 
   join(name: Uint8Array, pid: number, flags: number): Promise<CsErrorCode> {
@@ -64,10 +46,6 @@ export class MemoryMemberConnection implements MemberConnection {
     return this.#mailbox.ended
   }
 
-  takeChanged(): boolean {
-    return this.#mailbox.takeChanged()
-  }
-
   service(): void {
     this.#mailbox.service()
   }
@@ -78,7 +56,7 @@ export class MemoryMemberConnection implements MemberConnection {
 
   close(failure: CsErrorCode): void {
     this.#mailbox.close(failure)
-    this.#memory.release(this.#mailbox.memory)
+    this.#onClose()
   }
 
   next(): ConnectionEvent | undefined {

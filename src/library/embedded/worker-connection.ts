@@ -1,7 +1,8 @@
 // The connection to a node that runs in a worker thread. Each group member has a mailbox in shared memory.
 
 import { type EmbeddedListener, ExecutiveThread } from '../../runtime/executive/handle.js'
-import { MAILBOX_WORDS, MailboxWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
+import type { SharedMemory } from '../../runtime/executive/mailbox.js'
+import { mailboxBells } from '../../runtime/executive/mailbox-bell.js'
 import type { ExecutiveSetup } from '../../runtime/executive/setup.js'
 import type { ExecutiveEnd } from '../../runtime/executive/types.js'
 import type { LogRecord } from '../../runtime/log/record.js'
@@ -11,22 +12,21 @@ import { EngineError } from '../core/errors.js'
 import type { MemberConnection } from '../core/member-connection.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { LocalAccess } from './local-access.js'
-import { type MailboxMemory, MemoryMemberConnection } from './memory-member.js'
+import { MailboxPool } from './mailbox-pool.js'
+import { Mailboxes, type MailboxHost } from './mailboxes.js'
 
 /** How long an exiting process waits for its node to leave the ring. */
 const EXIT_TIMEOUT_MS = 500
-/** At most this many mailboxes are kept for reuse. */
-const USED_MAX = 16
 
-export class WorkerConnection implements EngineConnection, MailboxMemory {
+export class WorkerConnection implements EngineConnection, MailboxHost {
   readonly engine = 'native'
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly services: LocalAccess
   readonly #executive: ExecutiveThread
   readonly #ended: Promise<void>
-  /** Mailboxes of members that have left. */
-  readonly #used: SharedArrayBuffer[] = []
+  readonly #mailboxes: Mailboxes
+  readonly #pool = new MailboxPool()
   #stopping = false
   #died = false
 
@@ -47,7 +47,7 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
     }
     const embedded: EmbeddedListener = {
       log,
-      rung: listener.rung,
+      rung: () => this.#mailboxes.rung(),
       ringChanged: (ring, members) => listener.ringChanged(ring, members),
       synchronized: () => {},
       service: message => this.services.take(message),
@@ -61,6 +61,7 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
       },
     }
     this.#executive = new ExecutiveThread(setup, embedded, recording)
+    this.#mailboxes = new Mailboxes(this, mailboxBells(this.#executive.bells))
     this.services = new LocalAccess(message => this.#executive.program(message))
     process.on('exit', atExit)
     leaveAtSignal(atExit)
@@ -71,21 +72,16 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
     return this.#died
   }
 
-  /**
-   * Memory of a member that has left is used again. Neither thread allocates much otherwise, so their collectors seldom
-   * run, and a program that joins and leaves all the time would grow by a mailbox each time until they do.
-   */
   allocate(bytes: number): SharedMemory {
-    const at = this.#used.findIndex(memory => memory.byteLength === bytes && isReleased(memory))
-    if (at < 0) return new SharedArrayBuffer(bytes)
-    const memory = this.#used[at]!
-    this.#used.splice(at, 1)
-    new Uint8Array(memory).fill(0)
-    return memory
+    return this.#pool.allocate(bytes)
   }
 
-  release(memory: SharedMemory): void {
-    if (this.#used.length < USED_MAX) this.#used.push(memory as SharedArrayBuffer)
+  release(memories: readonly SharedMemory[]): void {
+    this.#pool.release(memories)
+  }
+
+  growMember(id: number, memory: SharedMemory): void {
+    this.#executive.growMember(id, memory as SharedArrayBuffer)
   }
 
   addMember(memory: SharedMemory): void {
@@ -96,8 +92,8 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
     this.#executive.ring()
   }
 
-  open(): MemberConnection {
-    return new MemoryMemberConnection(this)
+  open(rung: () => void): MemberConnection {
+    return this.#mailboxes.open(rung)
   }
 
   stop(): Promise<void> {
@@ -122,8 +118,4 @@ export class WorkerConnection implements EngineConnection, MailboxMemory {
         })
     }
   }
-}
-
-function isReleased(memory: SharedArrayBuffer): boolean {
-  return Atomics.load(new Int32Array(memory, 0, MAILBOX_WORDS), MailboxWord.RELEASED) !== 0
 }

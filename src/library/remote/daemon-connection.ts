@@ -50,9 +50,11 @@ export class DaemonConnection implements EngineConnection {
     )
   }
 
-  open(): MemberConnection {
-    for (const member of this.#members) if (member.ended) this.#members.delete(member)
-    const member = new IpcMemberConnection(this.#options, () => this.#listener.rung())
+  open(rung: () => void): MemberConnection {
+    const member: IpcMemberConnection = new IpcMemberConnection(this.#options, () => {
+      if (member.ended) this.#members.delete(member)
+      rung()
+    })
     this.#members.add(member)
     return member
   }

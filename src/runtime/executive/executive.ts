@@ -22,6 +22,7 @@ import { Lingering } from './lingering.js'
 import { LocalMembers } from './local-members.js'
 import { LocalPrograms } from './local-programs.js'
 import { RingLoop } from './loop.js'
+import { mailboxBells } from './mailbox-bell.js'
 import type { MainThreadPort } from './main-thread-port.js'
 import { MtuEcho } from './mtu-echo.js'
 import { MtuWatch } from './mtu-watch.js'
@@ -58,7 +59,7 @@ export class Executive {
   /** When the orderly end stops waiting; undefined while nobody wants it. */
   #drainUntil: number | undefined
 
-  constructor({ setup, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
+  constructor({ setup, bells, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
     this.#main = main
     this.#log = log
     this.#ringId = openRingIdStore(setup)
@@ -98,6 +99,7 @@ export class Executive {
       cpg: this.#node.cpg,
       nodeId: this.#node.nodeId,
       ringUser: () => main.ringMembers(),
+      bells: mailboxBells(bells),
       ...(setup.maxQueuedBytes === undefined ? {} : { maxQueuedBytes: setup.maxQueuedBytes }),
     })
     this.#lingering = new Lingering({
@@ -253,6 +255,9 @@ export class Executive {
     switch (message.type) {
       case 'member':
         this.#members.add(message.memory)
+        break
+      case 'memberGrown':
+        this.#members.grow(message.id, message.memory)
         break
       case 'program':
         this.#local.take(message.message)

@@ -15,6 +15,7 @@ import { DeathNoticeKeeper } from './death-notice-keeper.js'
 import type { LostHost } from './explanations.js'
 import { hostAnswers } from './host-answers.js'
 import type { FromService, ToService } from './local-programs.js'
+import { BELLS_BYTES } from './mailbox-bell.js'
 import {
   type FromExecutive,
   SHARED_BYTES,
@@ -59,6 +60,8 @@ function startThread(options: WorkerOptions): Worker {
 
 export class ExecutiveThread implements ExecutiveHandle {
   readonly heartbeat: Int32Array
+  /** See mailbox-bell.ts. */
+  readonly bells = new SharedArrayBuffer(BELLS_BYTES)
   readonly #worker: Worker
   readonly #words: Int32Array
   readonly #wakerFd: number
@@ -92,6 +95,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     const data: WorkerData = {
       setup,
       shared,
+      bells: this.bells,
       wakerFd: this.#wakerFd,
       ...(recording === undefined ? {} : { recording: recording.memory }),
     }
@@ -114,6 +118,11 @@ export class ExecutiveThread implements ExecutiveHandle {
   addMember(memory: SharedArrayBuffer): void {
     if (this.#ended) return
     this.#post({ type: 'member', memory })
+  }
+
+  /** Hands over larger rings for a mailbox. */
+  growMember(id: number, memory: SharedArrayBuffer): void {
+    this.#post({ type: 'memberGrown', id, memory })
   }
 
   /** Asks a service of the node. */

@@ -30,6 +30,7 @@ import {
   RequestKind,
   type SharedMemory,
 } from './mailbox.js'
+import type { MailboxBell, MailboxBells } from './mailbox-bell.js'
 
 /** Bytes that a member of this process may leave unread before its membership ends, besides its mailbox's ring. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
@@ -65,6 +66,9 @@ interface LeavingRoom {
 }
 
 class LocalMember implements CpgListener {
+  readonly id: number
+  /** In the list of members that are served next. */
+  isDue = false
   readonly #control: Int32Array
   readonly #doubtfulNodes: Uint32Array
   readonly #requests: RingReader
@@ -75,6 +79,8 @@ class LocalMember implements CpgListener {
   readonly #leaving: LeavingRoom
   readonly #queue = new Fifo<QueuedEvent>()
   #queuedBytes = 0
+  /** What the event ring lacks of its largest size. That much of the queue counts as part of the ring. */
+  #ungrownBytes: number
   readonly #answers = new Fifo<SendAnswer>()
   /** How far the event at the front of the queue has been written. */
   #written = 0
@@ -98,10 +104,12 @@ class LocalMember implements CpgListener {
   ) {
     const layout = mailboxLayoutOf(memory)
     this.#control = new Int32Array(memory, 0, MAILBOX_WORDS)
+    this.id = this.#control[MailboxWord.ID]!
     this.#doubtfulNodes = new Uint32Array(memory, layout.doubtfulNodes, PROCESSOR_COUNT_MAX)
     this.#requests = new RingReader(memory, layout.requestRing, layout.ringDataBytes, MAX_RECORD_BYTES)
     this.#events = new RingWriter(memory, layout.eventRing, layout.ringDataBytes)
     this.#maxQueuedBytes = maxQueuedBytes
+    this.#ungrownBytes = Math.max(0, this.#control[MailboxWord.LARGEST_RING]! - layout.ringDataBytes)
     this.#nodeId = nodeId
     this.#leaving = leaving
     this.#changed = changed
@@ -118,8 +126,19 @@ class LocalMember implements CpgListener {
     return this.#closed && this.#queue.length === 0
   }
 
+  /** The user's side has moved to the request ring of this memory, and waits for events to follow. */
+  grow(memory: SharedMemory): void {
+    const { requestRing, eventRing, ringDataBytes } = mailboxLayoutOf(memory)
+    this.#requests.follow(memory, requestRing, ringDataBytes)
+    this.#events.moveTo(memory, eventRing, ringDataBytes)
+    this.#ungrownBytes = this.#control[MailboxWord.LARGEST_RING]! - ringDataBytes
+    Atomics.add(this.#control, MailboxWord.MOVES, 1)
+    this.#flush()
+  }
+
   /** Performs what can be performed. False when the service asks to try again later. */
   service(): boolean {
+    Atomics.store(this.#control, MailboxWord.REQUESTED, 0)
     if (Atomics.load(this.#control, MailboxWord.ABANDONED) !== 0) {
       this.#ended = true
       this.#queue.clear()
@@ -158,11 +177,11 @@ class LocalMember implements CpgListener {
   }
 
   /** Marks the mailbox for the user's side. Returns whether the member has had an answer. */
-  publishChanges(): boolean {
+  publishChanges(bell: MailboxBell | undefined): boolean {
     const isAnswered = this.#isAnswered
     this.#hasChanged = false
     this.#isAnswered = false
-    Atomics.store(this.#control, MailboxWord.CHANGED, 1)
+    if (Atomics.exchange(this.#control, MailboxWord.CHANGED, 1) === 0) bell?.add(this.id)
     return isAnswered
   }
 
@@ -282,14 +301,23 @@ class LocalMember implements CpgListener {
       this.#written = Math.max(written, 0)
     }
     this.#queuedBytes += len + QUEUED_EVENT_OVERHEAD
-    if (this.#queuedBytes > this.#maxQueuedBytes) {
-      // Readers accept the short message although a longer one is unfinished before it.
-      this.#ended = true
-      this.#queue.clear()
-      this.#written = 0
-      this.#queue.push({ kind: EventKind.DISCONNECTED, a: 0, b: 0, c: 0, bytes: EMPTY })
-    } else this.#queue.push({ kind, a, b, c, bytes: buf.slice(off, off + len) })
+    if (this.#queuedBytes > this.#maxQueuedBytes + this.#ungrownBytes) this.#disconnect()
+    else this.#queue.push({ kind, a, b, c, bytes: buf.slice(off, off + len) })
     this.#flush()
+  }
+
+  /** Ends the membership after the events that the largest ring would hold. */
+  #disconnect(): void {
+    this.#ended = true
+    let room = this.#ungrownBytes
+    for (let left = this.#queue.length; left > 0; left--) {
+      const event = this.#queue.shift()!
+      room -= event.bytes.length + QUEUED_EVENT_OVERHEAD
+      if (room >= 0) this.#queue.push(event)
+    }
+    // Readers accept the short message although a longer one is unfinished before it.
+    if (this.#queue.length === 0) this.#written = 0
+    this.#queue.push({ kind: EventKind.DISCONNECTED, a: 0, b: 0, c: 0, bytes: EMPTY })
   }
 
   /** Moves queued events to the ring, and leaves word that there are more when it is full. */
@@ -324,18 +352,18 @@ export interface LocalMembersOptions {
   readonly nodeId: number
   /** Wakes the user's thread if it does not know already. */
   readonly ringUser: () => void
+  /** Without them, `service` looks at every member. */
+  readonly bells?: MailboxBells
   readonly maxQueuedBytes?: number
 }
 
 export class LocalMembers {
   readonly #options: LocalMembersOptions
   readonly #maxQueuedBytes: number
-  #members: LocalMember[] = []
-  /** Whom to serve first: whoever comes first gets the room that the ring's queue has left. */
-  #turn = 0
-  #blocked = false
-  /** A member has ended, and its connection is still open. */
-  #hasEnded = false
+  readonly #members = new Set<LocalMember>()
+  readonly #byId = new Map<number, LocalMember>()
+  /** Members with requests, refused ones included, and those that have ended while their connection is open. */
+  #due: LocalMember[] = []
   readonly #changed: LocalMember[] = []
   readonly #leaving: LeavingRoom = { bytes: 0 }
 
@@ -345,42 +373,60 @@ export class LocalMembers {
   }
 
   get count(): number {
-    return this.#members.length
+    return this.#members.size
   }
 
   /** To be called when the node has worked: performs what had to wait, and rings the user's side if there is news. */
   worked(): void {
-    if (this.#blocked || this.#hasEnded || this.#changed.some(hasEnded)) this.service()
+    if (this.#due.length > 0 || this.#changed.some(hasEnded)) this.service()
     else this.notify()
   }
 
   add(memory: SharedMemory): void {
     const { cpg, nodeId } = this.#options
-    this.#members.push(new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving, this.#changed))
+    const member = new LocalMember(cpg, nodeId, memory, this.#maxQueuedBytes, this.#leaving, this.#changed)
+    this.#members.add(member)
+    this.#byId.set(member.id, member)
+    this.#makeDue(member)
     this.service()
   }
 
+  /** Takes larger rings for a mailbox. To be followed by `service`. */
+  grow(id: number, memory: SharedMemory): void {
+    const member = this.#byId.get(id)
+    if (member === undefined) return
+    member.grow(memory)
+    this.#makeDue(member)
+  }
+
   /**
-   * Serves every member; to be called when the executive is rung, and when what was refused may succeed now. `leaves`:
-   * the token is here, and nothing else is on its way. Returns whether members have had answers.
+   * Serves the members that have work; to be called when the executive is rung, and when what was refused may succeed
+   * now. `leaves`: the token is here, and nothing else is in flight. Returns whether members have had answers.
    */
   service(leaves = false): boolean {
-    const members = this.#members
-    this.#blocked = false
-    this.#hasEnded = false
+    const { bells } = this.#options
+    if (bells === undefined) this.#members.forEach(this.#makeDue)
+    else bells.toExecutive.take(this.#byId, this.#makeDue)
+    for (let i = 0; i < this.#changed.length; i++) if (this.#changed[i]!.ended) this.#makeDue(this.#changed[i]!)
     this.#leaving.bytes = leaves ? LEAVING_BYTES_MAX : 0
-    let finished = false
-    this.#turn = members.length === 0 ? 0 : (this.#turn + 1) % members.length
-    for (let i = 0; i < members.length; i++) {
-      const member = members[(this.#turn + i) % members.length]!
-      if (!member.service()) this.#blocked = true
-      finished ||= member.finished
+    const due = this.#due
+    this.#due = []
+    let finished: LocalMember[] | undefined
+    let refused: LocalMember | undefined
+    for (let i = 0; i < due.length; i++) {
+      const member = due[i]!
+      member.isDue = false
+      if (member.service()) {
+        if (!member.finished) continue
+        finished ??= []
+        finished.push(member)
+      } else if (refused === undefined) refused = member
+      else this.#makeDue(member)
     }
+    // The first refused member got the room that the ring had left, so it is the last one next time.
+    if (refused !== undefined) this.#makeDue(refused)
     const isAnswered = this.notify()
-    if (finished) {
-      for (const member of members) if (member.finished) member.release()
-      this.#members = members.filter(member => !member.finished)
-    }
+    if (finished !== undefined) for (const member of finished) this.#release(member)
     return isAnswered
   }
 
@@ -392,8 +438,8 @@ export class LocalMembers {
     if (this.#changed.length === 0) return false
     let isAnswered = false
     for (let member = this.#changed.pop(); member !== undefined; member = this.#changed.pop()) {
-      if (member.publishChanges()) isAnswered = true
-      this.#hasEnded ||= member.ended
+      if (member.publishChanges(this.#options.bells?.toUser)) isAnswered = true
+      if (member.ended) this.#makeDue(member)
     }
     this.#options.ringUser()
     return isAnswered
@@ -401,6 +447,17 @@ export class LocalMembers {
 
   closeAll(): void {
     for (const member of this.#members) member.close()
+  }
+
+  readonly #makeDue = (member: LocalMember): void => {
+    if (!member.isDue) this.#due.push(member)
+    member.isDue = true
+  }
+
+  #release(member: LocalMember): void {
+    this.#members.delete(member)
+    this.#byId.delete(member.id)
+    member.release()
   }
 }
 

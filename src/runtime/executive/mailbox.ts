@@ -2,21 +2,25 @@
 // words, a ring of requests, a ring of events. Both sides read the layout off this file; nothing here acts.
 //
 //   0      control words (below)
-//   64     nodes that may lack messages (DOUBTFUL)
-//   1600   request ring   user -> executive    JOIN, LEAVE, MCAST, PARTIAL
+//   128    nodes that may lack messages (DOUBTFUL)
+//   1664   request ring   user -> executive    JOIN, LEAVE, MCAST, PARTIAL
 //   ...    event ring     executive -> user    DELIVER, PARTIAL_*, MEMBERSHIP, RING, DISCONNECTED
 //
 // Each request is performed once, in order; COMPLETED counts them. When one fails, FAILED holds its code and the
 // executive waits until the user's side has set it back to zero. Answers to safe sends work the same way, so that they
 // come even while nobody reads events: ANSWERED counts them, DOUBTFUL has those that some nodes may lack.
+//
+// The rings start small. When one is full, the user's side allocates a larger memory of the same layout and hands it
+// over. Each writer moves to its new ring, and each reader follows when it has emptied the old one. The control words
+// stay in the first memory.
 
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import type { CpgAddress, CpgReasonCode } from '../../engine/services/cpg/types.js'
-import { MAX_RING_BYTES, ringBytes } from '../ipc/ring-buffer.js'
+import { clearRing, MAX_RING_BYTES, ringBytes } from '../ipc/ring-buffer.js'
 
 export type SharedMemory = ArrayBuffer | SharedArrayBuffer
 
-const CONTROL_BYTES = 64
+const CONTROL_BYTES = 128
 export const MAILBOX_WORDS = CONTROL_BYTES / 4
 const NODES_BYTES = PROCESSOR_COUNT_MAX * 4
 
@@ -52,8 +56,16 @@ export const MailboxWord = {
   DOUBTFUL_NODES: 11,
   /** COMPLETED after the last message sent as HASTY that leaves at once. Set before COMPLETED counts it. */
   LEAVING: 12,
-  /** Set by the executive before it rings for this mailbox, so that the user's side can skip the others. */
+  /** Set by the executive when it adds this mailbox to the bell (mailbox-bell.ts); cleared before the user's side looks. */
   CHANGED: 13,
+  /** The same in the other direction. */
+  REQUESTED: 14,
+  /** How often the executive has moved to a larger event ring. */
+  MOVES: 15,
+  /** Names the mailbox in bells. Set before it is handed over. */
+  ID: 16,
+  /** The size to which the rings may grow; 0 if they do not. Set before it is handed over. */
+  LARGEST_RING: 17,
 } as const
 
 /** Added to `a` of MCAST and PARTIAL: the sender wants to know when every node has the message. */
@@ -101,7 +113,9 @@ export const EventKind = {
 export const MAX_RECORD_BYTES = 2 << 20
 
 /** A quarter of each ring travels in one piece; four pieces of ordinary size keep both sides busy. */
-export const DEFAULT_MAILBOX_RING_BYTES = 1 << 20
+export const MAILBOX_RING_BYTES_MAX = 1 << 20
+/** Enough for a group that carries a few short messages at a time. */
+export const MAILBOX_RING_BYTES_MIN = 4 << 10
 
 export interface MailboxLayout {
   /** PROCESSOR_COUNT_MAX node ids. */
@@ -126,6 +140,14 @@ export function mailboxLayoutOf(memory: SharedMemory): MailboxLayout {
     if (layout.totalBytes === memory.byteLength) return layout
   }
   throw new RangeError(`a mailbox of ${memory.byteLength} bytes`)
+}
+
+/** Prepares a used memory for another member. */
+export function clearMailbox(memory: SharedMemory): void {
+  const { requestRing, eventRing } = mailboxLayoutOf(memory)
+  new Uint8Array(memory, 0, requestRing).fill(0)
+  clearRing(memory, requestRing)
+  clearRing(memory, eventRing)
 }
 
 const ADDRESS_BYTES = 12

@@ -40,6 +40,8 @@ export const StopWish = { NONE: 0, LEAVE: 1, AT_ONCE: 2 } as const
 export interface WorkerData {
   readonly setup: ExecutiveSetup
   readonly shared: SharedArrayBuffer
+  /** See mailbox-bell.ts. */
+  readonly bells: SharedArrayBuffer
   /** Where to leave what a recording is made of. */
   readonly recording?: SharedArrayBuffer
   /** Event descriptor that wakes the executive; the main thread's, which closes it afterwards. */
@@ -49,6 +51,8 @@ export interface WorkerData {
 /** To the executive. */
 export type ToExecutive =
   | { readonly type: 'member'; readonly memory: SharedMemory }
+  /** Larger rings for that mailbox. */
+  | { readonly type: 'memberGrown'; readonly id: number; readonly memory: SharedMemory }
   /** The program asks a service. */
   | { readonly type: 'program'; readonly message: ToService }
   /** Answers to what it asked. */

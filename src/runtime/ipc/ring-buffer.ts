@@ -44,19 +44,29 @@ export function ringBytes(dataBytes: number): number {
   return CONTROL_BYTES + dataBytes
 }
 
+/** Empties a ring that neither side uses. */
+export function clearRing(memory: ArrayBuffer | SharedArrayBuffer, offset: number): void {
+  new Uint8Array(memory, offset, CONTROL_BYTES).fill(0)
+}
+
 function align8(n: number): number {
   return (n + 7) & ~7
 }
 
 export class RingWriter {
-  readonly #control: Int32Array
-  readonly #words: Uint32Array
-  readonly #bytes: Uint8Array
-  readonly #size: number
+  #control!: Int32Array
+  #words!: Uint32Array
+  #bytes!: Uint8Array
+  #size = 0
   /** Longest run of message bytes that one chunk carries. */
-  readonly maxChunk: number
+  maxChunk = 0
 
   constructor(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number) {
+    this.moveTo(memory, offset, dataBytes)
+  }
+
+  /** Continues in another, empty ring, even in the middle of a message. */
+  moveTo(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number): void {
     ringBytes(dataBytes)
     this.#control = new Int32Array(memory, offset, CONTROL_BYTES / 4)
     this.#words = new Uint32Array(memory, offset + CONTROL_BYTES, dataBytes / 4)
@@ -131,10 +141,12 @@ const NOTHING = new Uint8Array(0)
 
 /** `peek` shows the oldest message in the fields, `consume` lets go of it. */
 export class RingReader {
-  readonly #control: Int32Array
-  readonly #words: Uint32Array
-  readonly #bytes: Uint8Array
-  readonly #size: number
+  #control!: Int32Array
+  #words!: Uint32Array
+  #bytes!: Uint8Array
+  #size = 0
+  /** The rings to which the writer has moved, oldest first. */
+  readonly #following: (readonly [ArrayBuffer | SharedArrayBuffer, number, number])[] = []
   /** Longest message that is accepted; anything else means that the ring is not what it claims to be. */
   readonly #maxMessage: number
   /** Bytes of the chunk shown, 0 when the message was assembled outside the ring or none is shown. */
@@ -153,12 +165,21 @@ export class RingReader {
   len = 0
 
   constructor(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number, maxMessage: number) {
+    this.#maxMessage = maxMessage
+    this.#moveTo(memory, offset, dataBytes)
+  }
+
+  /** To be called after the writer has moved to that ring. The earlier ones are read to their ends first. */
+  follow(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number): void {
+    this.#following.push([memory, offset, dataBytes])
+  }
+
+  #moveTo(memory: ArrayBuffer | SharedArrayBuffer, offset: number, dataBytes: number): void {
     ringBytes(dataBytes)
     this.#control = new Int32Array(memory, offset, CONTROL_BYTES / 4)
     this.#words = new Uint32Array(memory, offset + CONTROL_BYTES, dataBytes / 4)
     this.#bytes = new Uint8Array(memory, offset + CONTROL_BYTES, dataBytes)
     this.#size = dataBytes
-    this.#maxMessage = maxMessage
   }
 
   /** True when a whole message is there. Chunks of one that is not complete are taken in, which makes room. */
@@ -167,7 +188,11 @@ export class RingReader {
     for (;;) {
       const tail = this.#control[TAIL_WORD]! >>> 0
       const head = Atomics.load(this.#control, HEAD_WORD) >>> 0
-      if (head === tail) return false
+      if (head === tail) {
+        if (this.#following.length === 0) return false
+        this.#moveTo(...this.#following.shift()!)
+        continue
+      }
       const at = tail & (this.#size - 1)
       const word = at >> 2
       const words = this.#words

@@ -26,19 +26,16 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
   let engine: EngineListener | undefined
   const cluster = new Cluster(listener => {
     engine = listener
-    const link = new InlineConnection(
-      {
-        nodeId,
-        configuredNodeIds: configured,
-        cpg: node,
-        ...(maxQueuedBytes === undefined ? {} : { maxQueuedBytes }),
-        stop: async () => {
-          cpg.crash(node)
-          listener.ended(undefined)
-        },
+    const link = new InlineConnection({
+      nodeId,
+      configuredNodeIds: configured,
+      cpg: node,
+      ...(maxQueuedBytes === undefined ? {} : { maxQueuedBytes }),
+      stop: async () => {
+        cpg.crash(node)
+        listener.ended(undefined)
       },
-      listener,
-    )
+    })
     links.set(node, link)
     return link
   })

@@ -99,7 +99,7 @@ describe('a program that meets a limit', () => {
   it('hears that a group is full', async () => {
     const connection = { ...CONNECTION, join: () => CsError.NO_RESOURCES }
     const options = { nodeId: 1, configuredNodeIds: [1], cpg: { connect: () => connection }, stop: async () => {} }
-    const beside = new Cluster(listener => new InlineConnection(options, listener))
+    const beside = new Cluster(() => new InlineConnection(options))
     assert.equal(
       await refusal(beside.cpg.join('crowd')),
       "joining 'crowd': CS_ERR_NO_RESOURCES: the group has 128 members, its limit while a node of C corosync is in the ring",
@@ -119,8 +119,8 @@ describe('a program that meets a limit', () => {
       },
     }
     let link: InlineConnection | undefined
-    const beside = new Cluster(engine => {
-      link = new InlineConnection({ nodeId: 1, configuredNodeIds: [1], cpg, stop: async () => {} }, engine)
+    const beside = new Cluster(() => {
+      link = new InlineConnection({ nodeId: 1, configuredNodeIds: [1], cpg, stop: async () => {} })
       return link
     })
     const joining = beside.cpg.join('crowd')

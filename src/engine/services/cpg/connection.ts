@@ -43,7 +43,8 @@ export interface LocalConnectionHost {
    * LocalConnection looks at this.
    */
   readonly reusableHandles: boolean
-  readonly connections: readonly LocalConnection[]
+  /** The local connections that refer to the group of that name. */
+  connectionsOf(name: Uint8Array): readonly LocalConnection[]
   obtainGroup(name: Uint8Array): KnownGroup<LocalConnection>
   /** A local member of that group with that pid exists on the ring. */
   isMember(pid: number, group: Uint8Array): boolean
@@ -53,13 +54,22 @@ export interface LocalConnectionHost {
   /** A connection refers to the group no longer. */
   releaseGroup(group: KnownGroup<LocalConnection>): void
   disconnected(connection: LocalConnection): void
-  /** From now on the connection is told how far the ring is safe. */
+  /** From now on the connection is told when a ring ends, and when its messages come back. */
   followsSafety(connection: LocalConnection): void
+  /** The connection has something that waits until the ring is safe. Returns the current position in the ring's order. */
+  beginsWaiting(connection: LocalConnection): number
+  /** The connection is told the current configuration after the next membership event of any group. */
+  wantsConfiguration(connection: LocalConnection): void
 }
 
 const NOTHING = new Uint8Array(0)
 /** Added to the number of its connection in a multicast whose sender wants to know when every node has it. */
-const ANSWERED = 2 ** 32
+export const ANSWERED_SERIAL = 2 ** 32
+
+/** The order in which connections get the same event. */
+export function newestFirst(connections: Iterable<LocalConnection>): readonly LocalConnection[] {
+  return [...connections].sort((a, b) => b.serial - a.serial)
+}
 
 export class LocalConnection implements CpgConnection {
   listener: CpgListener
@@ -74,8 +84,8 @@ export class LocalConnection implements CpgConnection {
   state: ConnectionState = 'unjoined'
   group: KnownGroup<LocalConnection> | null = null
   pid = 0
-  /** The current configuration is still to be told, after the next membership event. */
-  wantsInitialConfiguration = false
+  /** In the host's list of connections that wait until the ring is safe. */
+  isWaitingListed = false
   /** Membership events sent to this connection. */
   transitions = 0
   readonly #host: LocalConnectionHost
@@ -95,15 +105,14 @@ export class LocalConnection implements CpgConnection {
 
   deliverSafely(hasEarlyReceipts = false): void {
     if (this.safe !== undefined) return
-    const { port } = this.#host
-    this.safe = new SafeDelivery(this.listener, () => port.position, hasEarlyReceipts)
+    this.safe = new SafeDelivery(this.listener, () => this.#host.beginsWaiting(this), hasEarlyReceipts)
     this.listener = this.safe
     this.#host.followsSafety(this)
   }
 
   join(group: Uint8Array, pid: number, flags: number): CsErrorCode {
     if (this.state === 'closed') return CsError.BAD_HANDLE
-    if (this.#host.connections.some(other => other.#holds(group, pid))) return CsError.EXIST
+    if (this.#host.connectionsOf(group).some(other => other.#holds(group, pid))) return CsError.EXIST
     if (this.#host.isMember(pid, group)) return CsError.TRY_AGAIN
     if (group.length > CPG_MAX_NAME_LENGTH) return CsError.NAME_TOO_LONG
     if ((flags & ~CPG_DELIVER_INITIAL_TOTEM_CONF) !== 0) return CsError.INVALID_PARAM
@@ -114,11 +123,11 @@ export class LocalConnection implements CpgConnection {
     writeCpgProc(CpgFunction.procJoin, { group, pid, reason }, this.#proc, 0, this.#host.port.littleEndian)
     if (!this.#host.port.send(this.#proc, 0, CPG_PROC_LENGTH, NOTHING, 0, 0)) return CsError.TRY_AGAIN
     this.group = this.#host.obtainGroup(group)
-    this.group.references++
+    this.group.connections = newestFirst([...this.group.connections, this])
     this.pid = pid
     const { nodeId, littleEndian } = this.#host.port
     writeCpgMcastHeader(group, pid, 0, nodeId, this.serial, this.#mcastHead, 0, littleEndian)
-    this.wantsInitialConfiguration = (flags & CPG_DELIVER_INITIAL_TOTEM_CONF) !== 0
+    if ((flags & CPG_DELIVER_INITIAL_TOTEM_CONF) !== 0) this.#host.wantsConfiguration(this)
     // rule: no-delivery-before-join
     this.state = 'joinStarted'
     return CsError.OK
@@ -204,7 +213,7 @@ export class LocalConnection implements CpgConnection {
     this.state = 'joinCompleted'
     const group = this.group
     if (group === null || group.listeners.includes(this)) return
-    group.listeners = [...group.listeners, this].sort((a, b) => b.serial - a.serial)
+    group.listeners = newestFirst([...group.listeners, this])
   }
 
   /** The group is too large. The process gets the event of its leave, as the others do. */
@@ -237,9 +246,9 @@ export class LocalConnection implements CpgConnection {
     return this.safe?.isWaiting === true || this.sends?.isWaiting === true
   }
 
-  /** A message of this node with that `conn` is being delivered. */
-  cameBack(conn: number): void {
-    if (conn === this.serial + ANSWERED) this.sends?.cameBack(this.#host.port.position)
+  /** A message of this connection is being delivered, and its sender wants an answer. */
+  cameBack(): void {
+    this.sends?.cameBack(this.#host.beginsWaiting(this))
   }
 
   isFor(group: KnownGroup<LocalConnection>, pid: number): boolean {
@@ -253,7 +262,7 @@ export class LocalConnection implements CpgConnection {
       this.sends = new SafeSends((messages, unknown) => listener.sendsAnswered?.(messages, unknown))
       this.#host.followsSafety(this)
     }
-    return this.serial + ANSWERED
+    return this.serial + ANSWERED_SERIAL
   }
 
   #joined(): boolean {
@@ -271,7 +280,7 @@ export class LocalConnection implements CpgConnection {
 
   #dropGroup(group: KnownGroup<LocalConnection>): void {
     group.listeners = group.listeners.filter(other => other !== this)
-    group.references--
+    group.connections = group.connections.filter(other => other !== this)
     this.group = null
     this.#host.releaseGroup(group)
   }

@@ -12,8 +12,8 @@ export class KnownGroup<Listener> {
   readonly membersByNode = new Map<number, number>()
   /** Local connections that are told what happens in the group, newest first. Replaced as a whole, never changed. */
   listeners: readonly Listener[] = []
-  /** Connections that refer to the group, listening or not. */
-  references = 0
+  /** Local connections that refer to the group, listening or not, newest first. Replaced as a whole, never changed. */
+  connections: readonly Listener[] = []
 
   constructor(name: Uint8Array, hash: number) {
     this.name = name
@@ -21,7 +21,7 @@ export class KnownGroup<Listener> {
   }
 
   get unused(): boolean {
-    return this.references === 0 && this.membersByNode.size === 0
+    return this.connections.length === 0 && this.membersByNode.size === 0
   }
 }
 

@@ -12,60 +12,63 @@ export interface MemberRecord<Listener> {
 }
 
 export class MemberRecords<Listener> {
-  #list: MemberRecord<Listener>[] = []
+  /** In the order of insertion, which is the order of one process's records. */
+  readonly #inserted = new Set<MemberRecord<Listener>>()
+  /** In record order, so that a join or leave takes no time for other groups. */
+  readonly #byGroup = new Map<KnownGroup<Listener>, MemberRecord<Listener>[]>()
+  #sorted: readonly MemberRecord<Listener>[] | undefined
 
   /** In record order; do not keep. */
   get all(): readonly MemberRecord<Listener>[] {
-    return this.#list
+    this.#sorted ??= [...this.#inserted].sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
+    return this.#sorted
   }
 
   of(group: KnownGroup<Listener>): MemberRecord<Listener>[] {
     // rule: member-order
-    return this.#list.filter(record => record.group === group)
+    return [...(this.#byGroup.get(group) ?? [])]
   }
 
   find(nodeId: number, pid: number, group: KnownGroup<Listener>): MemberRecord<Listener> | undefined {
-    for (let i = this.#lowerBound(nodeId, pid); i < this.#list.length; i++) {
-      const record = this.#list[i]!
-      if (record.nodeId !== nodeId || record.pid !== pid) return undefined
-      if (record.group === group) return record
-    }
-    return undefined
+    const list = this.#byGroup.get(group)
+    const record = list?.[lowerBound(list, nodeId, pid)]
+    return record?.nodeId === nodeId && record.pid === pid ? record : undefined
   }
 
   /** Adds a member that is not there yet, behind those of the same process. */
   insert(nodeId: number, pid: number, group: KnownGroup<Listener>): MemberRecord<Listener> {
-    let at = this.#lowerBound(nodeId, pid)
-    while (at < this.#list.length && this.#list[at]!.nodeId === nodeId && this.#list[at]!.pid === pid) at++
     const record: MemberRecord<Listener> = { nodeId, pid, group, confirmedIn: 0 }
-    this.#list.splice(at, 0, record)
+    const list = this.#byGroup.get(group) ?? []
+    this.#byGroup.set(group, list)
+    list.splice(lowerBound(list, nodeId, pid), 0, record)
+    this.#inserted.add(record)
+    this.#sorted = undefined
     group.membersByNode.set(nodeId, (group.membersByNode.get(nodeId) ?? 0) + 1)
     return record
   }
 
-  /** Removes the records that `gone` names, in order, and returns them. */
-  remove(gone: (record: MemberRecord<Listener>) => boolean): MemberRecord<Listener>[] {
-    const removed: MemberRecord<Listener>[] = []
-    const kept: MemberRecord<Listener>[] = []
-    for (const record of this.#list) (gone(record) ? removed : kept).push(record)
-    this.#list = kept
-    for (const { nodeId, group } of removed) {
-      const members = (group.membersByNode.get(nodeId) ?? 0) - 1
-      if (members > 0) group.membersByNode.set(nodeId, members)
-      else group.membersByNode.delete(nodeId)
-    }
-    return removed
+  /** The record must be there. */
+  remove(record: MemberRecord<Listener>): void {
+    const { nodeId, pid, group } = record
+    const list = this.#byGroup.get(group)!
+    list.splice(lowerBound(list, nodeId, pid), 1)
+    if (list.length === 0) this.#byGroup.delete(group)
+    this.#inserted.delete(record)
+    this.#sorted = undefined
+    const members = group.membersByNode.get(nodeId)! - 1
+    if (members > 0) group.membersByNode.set(nodeId, members)
+    else group.membersByNode.delete(nodeId)
   }
+}
 
-  #lowerBound(nodeId: number, pid: number): number {
-    let low = 0
-    let high = this.#list.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const record = this.#list[middle]!
-      if (record.nodeId < nodeId || (record.nodeId === nodeId && record.pid < pid)) low = middle + 1
-      else high = middle
-    }
-    return low
+function lowerBound<Listener>(list: readonly MemberRecord<Listener>[], nodeId: number, pid: number): number {
+  let low = 0
+  let high = list.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    const record = list[middle]!
+    if (record.nodeId < nodeId || (record.nodeId === nodeId && record.pid < pid)) low = middle + 1
+    else high = middle
   }
+  return low
 }

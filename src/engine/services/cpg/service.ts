@@ -32,7 +32,7 @@ import { readText } from '../../../base/wire/text.js'
 import type { SyncSteps } from '../../sync/types.js'
 import type { ConfigurationChange, RingIdentity } from '../../totem/types.js'
 import type { RingHandler, RingPort, Service } from '../types.js'
-import { LocalConnection, type LocalConnectionHost } from './connection.js'
+import { ANSWERED_SERIAL, LocalConnection, type LocalConnectionHost, newestFirst } from './connection.js'
 import { compareNames, GroupTable, type KnownGroup } from './groups.js'
 import { type CpgIterationEntry, type CpgIterationType, iterationOrder } from './iteration.js'
 import { CpgLibrary } from './library.js'
@@ -96,10 +96,14 @@ export class CpgService implements Service, LocalConnectionHost {
 
   readonly #groups = new GroupTable<LocalConnection>()
   readonly #records = new MemberRecords<LocalConnection>()
-  /** Newest first. Replaced as a whole, never changed: events may make connections come and go. */
-  #connections: readonly LocalConnection[] = []
-  /** Those that are told how far the ring is safe. */
-  #careful: readonly LocalConnection[] = []
+  /** Iterate over copies of these: events may make connections come and go. */
+  readonly #connections = new Set<LocalConnection>()
+  /** Those with safe delivery or safe sends, by serial. */
+  readonly #careful = new Map<number, LocalConnection>()
+  /** Those that are told the current configuration after the next membership event. */
+  readonly #unconfigured = new Set<LocalConnection>()
+  /** Those that may wait until the ring is safe. Idle connections cost a message nothing. */
+  #waiting: LocalConnection[] = []
   #serial = 0
   readonly #multicast = createCpgMulticast()
 
@@ -164,7 +168,7 @@ export class CpgService implements Service, LocalConnectionHost {
   /** Creates a connection for a local process; `listener` receives all events in order. */
   connect(listener: CpgListener): CpgConnection {
     const connection = new LocalConnection(this, listener, ++this.#serial)
-    this.#connections = [connection, ...this.#connections]
+    this.#connections.add(connection)
     return connection
   }
 
@@ -186,16 +190,24 @@ export class CpgService implements Service, LocalConnectionHost {
 
   /** Every node of the ring has the messages up to that place. */
   safeReached(position: number): void {
-    for (const connection of this.#careful) connection.safeReached(position)
+    const waiting = this.#waiting
+    if (waiting.length === 0) return
+    this.#waiting = []
+    for (const connection of waiting) {
+      connection.isWaitingListed = false
+      if (connection.state === 'closed') continue
+      connection.safeReached(position)
+      if (connection.awaitsSafe) this.beginsWaiting(connection)
+    }
   }
 
   awaitsSafe(): boolean {
-    return this.#careful.some(connection => connection.awaitsSafe)
+    return this.#waiting.some(connection => connection.state !== 'closed' && connection.awaitsSafe)
   }
 
   configurationChanged({ kind, members, left }: ConfigurationChange): void {
     if (kind !== 'transitional') return
-    for (const { safe, sends } of this.#careful) {
+    for (const { safe, sends } of [...this.#careful.values()]) {
       safe?.ringEnds(members)
       sends?.ringEnds(members, left)
     }
@@ -204,8 +216,8 @@ export class CpgService implements Service, LocalConnectionHost {
   /** Every joined process is reported down, newest connection first, and its connection closed. */
   exit(): void {
     // What waits to become safe will not wait for another ring.
-    for (const { safe } of this.#careful) safe?.ringEnds([])
-    for (const connection of this.#connections) connection.close()
+    for (const { safe } of [...this.#careful.values()]) safe?.ringEnds([])
+    for (const connection of newestFirst(this.#connections)) connection.close()
   }
 
   exited(): boolean {
@@ -214,8 +226,8 @@ export class CpgService implements Service, LocalConnectionHost {
 
   // What connections need.
 
-  get connections(): readonly LocalConnection[] {
-    return this.#connections
+  connectionsOf(name: Uint8Array): readonly LocalConnection[] {
+    return this.#groups.find(name, 0, name.length)?.connections ?? []
   }
 
   obtainGroup(name: Uint8Array): LocalGroup {
@@ -236,7 +248,7 @@ export class CpgService implements Service, LocalConnectionHost {
     const group = this.#groups.find(name, 0, name.length)
     if (group === null) return true
     let members = sizeOf(group)
-    for (const { group: joined, state } of this.#connections) if (joined === group && state === 'joinStarted') members++
+    for (const { state } of group.connections) if (state === 'joinStarted') members++
     if (members < CPG_MEMBERS_MAX) return true
     this.#logFull(group)
     return false
@@ -247,12 +259,23 @@ export class CpgService implements Service, LocalConnectionHost {
   }
 
   disconnected(connection: LocalConnection): void {
-    this.#connections = this.#connections.filter(other => other !== connection)
-    this.#careful = this.#careful.filter(other => other !== connection)
+    this.#connections.delete(connection)
+    this.#careful.delete(connection.serial)
+    this.#unconfigured.delete(connection)
   }
 
   followsSafety(connection: LocalConnection): void {
-    if (!this.#careful.includes(connection)) this.#careful = [...this.#careful, connection]
+    this.#careful.set(connection.serial, connection)
+  }
+
+  beginsWaiting(connection: LocalConnection): number {
+    if (!connection.isWaitingListed) this.#waiting.push(connection)
+    connection.isWaitingListed = true
+    return this.port.position
+  }
+
+  wantsConfiguration(connection: LocalConnection): void {
+    this.#unconfigured.add(connection)
   }
 
   // Cluster messages.
@@ -270,7 +293,7 @@ export class CpgService implements Service, LocalConnectionHost {
     // Two nodes have let in the last one at the same time.
     if (!this.#longLists && origin === this.port.nodeId && sizeOf(group) > CPG_MEMBERS_MAX) {
       this.#logFull(group)
-      for (const connection of this.#connections) if (connection.isFor(group, record.pid)) connection.expel()
+      for (const connection of group.connections) if (connection.isFor(group, record.pid)) connection.expel()
     }
   }
 
@@ -287,9 +310,10 @@ export class CpgService implements Service, LocalConnectionHost {
   /** Sends the event even if the member is unknown; its record, if any, is removed after the event. */
   #processLeft(group: LocalGroup, nodeId: number, pid: number, reason: CpgReasonCode): void {
     this.#sendChange(group, [{ nodeId, pid, reason }], [])
-    this.#records.remove(record => record.group === group && record.nodeId === nodeId && record.pid === pid)
+    const record = this.#records.find(nodeId, pid, group)
+    if (record !== undefined) this.#records.remove(record)
     if (nodeId === this.port.nodeId) {
-      for (const connection of this.#connections) if (connection.isFor(group, pid)) connection.leaveDelivered()
+      for (const connection of group.connections) if (connection.isFor(group, pid)) connection.leaveDelivered()
     }
     this.#groups.release(group)
   }
@@ -333,7 +357,7 @@ export class CpgService implements Service, LocalConnectionHost {
 
   /** A multicast of this node, whose sender may want an answer. */
   #cameBack(conn: number): void {
-    for (const connection of this.#careful) connection.cameBack(conn)
+    if (conn >= ANSWERED_SERIAL) this.#careful.get(conn - ANSWERED_SERIAL)?.cameBack()
   }
 
   /** Local listeners for a multicast from this node, or null if there are none. */
@@ -410,13 +434,14 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#insertStored()
     this.#removeUnconfirmed()
     this.#forgetRound()
-    for (const connection of this.#connections) this.#tellConfiguration(connection)
-    for (const { sends } of this.#careful) sends?.synchronised()
+    for (const connection of newestFirst(this.#connections)) this.#tellConfiguration(connection)
+    for (const { sends } of [...this.#careful.values()]) sends?.synchronised()
   }
 
   #removeDownNodes(): void {
     const down = new Set(this.#downList)
-    const removed = this.#records.remove(record => down.has(record.nodeId))
+    const removed = this.#records.all.filter(record => down.has(record.nodeId))
+    for (const record of removed) this.#records.remove(record)
     const left = collect(removed, CpgReason.NODEDOWN)
     for (const group of inNameOrder(left)) {
       this.#sendChange(group, left.get(group) ?? [], [])
@@ -463,7 +488,7 @@ export class CpgService implements Service, LocalConnectionHost {
     for (const { group, nodeId, pid } of stale) {
       if (nodeId === this.port.nodeId) {
         this.#logFull(group)
-        for (const connection of this.#connections) if (connection.isFor(group, pid)) connection.startLeaving()
+        for (const connection of group.connections) if (connection.isFor(group, pid)) connection.startLeaving()
       }
       this.#processLeft(group, nodeId, pid, CpgReason.PROCDOWN)
     }
@@ -493,7 +518,7 @@ export class CpgService implements Service, LocalConnectionHost {
   #sendChange(group: LocalGroup, left: readonly CpgAddress[], joined: readonly CpgAddress[]): void {
     for (const { nodeId, pid } of joined) {
       if (nodeId !== this.port.nodeId) continue
-      for (const connection of this.#connections) if (connection.isFor(group, pid)) connection.joinDelivered()
+      for (const connection of group.connections) if (connection.isFor(group, pid)) connection.joinDelivered()
     }
     if (group.listeners.length > 0) {
       const change: CpgMembershipChange = {
@@ -508,10 +533,8 @@ export class CpgService implements Service, LocalConnectionHost {
         connection.listener.membershipChanged(change)
       }
     }
-    for (const connection of this.#connections) {
-      if (!connection.wantsInitialConfiguration) continue
-      connection.wantsInitialConfiguration = false
-      this.#tellConfiguration(connection)
+    for (const connection of newestFirst(this.#unconfigured)) {
+      if (this.#unconfigured.delete(connection)) this.#tellConfiguration(connection)
     }
   }
 

@@ -3,7 +3,8 @@
 
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
-import { checkBoolean, checkFunction, checkOptions, U32_MAX } from '../../core/arguments.js'
+import { checkBoolean, checkFunction, checkOptions, type OptionChecks, U32_MAX } from '../../core/arguments.js'
+import type { ClusterContext } from '../../core/context.js'
 import { ClosedError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { Member, MessageEvent } from '../../core/events.js'
@@ -36,6 +37,11 @@ export interface ReceivedEvent<Value> extends Member {
   /** It was published before this program subscribed. */
   readonly isRetained: boolean
 }
+
+const PUBLISH_CHECKS: OptionChecks<PublishOptions> = {
+  retainMs: (name, time) => time === Number.POSITIVE_INFINITY || checkTime(name, time),
+}
+const SUBSCRIBE_CHECKS = { filter: checkFunction, retained: checkBoolean }
 
 type Subscriber = (id: string, from: Member, event: PublishedEvent) => void
 
@@ -82,7 +88,7 @@ export async function openChannel<Value>(
   name: string,
   options?: ValueOptions,
 ): Promise<EventChannel<Value>> {
-  const format = valueFormatOf<Value>(name, options)
+  const format = valueFormatOf<Value>(name, options, 'channel', cluster.context)
   const service = channelServiceOf(cluster)
   return new EventChannel(service, name, format, await service.open(name))
 }
@@ -97,6 +103,10 @@ export class ChannelService {
   constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
     this.retained = new MapService(cluster, 'events')
+  }
+
+  get context(): ClusterContext {
+    return this.#cluster.context
   }
 
   get self(): Member {
@@ -166,7 +176,7 @@ export class EventChannel<Value> {
    * retained is committed before.
    */
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
-    checkOptions(options, { retainMs: (name, time) => time === Number.POSITIVE_INFINITY || checkTime(name, time) })
+    checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#channels.context)
     // As it is now: the program may change it while this waits.
     const event = this.#channels.next(this.#format.encode(value))
     const group = await this.#open()
@@ -181,7 +191,7 @@ export class EventChannel<Value> {
 
   /** Events in the order that all subscribers see. The program's own are among them. */
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
-    checkOptions(options, { filter: checkFunction, retained: checkBoolean })
+    checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
     await this.#open()
     const { subscribers, streams } = this.#group
     const stream = new EventStream<ReceivedEvent<Value>>(`the channel '${this.name}'`, async () => {

@@ -46,14 +46,14 @@ describe('the table of groups', () => {
     const table = new GroupTable()
     const records = new MemberRecords()
     const group = table.obtain(name('g'))
-    records.insert(1, 10, group)
+    const record = records.insert(1, 10, group)
     table.release(group)
     assert.equal(table.size, 1)
-    group.references++
-    records.remove(() => true)
+    group.connections = ['a connection']
+    records.remove(record)
     table.release(group)
     assert.equal(table.size, 1)
-    group.references--
+    group.connections = []
     table.release(group)
     table.release(group)
     assert.equal(table.size, 0)
@@ -95,10 +95,9 @@ describe('member records', () => {
   it('know on which nodes a group has members', () => {
     const group = new GroupTable().obtain(name('g'))
     const records = new MemberRecords()
-    records.insert(1, 10, group)
-    records.insert(1, 11, group)
-    records.insert(2, 20, group)
-    records.remove(record => record.pid === 10 || record.nodeId === 2)
+    const kept = records.insert(1, 11, group)
+    for (const record of [records.insert(1, 10, group), records.insert(2, 20, group)]) records.remove(record)
+    assert.deepEqual([records.all, records.of(group)], [[kept], [kept]])
     assert.deepEqual([...group.membersByNode], [[1, 1]])
   })
 })

@@ -12,7 +12,13 @@ import {
 import type { SendAnswer } from '../../../../src/library/core/open-sends.js'
 import { MailboxClient } from '../../../../src/library/embedded/mailbox-client.js'
 import { LocalMembers } from '../../../../src/runtime/executive/local-members.js'
-import { EventKind } from '../../../../src/runtime/executive/mailbox.js'
+import {
+  EventKind,
+  MAILBOX_RING_BYTES_MAX,
+  mailboxLayoutOf,
+  type SharedMemory,
+} from '../../../../src/runtime/executive/mailbox.js'
+import { BELLS_BYTES, mailboxBells } from '../../../../src/runtime/executive/mailbox-bell.js'
 
 /** A service that accepts what it is told to and keeps what it accepted. */
 class ScriptedService {
@@ -47,19 +53,29 @@ function channel() {
   let executiveRung = false
   let userRung = false
   let rings = 0
+  const bells = mailboxBells(new ArrayBuffer(BELLS_BYTES))
+  /** As between threads, larger rings arrive when the executive wakes. */
+  const grown: SharedMemory[] = []
   const members = new LocalMembers({
     cpg: service,
     nodeId: 1,
+    bells,
     ringUser: () => {
       userRung = true
     },
   })
+  const ring = (): void => {
+    executiveRung = true
+    rings++
+  }
+  const growMember = (_id: number, memory: SharedMemory): void => {
+    grown.push(memory)
+    ring()
+  }
   const client = new MailboxClient(
-    bytes => new ArrayBuffer(bytes),
-    () => {
-      executiveRung = true
-      rings++
-    },
+    7,
+    { allocate: bytes => new ArrayBuffer(bytes), growMember, ring },
+    bells.toExecutive,
   )
   members.add(client.memory)
   const events: { kind: number; bytes: Uint8Array }[] = []
@@ -74,11 +90,15 @@ function channel() {
     while (executiveRung || userRung) {
       if (executiveRung && (!userRung || order())) {
         executiveRung = false
+        for (const memory of grown.splice(0)) members.grow(7, memory)
         members.service()
       } else {
         userRung = false
-        client.service()
-        drain()
+        bells.toUser.take(new Map([[7, client]]), () => {
+          assert.ok(client.takeChanged())
+          client.service()
+          drain()
+        })
       }
     }
   }
@@ -168,7 +188,7 @@ describe('a channel', () => {
     settle()
     await Promise.all([early, ...visit, ...late])
     assert.deepEqual(told, ['first', 'second'])
-    const long = client.mcast(pattern(5000, 4), false, () => told.push('long'))
+    const long = client.mcast(pattern(900, 4), false, () => told.push('long'))
     assert.equal(members.service(true), false)
     service.accepts = () => CsError.NO_MEMORY
     const refused = client.mcast(pattern(100, 5), false, () => told.push('refused'))
@@ -281,6 +301,24 @@ describe('a channel', () => {
       ),
       { numRuns: 200 },
     )
+  })
+
+  it('stays small while its rings are never full, and grows up to a limit when they are', () => {
+    const { service, members, client, settle, events } = channel()
+    const ringSizes = () => client.memories.map(memory => mailboxLayoutOf(memory).ringDataBytes)
+    const deliver = (count: number): void => {
+      for (let i = 0; i < count; i++) service.listener!.deliver(1, 2, pattern(500, 1), 0, 500)
+      members.worked()
+      settle()
+    }
+    for (let i = 0; i < 100; i++) {
+      client.mcast(pattern(500, i))
+      deliver(1)
+    }
+    assert.deepEqual(ringSizes(), [4096])
+    deliver(8000)
+    assert.deepEqual(ringSizes(), [4096, 16_384, 65_536, 262_144, MAILBOX_RING_BYTES_MAX])
+    assert.equal(events.length, 8100)
   })
 
   it('closes the connection when the user is done with it', () => {
