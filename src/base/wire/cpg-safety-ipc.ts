@@ -8,6 +8,9 @@ import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from './service.js'
 /** In the map of statistics, where programs cannot write. A daemon that has it understands what this file describes. */
 export const CPG_SAFETY_KEY = 'stats.cpg.safe_delivery'
 
+/** Also in the map of statistics: the ids of the absent nodes whose process is known to have exited, with spaces. */
+export const EXITED_NODES_KEY = 'stats.srp.exited_nodes'
+
 /** A flag of JOIN: events come when every node of the ring has them. */
 export const JOIN_SAFELY = 0x100
 

@@ -4,7 +4,7 @@
 
 import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
-import { CPG_SAFETY_KEY } from '../../base/wire/cpg-safety-ipc.js'
+import { CPG_SAFETY_KEY, EXITED_NODES_KEY } from '../../base/wire/cpg-safety-ipc.js'
 import type { QuorumView } from '../../base/wire/quorum-ipc.js'
 import { CfgService } from '../services/cfg/service.js'
 import { watchControlKeys } from '../services/cmap/control-keys.js'
@@ -26,6 +26,7 @@ import { WdService } from '../services/wd/service.js'
 import type { TotemParameters } from '../totem/parameters.js'
 import { SingleRing } from '../totem/single-ring.js'
 import { type QuorumRules, ringText } from '../totem/types.js'
+import { ExitedNodes } from './exited-nodes.js'
 import { Loopback } from './loopback.js'
 import { quorumRulesOf } from './quorum-rules.js'
 import { RingOutput } from './ring-output.js'
@@ -64,6 +65,7 @@ export class ClusterNode {
     this.nodeId = config.nodeId
     this.map = options.map ?? new LiveMap()
     this.#received = (buf, len) => this.#receive(buf, 0, len, 'myself')
+    const exited = new ExitedNodes()
     const totemLog = new TotemLog(output.log, options.addressesOf)
     // The transports of 1.4 and 2.4 pass on only packets of their own generation.
     const generations = new GenerationLog(output.log, '3')
@@ -84,6 +86,7 @@ export class ClusterNode {
             if (event.kind === 'headerRejected' && event.reject === 'magic') {
               generations.unreadable(this.#now, this.#lastBuf, this.#lastOff, event.length, event.from)
             }
+            exited.take(event)
             options.totemEvent?.(this.#now, event)
           },
           observer: options.observer,
@@ -152,6 +155,7 @@ export class ClusterNode {
     const { stats } = this.cmap
     defineRingStats(stats, { ring: this.ring, now, sendFailures: options.sendFailures ?? (() => 0) })
     stats.defineUnlisted(CPG_SAFETY_KEY, () => ({ type: 'u8', value: 1 }))
+    stats.defineUnlisted(EXITED_NODES_KEY, () => ({ type: 'str', value: exited.nodeIds.join(' ') }))
     if (readings !== undefined) {
       this.#scheduleMisses = new ScheduleMisses({
         map: stats,

@@ -6,7 +6,7 @@ import { randomInt } from 'node:crypto'
 import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
-import type { StateFollower } from './backend/served-clients.js'
+import { ClientFeed } from './backend/client-feed.js'
 import { serveSnapshots } from './backend/server-backup.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
@@ -17,17 +17,16 @@ import {
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
+  TIMED_CLIENT,
 } from './backend/server-frames.js'
 import type { ServerStatus } from './backend/server-requests.js'
-import type { StateIdentity } from './backend/service-backend.js'
 import type { AnyServiceReplica } from './backend/service-replica.js'
 import { FIRST_CONNECTION } from './state/connections.js'
-import type { Owner } from './state/tickets.js'
 
 /** The first connection number is in the lower half of the range, which leaves room to count. */
 const CONNECTION_STARTS = 2 ** 30
-/** Unsent bytes for a client that does not read, in addition to its initial snapshot. */
-const UNREAD_BYTES_MAX = 256 << 20
+/** How often a client that waits for the state is told why. */
+const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
 const BYTES_AHEAD = 16 << 20
@@ -96,16 +95,14 @@ export function isServed(path: string): Promise<boolean> {
 }
 
 /** One client's connection, which is for one service. */
-class ServedClient implements StateFollower {
+class ServedClient {
   readonly #socket: Socket
   readonly #connection: number
   readonly #options: CoordinationServerOptions
   readonly #frames = new FrameReader(CLIENT_FRAME_BYTES_MAX)
   #replica: AnyServiceReplica | undefined
+  #feed: ClientFeed | undefined
   #isOpening = false
-  #stateBytes = 0
-  /** As last sent to the client. */
-  #identity: StateIdentity | undefined
   /** The client's commands that are not committed yet. */
   #commands = 0
   #commandBytes = 0
@@ -116,7 +113,7 @@ class ServedClient implements StateFollower {
     this.#options = options
     socket.on('data', chunk => this.#take(chunk))
     socket.on('error', () => {})
-    socket.on('close', () => this.#replica?.clients.remove(this, connection))
+    socket.on('close', () => this.#feed && this.#replica?.clients.remove(this.#feed, connection))
   }
 
   end(): void {
@@ -145,10 +142,10 @@ class ServedClient implements StateFollower {
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
     } else if (frame.kind === 'sync') {
-      this.#sendIdentityUntilDurable()
+      this.#feed?.sendIdentityUntilDurable()
       const { number } = frame
       this.#replica.sync().then(
-        () => this.#send({ kind: 'synced', number }),
+        () => this.#feed?.synced(number),
         error => this.#fail(number, error),
       )
     }
@@ -183,7 +180,7 @@ class ServedClient implements StateFollower {
   }
 
   async #submit(replica: AnyServiceReplica, { number, command }: ClientFrame & { kind: 'submit' }): Promise<void> {
-    this.#sendIdentityUntilDurable()
+    this.#feed?.sendIdentityUntilDurable()
     this.#count(1, command.length)
     try {
       await replica.clients.submit(this.#connection, number, command)
@@ -197,7 +194,7 @@ class ServedClient implements StateFollower {
   #count(commands: number, bytes: number): void {
     this.#commands += commands
     this.#commandBytes += bytes
-    const isAhead = this.#commands >= COMMANDS_AHEAD || this.#commandBytes >= BYTES_AHEAD
+    const isAhead = this.#commands >= COMMANDS_AHEAD || this.#commandBytes >= BYTES_AHEAD || this.#feed?.isBehind
     if (isAhead && !this.#socket.isPaused()) this.#socket.pause()
     else if (!isAhead && this.#socket.isPaused()) this.#socket.resume()
   }
@@ -215,60 +212,29 @@ class ServedClient implements StateFollower {
     }
     this.#isOpening = true
     try {
-      const replica = await this.#serviceOf(service)
-      await replica.open()
+      const isLegacy = !service.endsWith(TIMED_CLIENT)
+      const replica = await this.#serviceOf(isLegacy ? service : service.slice(0, -TIMED_CLIENT.length))
+      await this.#awaitState(replica, isLegacy)
       if (this.#socket.destroyed) return
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
-      this.#sendIdentity()
-      this.#send({ kind: 'welcome', self, snapshot: replica.machine.snapshot() })
-      replica.clients.add(this)
+      this.#feed = new ClientFeed({ socket: this.#socket, replica, self, isLegacy, onBehind: () => this.#count(0, 0) })
+      replica.clients.add(this.#feed)
     } catch (error) {
       this.#fail(0, error as Error)
       this.#socket.end()
     }
   }
 
-  // Notifications of the replica.
-
-  applied(owner: Owner, number: number, command: Uint8Array): void {
-    this.#send({ kind: 'applied', owner, number, command })
-  }
-
-  left(owners: readonly Owner[]): void {
-    this.#send({ kind: 'left', owners })
-  }
-
-  replaced(snapshot: Uint8Array): void {
-    this.#sendIdentity()
-    this.#send({ kind: 'state', snapshot })
-  }
-
-  activeChanged(isActive: boolean): void {
-    this.#sendIdentity()
-    this.#send({ kind: 'active', isActive })
-  }
-
-  lost(message: string): void {
-    this.#send({ kind: 'lost', message })
-  }
-
-  ended(): void {
-    this.#socket.end()
-  }
-
-  /** With it, the client can tell whether the next server continues this state. */
-  #sendIdentity(): void {
-    const identity = this.#replica?.identity
-    const sent = this.#identity
-    if (identity === undefined || (identity.stateId === sent?.stateId && identity.isDurable === sent.isDurable)) return
-    this.#identity = identity
-    this.#send({ kind: 'identity', ...identity })
-  }
-
-  /** The replica does not announce that its state has become durable. */
-  #sendIdentityUntilDurable(): void {
-    if (this.#identity?.isDurable !== true) this.#sendIdentity()
+  async #awaitState(replica: AnyServiceReplica, isLegacy: boolean): Promise<void> {
+    const explain = (): void =>
+      this.#send({ kind: 'blocked', keepsOwnership: false, reason: replica.blockingReason ?? '' })
+    const timer = isLegacy ? undefined : setInterval(explain, BLOCKED_MS)
+    try {
+      await replica.open()
+    } finally {
+      clearInterval(timer)
+    }
   }
 
   #fail(number: number, error: Error): void {
@@ -276,10 +242,7 @@ class ServedClient implements StateFollower {
   }
 
   #send(frame: ServerFrame): void {
-    if (this.#socket.destroyed) return
-    if ('snapshot' in frame) this.#stateBytes = frame.snapshot.length
-    this.#socket.write(encodeFrame(frame))
-    const unreadMax = this.#stateBytes + UNREAD_BYTES_MAX
-    if (this.#socket.writableLength > unreadMax) this.#drop('it does not read what it is told')
+    if (this.#feed !== undefined) this.#feed.reply(frame)
+    else if (this.#socket.writable) this.#socket.write(encodeFrame(frame))
   }
 }

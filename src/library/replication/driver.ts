@@ -8,12 +8,14 @@ import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
 import type { Member } from '../core/events.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { Timers } from '../core/timers.js'
 import { ReplicaChanges } from './changes.js'
 import { BASE_LEVEL } from './consensus/features.js'
-import { ReplicaGroups, replicasGroup } from './groups.js'
+import { ReplicaGroups } from './groups.js'
 import { handOver } from './handover.js'
 import { lossMessage, replicaLogMessages } from './log-messages.js'
 import type { Discarded, ReplicaHealth, ReplicaOutput, ReplicaState, ReplicationAlgorithm } from './machine/types.js'
+import { type ReplicaPresence, replicasGroup } from './presence.js'
 import type { ReplicaDirectory } from './storage/directory.js'
 import { ReplicaTimeouts } from './timeouts.js'
 
@@ -44,12 +46,15 @@ export interface ReplicaDriverOptions<Result> {
   readonly onLost?: (message: string) => void
   /** As in the options of the algorithm. */
   readonly commitsInMemory?: boolean
+  /** The replica catches up if its queue of events overflows. Otherwise it closes. */
+  readonly survivesOverflow?: boolean
   /** False suppresses the warning that the replicas wait. */
   readonly isInUse?: () => boolean
 }
 
 export class ReplicaDriver<Result> implements Leaver {
   readonly name: string
+  readonly timers: Timers
   /** The result of `create`. It receives membership changes and timeouts, even after it has a successor. */
   readonly front: ReplicationAlgorithm<Result>
   /** Why the directory cannot be written; undefined while it can. */
@@ -68,14 +73,16 @@ export class ReplicaDriver<Result> implements Leaver {
 
   constructor(cluster: ClusterHandle, name: string, options: ReplicaDriverOptions<Result>) {
     this.name = name
+    this.timers = cluster.context.timers
     this.#cluster = cluster
     this.#options = options
     this.#groups = new ReplicaGroups(cluster, name, this, error => this.#ended(error))
     this.front = options.create(this.#output(cluster))
     this.#timeouts = new ReplicaTimeouts(this.front, {
+      timers: cluster.context.timers,
       quorumTimeoutMs: options.quorumTimeoutMs ?? QUORUM_TIMEOUT_MS,
       isInUse: options.isInUse,
-      replicas: () => this.#groups.replicas,
+      replicas: () => this.presence.members,
       report: (level, text) => cluster.context.log(level, `The replicas '${name}' ${text}.`),
     })
     this.#changes = new ReplicaChanges(this.front, options.onChange)
@@ -114,6 +121,14 @@ export class ReplicaDriver<Result> implements Leaver {
     return { ...messages, ...output, diskTroubled, lost }
   }
 
+  get presence(): ReplicaPresence {
+    return this.#groups.presence
+  }
+
+  get survivesOverflow(): boolean {
+    return this.#options.survivesOverflow === true
+  }
+
   /** The algorithm that takes commands. */
   get algorithm(): ReplicationAlgorithm<Result> {
     return this.front.successor ?? this.front
@@ -124,7 +139,7 @@ export class ReplicaDriver<Result> implements Leaver {
     try {
       await this.#groups.join()
     } catch (error) {
-      await this.#groups.leaveReplicas().catch(() => {})
+      await this.presence.leave().catch(() => {})
       throw error
     }
   }
@@ -199,8 +214,9 @@ export class ReplicaDriver<Result> implements Leaver {
   async handOver(timeoutMs: number, absentMs = 0): Promise<void> {
     const { control, state } = this.algorithm
     if (control === undefined || state === 'closed') return
-    const result = await handOver(control, { timeoutMs, absentMs, roundTrip: () => this.#groups.roundTrip() })
     const { context } = this.#cluster
+    const roundTrip = (): Promise<boolean> => this.presence.roundTrip()
+    const result = await handOver(control, { timers: context.timers, timeoutMs, absentMs, roundTrip })
     if (result === 'timed out' && timeoutMs > 0) {
       const risk = control.status.isDurable ? 'be unavailable until they do' : 'be lost'
       const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`
@@ -233,7 +249,7 @@ export class ReplicaDriver<Result> implements Leaver {
     this.#failure ??= error
     this.#close(this.closeError())
     // The owner may join again as soon as it is notified.
-    await this.#groups.leaveReplicas().catch(() => {})
+    await this.presence.leave().catch(() => {})
     this.#options.onEnd(this.#failure)
   }
 

@@ -1,15 +1,13 @@
 // The two process groups of a replica. One carries its messages; the other only shows which members are replicas.
 // Messages are taken from the algorithm as fast as the ring accepts them, and events are passed to it.
 
-import { createHash } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
-import { textBytes, textLength } from '../../base/wire/text.js'
-import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
-import { AlreadyJoinedError, ClusterError } from '../core/errors.js'
-import type { GroupEvent, Member, SafeGroupEvent } from '../core/events.js'
+import { ClusterError, SlowConsumerError } from '../core/errors.js'
+import type { SafeGroupEvent } from '../core/events.js'
 import { EARLY_RECEIPTS, type Group, type SafeJoinOptions } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { ReplicationAlgorithm } from './machine/types.js'
+import { ReplicaPresence } from './presence.js'
 import { concernsUpgrade } from './upgrade/messages.js'
 
 /** Maximum number of messages, and of bytes, that are sent before the ring accepts the first one. */
@@ -20,32 +18,28 @@ const SEND_WINDOW_BYTES = 1 << 20
 export interface Algorithms {
   readonly front: ReplicationAlgorithm<unknown>
   readonly algorithm: ReplicationAlgorithm<unknown>
+  readonly survivesOverflow: boolean
 }
 
 export class ReplicaGroups {
+  /** A process that is only in the group of messages is not a replica. */
+  readonly presence: ReplicaPresence
   readonly #name: string
   readonly #cluster: ClusterHandle
   readonly #algorithms: Algorithms
   readonly #onEnd: (error: Error | undefined) => void
   #messages: Group<SafeGroupEvent> | undefined
-  /** A process that is only in the group of messages is not a replica. */
-  #replicas: Group | undefined
-  #leaving: Promise<void> | undefined
+  #rejoining: Promise<void> | undefined
   #unacceptedMessages = 0
   #unacceptedBytes = 0
   #pumping = false
-  #onRoundTrip: (() => void) | undefined
 
   constructor(cluster: ClusterHandle, name: string, algorithms: Algorithms, onEnd: (error: Error | undefined) => void) {
     this.#cluster = cluster
     this.#name = name
     this.#algorithms = algorithms
     this.#onEnd = onEnd
-  }
-
-  /** Undefined until this process has joined. */
-  get replicas(): readonly Member[] | undefined {
-    return this.#replicas?.members
+    this.presence = new ReplicaPresence(cluster, name)
   }
 
   /** The majority algorithm needs safe delivery. A C daemon lacks it, so the replicas then confirm by message. */
@@ -64,13 +58,10 @@ export class ReplicaGroups {
   async #join(delivery: 'agreed' | 'safe'): Promise<void> {
     const { cpg } = this.#cluster
     // This group comes first, so that the others know at once that the new member of the other is a replica.
-    try {
-      this.#replicas ??= await cpg.join(replicasGroup(this.#name), { onEvent: this.#onReplicasEvent })
-    } catch (error) {
-      throw error instanceof AlreadyJoinedError ? new AlreadyJoinedError(this.#name, error.pid) : error
-    }
+    await this.presence.join()
+    const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
     // The cast is safe: agreed delivery produces a subset of the events.
-    const options = { delivery, [EARLY_RECEIPTS]: true, onEvent: this.#onEvent, onEnd: this.#onEnd } as SafeJoinOptions
+    const options = { delivery, [EARLY_RECEIPTS]: true, onEvent: this.#onEvent, onEnd } as SafeJoinOptions
     this.#messages = await cpg.join(this.#name, options)
     this.wake()
   }
@@ -83,29 +74,23 @@ export class ReplicaGroups {
     else front.uncertain?.(event.nodes, event.torn)
   }
 
-  readonly #onReplicasEvent = (event: GroupEvent): void => {
-    const isOwn = event.type === 'message' && event.nodeId === this.#cluster.nodeId && event.pid === process.pid
-    if (isOwn) this.#onRoundTrip?.()
-  }
-
-  /** Resolves when a message has passed through the ring, which waits for any membership change in progress. */
-  roundTrip(): Promise<void> {
-    return new Promise(resolve => {
-      this.#onRoundTrip = resolve
-      if (this.#replicas === undefined) resolve()
-      else this.#replicas.send(Uint8Array.of(0)).catch(() => resolve())
-    })
+  #ended(delivery: 'agreed' | 'safe', error: Error | undefined): void {
+    const { algorithm, survivesOverflow } = this.#algorithms
+    // rule: overflow-rejoins
+    if (!(error instanceof SlowConsumerError) || !survivesOverflow || algorithm.control === undefined) {
+      this.#onEnd(error)
+      return
+    }
+    this.#cluster.context.log('notice', `The replica '${this.#name}' has fallen behind, and catches up.`)
+    this.#messages = undefined
+    algorithm.control.missedEvents()
+    this.#rejoining = this.#join(delivery).catch(this.#onEnd)
   }
 
   async leave(): Promise<void> {
+    if (this.#messages === undefined) await this.#rejoining
     await this.#messages?.leave()
-    await this.leaveReplicas()
-  }
-
-  /** For when the group of messages has been left. Later calls return the same promise. */
-  leaveReplicas(): Promise<void> {
-    this.#leaving ??= this.#replicas?.leave() ?? Promise.resolve()
-    return this.#leaving
+    await this.presence.leave()
   }
 
   /** The algorithm may have messages to send. */
@@ -137,11 +122,4 @@ export class ReplicaGroups {
       })
     }
   }
-}
-
-/** The name of the group that only replicas join. */
-export function replicasGroup(name: string): string {
-  const group = `replicas of ${name}`
-  if (textLength(group) <= CPG_MAX_NAME_LENGTH) return group
-  return `replicas of ${createHash('sha256').update(textBytes(name)).digest('hex')}`
 }

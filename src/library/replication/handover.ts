@@ -1,7 +1,7 @@
 // Closes a replica without cost to its group: waits until the members that lack the state have it, then announces the
 // departure. In: a majority replica and a time limit. Out: the result of the wait.
 
-import { setTimeout as pause } from 'node:timers/promises'
+import type { Timers } from '../core/timers.js'
 import type { MajorityControl } from './machine/types.js'
 
 const POLL_MS = 5
@@ -12,6 +12,7 @@ const ROTATION_MS = 2000
 export type HandoverResult = 'done' | 'last' | 'timed out'
 
 export interface HandoverOptions {
+  readonly timers: Timers
   readonly timeoutMs: number
   /**
    * A node that has just restarted may not be in the ring yet. The last holder of a state waits this long for the
@@ -19,46 +20,49 @@ export interface HandoverOptions {
    */
   readonly absentMs: number
   /** Resolves when the ring works. A merge with a restarted node can take seconds. */
-  readonly roundTrip: () => Promise<void>
+  readonly roundTrip: () => Promise<unknown>
 }
 
 export async function handOver(replica: MajorityControl, options: HandoverOptions): Promise<HandoverResult> {
-  const deadline = performance.now() + options.timeoutMs
+  const { timers } = options
+  const deadline = timers.now() + options.timeoutMs
   // Unread events may say that the other holders have left.
-  if (!replica.hasDeparted || replica.handover === 'last') await waitFor(startProbe(options), deadline)
+  if (!replica.hasDeparted || replica.handover === 'last') await waitFor(timers, startProbe(options), deadline)
   await waitForReceivers(replica, options, deadline)
   const { handover } = replica
   replica.depart()
-  await waitFor(() => replica.hasDeparted, deadline)
+  await waitFor(timers, () => replica.hasDeparted, deadline)
   return handover === 'busy' ? 'timed out' : handover
 }
 
-async function waitFor(isDone: () => boolean, deadline: number): Promise<void> {
-  const until = Math.min(deadline, performance.now() + ROTATION_MS)
-  while (!isDone() && performance.now() < until) await pause(1)
+async function waitFor(timers: Timers, isDone: () => boolean, deadline: number): Promise<void> {
+  const until = Math.min(deadline, timers.now() + ROTATION_MS)
+  while (!isDone() && timers.now() < until) await timers.pause(1)
 }
 
 /** Returns a test of whether the round trip is complete, and the events before it have been read. */
-function startProbe({ roundTrip }: HandoverOptions): () => boolean {
+function startProbe({ roundTrip, timers }: HandoverOptions): () => boolean {
   let isBack = false
   roundTrip().then(async () => {
     // The membership events come through another group.
-    isBack = await pause(POLL_MS, true)
+    await timers.pause(POLL_MS)
+    isBack = true
   })
   return () => isBack
 }
 
 async function waitForReceivers(replica: MajorityControl, options: HandoverOptions, deadline: number): Promise<void> {
+  const { timers } = options
   const waitMs = replica.status.missingVoters.length > 0 ? options.absentMs : 0
-  let absentUntil = performance.now() + waitMs
+  let absentUntil = timers.now() + waitMs
   let probe: (() => boolean) | undefined
-  for (let now = performance.now(); now < deadline; now = performance.now()) {
+  for (let now = timers.now(); now < deadline; now = timers.now()) {
     const { handover } = replica
     if (handover === 'done' || (handover === 'last' && (waitMs === 0 || probe?.()))) return
     if (handover === 'busy') {
       absentUntil = now + waitMs
       probe = undefined
     } else if (now >= absentUntil) probe ??= startProbe(options)
-    await pause(POLL_MS)
+    await timers.pause(POLL_MS)
   }
 }

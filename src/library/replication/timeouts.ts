@@ -3,6 +3,7 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Member } from '../core/events.js'
+import type { Timer, Timers } from '../core/timers.js'
 import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
 /** A replica that takes longer is left out until it replies, unless it may hold the state. */
@@ -19,6 +20,7 @@ const REPORT_MS = 5000
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export interface ReplicaTimeoutsOptions {
+  readonly timers: Timers
   /** How long commands wait for a quorum. */
   readonly quorumTimeoutMs: number
   /** The members that are replicas, as far as that is known. */
@@ -33,11 +35,11 @@ type TimedAlgorithm = Omit<ReplicationAlgorithm<unknown>, 'submit'>
 export class ReplicaTimeouts {
   readonly #core: TimedAlgorithm
   readonly #options: ReplicaTimeoutsOptions
-  #answers: NodeJS.Timeout | undefined
+  #answers: Timer | undefined
   #late = 0
-  #quorum: NodeJS.Timeout | undefined
-  #confirmations: NodeJS.Timeout | undefined
-  #trouble: NodeJS.Timeout | undefined
+  #quorum: Timer | undefined
+  #confirmations: Timer | undefined
+  #trouble: Timer | undefined
   /** A warning was logged, and no recovery since. */
   #isReported = false
 
@@ -51,12 +53,12 @@ export class ReplicaTimeouts {
     const { state, awaitsReplies } = this.#core
     this.#watchConfirmations(state)
     if (!awaitsReplies) {
-      clearTimeout(this.#answers)
+      this.#answers?.cancel()
       this.#answers = undefined
       this.#late = 0
-    } else this.#answers ??= setTimeout(() => this.#repliesTimedOut(), this.#answerMs).unref()
+    } else this.#answers ??= this.#after(this.#answerMs, () => this.#repliesTimedOut())
     if (state === 'active' || state === 'closed') {
-      clearTimeout(this.#quorum)
+      this.#quorum?.cancel()
       this.#quorum = undefined
     } else if (this.#core.quorumTimedOut !== undefined) this.#watchQuorum(this.#options.quorumTimeoutMs)
     this.#watchTrouble()
@@ -65,10 +67,10 @@ export class ReplicaTimeouts {
   #watchTrouble(): void {
     const { state, awaitsReplies } = this.#core
     if (state !== 'active' && state !== 'closed') {
-      this.#trouble ??= setTimeout(() => this.#reportTrouble(), REPORT_MS).unref()
+      this.#trouble ??= this.#after(REPORT_MS, () => this.#reportTrouble())
       return
     }
-    clearTimeout(this.#trouble)
+    this.#trouble?.cancel()
     this.#trouble = undefined
     if (awaitsReplies || !this.#isReported) return
     this.#isReported = false
@@ -105,13 +107,14 @@ export class ReplicaTimeouts {
   }
 
   #watchConfirmations(state: ReplicaState): void {
-    if (state === 'closed') clearInterval(this.#confirmations)
+    if (state === 'closed') this.#confirmations?.cancel()
     else if (this.#core.confirmationsTimedOut !== undefined) {
-      this.#confirmations ??= setInterval(() => this.#confirmationsTimedOut(), CONFIRMATION_MS).unref()
+      this.#confirmations ??= this.#after(CONFIRMATION_MS, () => this.#confirmationsTimedOut())
     }
   }
 
   async #confirmationsTimedOut(): Promise<void> {
+    this.#confirmations = this.#after(CONFIRMATION_MS, () => this.#confirmationsTimedOut())
     // As above, waiting events are read first.
     await nextTurn()
     this.#core.confirmationsTimedOut?.()
@@ -119,10 +122,14 @@ export class ReplicaTimeouts {
 
   #watchQuorum(ms: number): void {
     if (ms > MAX_TIMER_MS) return
-    this.#quorum ??= setTimeout(() => {
+    this.#quorum ??= this.#after(ms, () => {
       this.#quorum = undefined
       this.#core.quorumTimedOut?.()
       if (this.#core.state !== 'active' && this.#core.state !== 'closed') this.#watchQuorum(ANSWER_MS)
-    }, ms).unref()
+    })
+  }
+
+  #after(ms: number, act: () => void): Timer {
+    return this.#options.timers.after(ms, act).unref()
   }
 }

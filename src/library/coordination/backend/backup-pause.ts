@@ -5,7 +5,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FieldReader } from '../../codecs/fields.js'
-import type { GivenSnapshot, StateMachine } from '../../replication/machine/types.js'
+import type { AttendanceChange } from '../../replication/consensus/attendance.js'
+import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
 import { connectionCommand } from '../state/connections.js'
 
 /** Short beside the quorum timeout and the lease of the availability manager. */
@@ -30,9 +31,9 @@ function pauseOf(command: Uint8Array): number | undefined {
  * acknowledge, so old markers do not slow down a start. The results of delayed calls are promises.
  */
 export function withBackupPause<Result>(
-  machine: StateMachine<Result>,
+  machine: Omit<StateMachine<Result>, 'membersChanged'> & ServiceMachine,
   isActive: () => boolean,
-): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> {
+): Required<StateMachine<Result | Promise<Result>, GivenSnapshot>> & ServiceMachine {
   /** The end of the pause; 0 when there is none. */
   let until = 0
   /** This process takes the backup, so its state must stay at the marker even if the replica stops being active. */
@@ -61,7 +62,8 @@ export function withBackupPause<Result>(
     // The replica that receives the state does not see the marker.
     snapshot: () => afterPause(() => machine.snapshot()),
     restore: snapshot => afterPause(() => machine.restore(snapshot)),
-    membersChanged: change => machine.membersChanged?.(change),
+    membersChanged: (change: ReplicasChange, ids?: AttendanceChange) => machine.membersChanged?.(change, ids),
+    heard: nodeId => machine.heard?.(nodeId),
     featureLevelChanged: level => machine.featureLevelChanged?.(level),
     recovered: () => machine.recovered?.(),
     isBookkeeping: command => machine.isBookkeeping?.(command) ?? false,

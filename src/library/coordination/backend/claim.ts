@@ -1,6 +1,8 @@
 // One request of this process for a lock, a leadership or a job, from the call until it is released or lost. It owns
 // the promise that the caller awaits, and the signal that reports a loss. claims.ts changes its state.
 
+import type { Timer } from '../../core/timers.js'
+
 export interface ClaimRequest {
   /** How long the claim may be held; 0 for no limit. */
   readonly ttlMs: number
@@ -11,12 +13,14 @@ export class Claim<Request extends ClaimRequest, Held> {
   readonly request: Request
   /** False if the request fails at once when nothing is available. */
   readonly mayWait: boolean
-  /** `asking`: the replicated state does not have the request yet. */
-  state: 'asking' | 'waiting' | 'held' | 'over' = 'asking'
+  /** `asking`: the replicated state does not have the request yet. `confirming`: it is granted, but the lease is old. */
+  state: 'asking' | 'waiting' | 'confirming' | 'held' | 'over' = 'asking'
+  /** Why its last request was refused, if it will be repeated. */
+  refusal: string | undefined
   /** Its record in the replicated state, once it is granted. */
   ticket: Held | undefined
   /** Runs out at the end of the time to live. */
-  timer: NodeJS.Timeout | undefined
+  timer: Timer | undefined
   /** Resolves when the claim is granted. */
   readonly held: Promise<void>
   /** Created on demand, because it costs more than the rest of a claim. */
@@ -53,7 +57,7 @@ export class Claim<Request extends ClaimRequest, Held> {
   /** The process no longer holds or wants the claim. If it is still waiting, `held` rejects with the error. */
   close(error?: unknown): void {
     this.state = 'over'
-    clearTimeout(this.timer)
+    this.timer?.cancel()
     this.#settle.reject(error)
   }
 

@@ -9,16 +9,22 @@ import {
   ResultUnknownError,
   WaitTimeoutError,
 } from '../../core/errors.js'
-import { startTimer, type WaitOptions } from '../../core/wait-options.js'
+import type { WaitOptions } from '../../core/wait-options.js'
 import type { OwnedMachine } from '../state/connections.js'
+import { GrantsPausedError } from '../state/grant-gate.js'
 import type { Owner } from '../state/tickets.js'
 import { Claim, type ClaimRequest } from './claim.js'
 import { clock } from './clock.js'
 import { grantsResumed } from './grant-keeper.js'
+import { Lease } from './lease.js'
 import type { ServiceReplica, StateListener } from './service-replica.js'
 
 /** After a release has failed, for example in a membership change. */
 const RETRY_MS = 100
+/** A grant whose time to live has run for longer before it arrives is renewed first. */
+const LATE_GRANT_MS = 250
+/** The longest timer of Node.js, 24 days. A longer wait has no end. */
+const WAIT_MAX_MS = 2 ** 31 - 1
 
 export interface ClaimTable<Held> extends OwnedMachine<unknown> {
   find(owner: Owner, number: number): Held | undefined
@@ -34,8 +40,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Commands are committed on this node. */
   protected isActive = false
   /** Tickets up to this number belong to an earlier process with the same id, and appear when a log is replayed. */
-  readonly #inherited = clock()
-  #last = this.#inherited
+  #inherited = Number.POSITIVE_INFINITY
+  #last = 0
+  #lease: Lease | undefined
   /** The number of the last claim before the latest interruption. */
   #lastBefore = 0
 
@@ -49,6 +56,27 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** For error messages: "the lock 'a' was not free", and who holds it. */
   protected abstract unavailable(request: Request): readonly [text: string, reason?: string]
 
+  /** Created at its first use, when the subclass has its replica. */
+  protected get lease(): Lease {
+    this.#lease ??= new Lease(this.replica.cluster, {
+      heartbeat: () => this.replica.sync(),
+      isNeeded: () => this.needsLease(),
+      changed: isValid => this.leaseChanged(isValid),
+    })
+    return this.#lease
+  }
+
+  protected needsLease(): boolean {
+    for (const { state } of this.#claims.values()) if (state === 'held') return true
+    return false
+  }
+
+  protected leaseChanged(isValid: boolean): void {
+    if (isValid) return
+    const cause = this.replica.blockingReason ?? 'the daemon or the coordination server of this node may be frozen'
+    this.#loseAll(`no majority has confirmed its lease for ${this.lease.lengthMs} ms: ${cause}`)
+  }
+
   // Calls of the application.
 
   /** Resolves when the claim is granted. */
@@ -57,10 +85,13 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const signal = options.signal ?? undefined
     signal?.throwIfAborted()
     // Numbers follow the time of day, so that a listing can show when a request was made.
-    this.#last = Math.max(this.#last + 1, clock())
+    const { timers } = this.replica
+    this.#last = Math.max(this.#last + 1, clock(timers))
+    this.#inherited = Math.min(this.#inherited, this.#last - 1)
     const claim = new Claim<Request, Held>(this.#last, request, waitMs !== 0)
     this.#claims.set(claim.number, claim)
-    const timer = startTimer(waitMs, () => this.#cancel(claim, this.#timeoutOf(request, waitMs)))
+    const expire = (): void => this.#cancel(claim, this.#timeoutOf(claim, waitMs))
+    const timer = waitMs && waitMs <= WAIT_MAX_MS ? timers.after(waitMs, expire) : undefined
     const abort = (): void => this.#cancel(claim, signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#request(claim)
@@ -68,7 +99,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       await claim.held
       return claim
     } finally {
-      clearTimeout(timer)
+      timer?.cancel()
       signal?.removeEventListener('abort', abort)
     }
   }
@@ -99,7 +130,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#lookUpAll()
   }
 
-  activeChanged(isActive: boolean, reason: string): void {
+  activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
     this.isActive = isActive
     if (isActive) {
       this.#lookUpAll()
@@ -107,9 +138,15 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       this.#flush()
       return
     }
+    // rule: left-out-keeps-claims
+    if (keepsOwnership) return
     // The other nodes may now release what this process holds.
     this.#lastBefore = this.#last
     // rule: lose-claims-without-quorum
+    this.#loseAll(reason)
+  }
+
+  #loseAll(reason: string): void {
     for (const claim of this.#claims.values()) if (claim.state === 'held') this.#lose(claim, reason)
   }
 
@@ -131,9 +168,15 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   async #request(claim: Claim<Request, Held>): Promise<void> {
     claim.state = 'asking'
     try {
-      if (!(await this.ask(claim))) this.#refuse(claim, this.#timeoutOf(claim.request, 0))
+      const sentAt = this.replica.timers.now()
+      const isQueued = await this.ask(claim)
+      claim.refusal = undefined
+      this.lease.confirm(sentAt)
+      if (!isQueued) this.#refuse(claim, this.#timeoutOf(claim, 0))
     } catch (error) {
-      await grantsResumed(error)
+      if (error instanceof GrantsPausedError)
+        claim.refusal = 'no lock is granted until holders from before a restart have timed out'
+      await grantsResumed(error, this.replica.timers)
       // The request may have been granted in a part of the log that this node did not see.
       const canLookUp = error instanceof ResultUnknownError && (await this.#trySync())
       const mustAskAgain = error instanceof CommandOutdatedError
@@ -157,9 +200,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   }
 
   /** Brings a claim in line with the replicated state. */
-  protected lookUp(number: number): void {
+  protected lookUp(number: number, isConfirmed = false): void {
     const claim = this.#claims.get(number)
-    if (claim?.state === 'asking' || claim?.state === 'over') return
+    if (claim?.state === 'asking' || claim?.state === 'confirming' || claim?.state === 'over') return
     const ticket = this.replica.machine.find(this.replica.self, number)
     if (claim === undefined) {
       // The request was in flight when the caller cancelled it.
@@ -168,16 +211,57 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       if (ticket === undefined) this.#lose(claim, 'the other nodes have freed it')
     } else if (ticket === undefined) this.#request(claim)
     // A partitioned node may know of a grant, but not of its revocation. It looks again when it becomes active.
-    else if (this.isGranted(ticket) && this.isActive) {
-      claim.hold(ticket)
-      this.startTtl(claim)
-    }
+    else if (this.isGranted(ticket) && this.isActive) this.#granted(claim, ticket, isConfirmed)
   }
+
+  /** The application gets a grant only with a lease that the other nodes will wait for. */
+  #granted(claim: Claim<Request, Held>, ticket: Held, isConfirmed: boolean): void {
+    const { lease } = this
+    const isTtlFresh = this.ttlLeftMs(claim, ticket) >= claim.request.ttlMs - LATE_GRANT_MS
+    // rule: grant-needs-fresh-lease
+    if (isConfirmed ? !lease.hasTimeLeft : !lease.isFresh || !isTtlFresh) {
+      this.#confirm(claim, isTtlFresh)
+      return
+    }
+    claim.hold(ticket)
+    this.startTtl(claim)
+    lease.keep()
+  }
+
+  async #confirm(claim: Claim<Request, Held>, isTtlFresh: boolean): Promise<void> {
+    claim.state = 'confirming'
+    let isConfirmed = false
+    try {
+      // rule: late-grant-is-renewed
+      if (!isTtlFresh) await this.restartTtl(claim)
+      if (!this.lease.isFresh) await this.lease.renew()
+      isConfirmed = true
+    } catch (error) {
+      if (!claim.mayWait) this.#cancel(claim, error)
+      await new Promise<void>(resolve => this.replica.timers.after(RETRY_MS, resolve))
+    }
+    if (claim.state !== 'confirming') return
+    claim.state = 'waiting'
+    this.lookUp(claim.number, isConfirmed)
+  }
+
+  /** What is left of the time to live of a granted claim. */
+  protected ttlLeftMs({ request }: Claim<Request, Held>, _ticket: Held | undefined): number {
+    return request.ttlMs
+  }
+
+  /** Restarts the time to live in the replicated state. */
+  protected async restartTtl(_claim: Claim<Request, Held>): Promise<void> {}
 
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
-    clearTimeout(claim.timer)
-    claim.timer = startTimer(ttlMs || undefined, () => this.#lose(claim, `it was held for longer than ${ttlMs} ms`))
+    if (ttlMs === 0) return
+    const leftMs = this.ttlLeftMs(claim, this.replica.machine.find(this.replica.self, claim.number))
+    const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
+    claim.timer?.cancel()
+    // The others wait longer than a grant may be late.
+    // rule: holder-expires-first
+    claim.timer = this.replica.timers.after(Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS)), expire)
   }
 
   #lose(claim: Claim<Request, Held>, reason: string): void {
@@ -222,14 +306,20 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
       this.free(numbers, resolve).then(resolve, () => {
         // Without a quorum, `activeChanged` retries.
         for (const number of numbers) this.#abandoned.add(number)
-        if (this.isActive) setTimeout(() => this.#flush(), RETRY_MS).unref()
+        if (this.isActive) this.replica.timers.after(RETRY_MS, () => this.#flush()).unref()
         resolve()
       })
     })
   }
 
-  #timeoutOf(request: Request, waitMs: number | undefined): Error {
+  #timeoutOf({ request, state, refusal }: Claim<Request, Held>, waitMs: number | undefined): Error {
     const time = waitMs === 0 ? '' : ` within ${waitMs} ms`
+    const isUnanswered = waitMs !== 0 && state !== 'waiting'
+    const blocked =
+      this.replica.blockingReason ?? refusal ?? (isUnanswered ? 'the request is still in flight' : undefined)
+    if (waitMs !== 0 && blocked !== undefined) {
+      return new WaitTimeoutError(`${this.nameOf(request)} was not granted${time}: ${blocked}`)
+    }
     const [text, reason] = this.unavailable(request)
     return new WaitTimeoutError(`${text}${time}${reason === undefined ? '' : `: ${reason}`}`)
   }

@@ -18,19 +18,35 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
 > {
   /** This object is its listener, and the output of its state machine. */
   abstract override readonly replica: ServiceReplica<ClaimTable<Held> & { held(): Iterable<Held> }, unknown>
-  readonly #expiry = new ExpiryWatch<Held>(tickets => {
-    this.replica.submitIfOpen(this.expireCommand(tickets)).catch(() => {})
-  })
+  #watch: ExpiryWatch<Held> | undefined
 
   protected abstract renewCommand(number: number): Uint8Array
   protected abstract expireCommand(tickets: readonly Held[]): Uint8Array
   /** A ticket of any client was granted or removed. Undefined if the whole state was replaced. */
   protected changed(_ticket: Held | undefined): void {}
 
+  /** Created at its first use, when the subclass has its replica. */
+  get #expiry(): ExpiryWatch<Held> {
+    const { replica } = this
+    const expire = (tickets: readonly Held[]): unknown =>
+      replica.submitIfOpen(this.expireCommand(tickets)).catch(() => {})
+    this.#watch ??= new ExpiryWatch(expire, () => replica.now(), replica.timers)
+    return this.#watch
+  }
+
+  protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number {
+    const now = ticket?.expiresAt ? this.replica.now() : undefined
+    return now === undefined ? request.ttlMs : (ticket!.expiresAt! - now) / 1000
+  }
+
+  protected override async restartTtl({ number }: Claim<Request, Held>): Promise<void> {
+    await this.replica.submit(this.renewCommand(number))
+  }
+
   /** Restarts the time to live. Rejects as soon as the claim is lost. */
   async renew(claim: Claim<Request, Held>): Promise<void> {
     this.checkHeld(claim)
-    await unlessAborted(claim.signal, this.replica.submit(this.renewCommand(claim.number)))
+    await unlessAborted(claim.signal, this.restartTtl(claim))
     this.checkHeld(claim)
     this.startTtl(claim)
   }

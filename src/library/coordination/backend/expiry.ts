@@ -1,12 +1,15 @@
 // Expires items with a time to live, such as locks of clients that hang and map entries. In: added and removed items.
-// Out: expired items. The time counts on this host from when it learned of an item, so nothing expires early.
-// Only after a stop of all nodes does the time of day count, because no host has measured the downtime.
+// Out: expired items. An item expires at its deadline in the service time. Without one, the time counts from when this
+// host learned of it, and the time of day counts only after a stop of all nodes.
 
+import { SYSTEM_TIMERS, type Timer, type Timers } from '../../core/timers.js'
 import { clock } from './clock.js'
 
 export interface Expiring {
-  /** 0 for an item that never expires. */
+  /** 0 for an item that never expires, or only at `expiresAt`. */
   readonly ttlMs: number
+  /** In the service time; 0 or undefined if it has none. */
+  readonly expiresAt?: number | undefined
   /** How often its time to live was restarted. */
   readonly renewals: number
 }
@@ -25,30 +28,42 @@ const BATCH_ITEMS = 10_000
 interface Watched {
   readonly graceMs: number
   renewals: number
+  /** When this host learned of the item or of its renewal. */
+  since: number
   until: number
+  isReported: boolean
 }
 
 export class ExpiryWatch<Item extends Expiring> {
   readonly #expired: (items: readonly Item[]) => unknown
   readonly #watched = new Map<Item, Watched>()
-  #timer: NodeJS.Timeout | undefined
+  readonly #serviceTime: () => number | undefined
+  readonly #timers: Timers
+  #timer: Timer | undefined
   /** When the timer fires. */
   #next = Number.POSITIVE_INFINITY
   /** The earliest time of the next sweep. */
   #earliest = 0
 
-  /** `expired` may return a promise, which must not reject. */
-  constructor(expired: (items: readonly Item[]) => unknown) {
+  /** `expired` may return a promise, which must not reject. `serviceTime` is in microseconds. */
+  constructor(
+    expired: (items: readonly Item[]) => unknown,
+    serviceTime: () => number | undefined = () => undefined,
+    timers = SYSTEM_TIMERS,
+  ) {
+    this.#serviceTime = serviceTime
+    this.#timers = timers
     this.#expired = expired
   }
 
   /** `graceMs`: how much longer this host waits than others. */
   add(item: Item, graceMs: number): void {
-    if (item.ttlMs === 0) return
-    const now = performance.now()
-    const until = now + item.ttlMs + graceMs
-    this.#watched.set(item, { graceMs, renewals: item.renewals, until })
-    this.#sweepAt(until, now)
+    if (item.ttlMs === 0 && !item.expiresAt) return
+    const now = this.#timers.now()
+    const watched = { graceMs, renewals: item.renewals, since: now, until: 0, isReported: false }
+    watched.until = deadlineOf(item, watched, now, this.#serviceTime())
+    this.#watched.set(item, watched)
+    this.#sweepAt(watched.until, now)
   }
 
   /**
@@ -59,12 +74,13 @@ export class ExpiryWatch<Item extends Expiring> {
     // The state machine that reports the restart must finish its work before any command is submitted.
     await Promise.resolve()
     if (this.#watched.size === 0) return
-    const now = performance.now()
-    const micros = clock()
+    const now = this.#timers.now()
+    const micros = clock(this.#timers)
     for (const [item, watched] of this.#watched) {
       const since = sinceOf(item)
       // rule: downtime-counts
-      if (since !== undefined) watched.until = Math.min(watched.until, now + item.ttlMs - (micros - since) / 1000)
+      if (since !== undefined && !item.expiresAt)
+        watched.until = Math.min(watched.until, now + item.ttlMs - (micros - since) / 1000)
     }
     await Promise.all(this.#sweep())
   }
@@ -75,34 +91,39 @@ export class ExpiryWatch<Item extends Expiring> {
 
   clear(): void {
     this.#watched.clear()
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
     this.#next = Number.POSITIVE_INFINITY
   }
 
   #sweepAt(time: number, now: number): void {
     const next = Math.max(this.#earliest, Math.min(time, now + SWEEP_MS))
     if (next >= this.#next) return
-    clearTimeout(this.#timer)
+    this.#timer?.cancel()
     this.#next = next
-    this.#timer = setTimeout(() => this.#sweep(), Math.ceil(next - now)).unref()
+    this.#timer = this.#timers.after(Math.max(1, Math.ceil(next - now)), () => this.#sweep()).unref()
   }
 
   /** Returns the results of `expired`. */
   #sweep(): readonly unknown[] {
-    const now = performance.now()
+    const now = this.#timers.now()
+    const micros = this.#serviceTime()
     const expired: Item[] = []
     let next = Number.POSITIVE_INFINITY
     for (const [item, watched] of this.#watched) {
       if (item.renewals !== watched.renewals) {
         watched.renewals = item.renewals
-        watched.until = now + item.ttlMs + watched.graceMs
-      } else if (now >= watched.until) {
+        watched.since = now
+        watched.until = deadlineOf(item, watched, now, micros)
+        watched.isReported = false
+      } else if (item.expiresAt && !watched.isReported) watched.until = deadlineOf(item, watched, now, micros)
+      if (now >= watched.until) {
         watched.until = now + AGAIN_MS
+        watched.isReported = true
         expired.push(item)
       }
       next = Math.min(next, watched.until)
     }
-    const end = performance.now()
+    const end = this.#timers.now()
     this.#earliest = end + Math.max(TOGETHER_MS, SHARE * (end - now))
     this.#next = Number.POSITIVE_INFINITY
     this.#sweepAt(next, end)
@@ -111,4 +132,12 @@ export class ExpiryWatch<Item extends Expiring> {
       this.#expired(expired.slice(i * BATCH_ITEMS, (i + 1) * BATCH_ITEMS)),
     )
   }
+}
+
+/** On the monotonic clock. A holder whose grant was delayed has the grace time to renew it. */
+function deadlineOf(item: Expiring, { since, graceMs }: Watched, now: number, micros: number | undefined): number {
+  const local = since + (item.ttlMs || Number.POSITIVE_INFINITY)
+  if (!item.expiresAt || micros === undefined) return local + graceMs
+  // rule: deadline-travels-with-state
+  return Math.max(since, now + (item.expiresAt - micros) / 1000) + graceMs
 }

@@ -1,7 +1,6 @@
 // Forced recovery of a coordination service, which then continues without the missing nodes. In: the replica in this
 // process, or the socket of the coordination server. Out: whether a recovery was needed.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
@@ -28,7 +27,7 @@ export async function forceReplicaQuorum(driver: ReplicaDriver<unknown>): Promis
     const { algorithm } = driver
     if (algorithm.state === 'active' || algorithm.state === 'closed') return isForced
     if (algorithm.begin?.()) isForced = true
-    await pause(RETRY_MS)
+    await driver.timers.pause(RETRY_MS)
   }
   const reason = driver.algorithm.obstacle?.text ?? 'the replicas have not agreed on a state'
   throw new ClusterError(CsError.TRY_AGAIN, `'${driver.name}' cannot continue, in spite of the order: ${reason}`)

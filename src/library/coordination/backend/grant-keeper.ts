@@ -5,13 +5,14 @@
 
 import { ConfiguredNodes } from '../../core/configured-nodes.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { nodesInWords } from '../../core/members.js'
-import { DEFAULT_RING_CHANGE_MS, readRingChangeMs } from '../../core/ring-change-time.js'
+import { includesMember, nodesInWords } from '../../core/members.js'
+import { SYSTEM_TIMERS, type Timers } from '../../core/timers.js'
 import { submitCommand } from '../../replication/commands.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { gateCommand } from '../state/connections.js'
 import { type GateCommand, type GrantGate, GrantsPausedError } from '../state/grant-gate.js'
 import { clock } from './clock.js'
+import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
 
 /** How often an idle replica compares the ceiling with its clock. */
 const REVIEW_MS = 30_000
@@ -26,17 +27,23 @@ export function keepGrants(cluster: ClusterHandle, gate: GrantGate | undefined, 
 }
 
 /** Resolves when a request that failed with this error may be repeated. */
-export async function grantsResumed(error: unknown): Promise<void> {
+export async function grantsResumed(error: unknown, timers = SYSTEM_TIMERS): Promise<void> {
   if (!(error instanceof GrantsPausedError)) return
   const { gate } = error
-  await untilGate(gate, () => !gate.state.isPaused, REPEAT_MS)
+  await untilGate(timers, gate, () => !gate.state.isPaused, REPEAT_MS)
 }
 
 /** Resolves when the condition holds after a notification of the gate or a ring change, or at the timeout. */
-function untilGate(gate: GrantGate, isMet: () => boolean, timeoutMs: number, cluster?: ClusterHandle): Promise<void> {
+function untilGate(
+  timers: Timers,
+  gate: GrantGate,
+  isMet: () => boolean,
+  timeoutMs: number,
+  cluster?: ClusterHandle,
+): Promise<void> {
   return new Promise(resolve => {
     const end = (): void => {
-      clearTimeout(timer)
+      timer.cancel()
       gate.listeners.delete(review)
       cluster?.off('ring', review)
       resolve()
@@ -44,7 +51,7 @@ function untilGate(gate: GrantGate, isMet: () => boolean, timeoutMs: number, clu
     const review = (): void => {
       if (isMet()) end()
     }
-    const timer = setTimeout(end, timeoutMs).unref()
+    const timer = timers.after(timeoutMs, end).unref()
     gate.listeners.add(review)
     cluster?.on('ring', review)
     review()
@@ -53,6 +60,7 @@ function untilGate(gate: GrantGate, isMet: () => boolean, timeoutMs: number, clu
 
 class GrantKeeper {
   readonly #cluster: ClusterHandle
+  readonly #timers: Timers
   readonly #gate: GrantGate
   readonly #driver: ReplicaDriver<unknown>
   /** The latest pause, and when this replica first saw it while it was active. */
@@ -60,6 +68,7 @@ class GrantKeeper {
 
   constructor(cluster: ClusterHandle, gate: GrantGate, driver: ReplicaDriver<unknown>) {
     this.#cluster = cluster
+    this.#timers = cluster.context.timers
     this.#gate = gate
     this.#driver = driver
   }
@@ -72,12 +81,14 @@ class GrantKeeper {
         await this.#driver.active()
         this.#notePause()
         const ceiling = this.#nextCeiling()
-        if (!this.#isUsed) await untilGate(gate, () => this.#isUsed || this.#pause.key !== this.#pauseKey, REVIEW_MS)
+        if (!this.#isUsed)
+          await untilGate(this.#timers, gate, () => this.#isUsed || this.#pause.key !== this.#pauseKey, REVIEW_MS)
         else if (ceiling !== undefined) await this.#renew(ceiling)
         else if (gate.state.isPaused) await this.#resume()
-        else await untilGate(gate, () => gate.state.isPaused || this.#nextCeiling() !== undefined, REVIEW_MS)
+        else
+          await untilGate(this.#timers, gate, () => gate.state.isPaused || this.#nextCeiling() !== undefined, REVIEW_MS)
       } catch {
-        await untilGate(gate, () => false, RETRY_MS)
+        await untilGate(this.#timers, gate, () => false, RETRY_MS)
       }
     }
   }
@@ -91,11 +102,11 @@ class GrantKeeper {
   }
 
   #notePause(): void {
-    if (this.#pause.key !== this.#pauseKey) this.#pause = { key: this.#pauseKey, sinceMs: performance.now() }
+    if (this.#pause.key !== this.#pauseKey) this.#pause = { key: this.#pauseKey, sinceMs: this.#timers.now() }
   }
 
   #nextCeiling(): number | undefined {
-    return this.#driver.status.isDurable ? this.#gate.nextCeiling(clock()) : undefined
+    return this.#driver.status.isDurable ? this.#gate.nextCeiling(clock(this.#timers)) : undefined
   }
 
   async #renew(ceiling: number): Promise<void> {
@@ -103,27 +114,37 @@ class GrantKeeper {
     await this.#submit({ kind: 'reserve', ceiling })
     // rule: ceiling-on-disk-first
     if (await this.#driver.flush()) await this.#submit({ kind: 'confirm', epoch, ceiling })
-    else await untilGate(this.#gate, () => false, RETRY_MS)
+    else await untilGate(this.#timers, this.#gate, () => false, RETRY_MS)
   }
 
-  /** A partitioned node notices within the token and consensus timeouts. With all nodes in the ring, there is none. */
+  /** A holder on a node that is partitioned or frozen notices within its lease. */
   async #resume(): Promise<void> {
     const cluster = this.#cluster
     const gate = this.#gate
     const { epoch } = gate.state
     const configured = await ConfiguredNodes.of(cluster)
     // The replica may learn of a new ring before the cluster handle does.
-    const isPresent = (id: number): boolean =>
+    const isInRing = (id: number): boolean =>
       this.#driver.algorithm.members.some(({ nodeId }) => nodeId === id) || cluster.members.includes(id)
+    // A coordination server that is left out may be frozen while its clients run.
+    const hasSilentReplica = (id: number): boolean =>
+      (this.#driver.presence.members ?? []).some(
+        member => member.nodeId === id && !includesMember(this.#driver.algorithm.members, member),
+      )
+    // rule: pause-waits-for-silent-replicas
+    const isPresent = (id: number): boolean => isInRing(id) && !hasSilentReplica(id)
     const absent = (): readonly number[] => (configured.lists?.nodes ?? cluster.nodes).filter(id => !isPresent(id))
     const isOver = (): boolean => !gate.state.isPaused || this.#pause.key !== this.#pauseKey
-    const changeMs = absent().length === 0 ? 0 : ((await readRingChangeMs(cluster)) ?? DEFAULT_RING_CHANGE_MS)
-    const ms = Math.ceil(this.#pause.sinceMs + changeMs - performance.now())
+    const changeMs = absent().length === 0 ? 0 : (await LeaseLength.of(cluster).read()) + LEASE_MARGIN_MS
+    const ms = Math.ceil(this.#pause.sinceMs + changeMs - this.#timers.now())
     // rule: first-grant-waits
     if (ms > 0 && absent().length > 0) {
       const reason = `a client on ${nodesInWords(absent())} may still hold one`
       cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
-      await untilGate(gate, () => isOver() || absent().length === 0, ms, cluster)
+      const until = this.#pause.sinceMs + changeMs
+      const isWaiting = (): boolean => !isOver() && absent().length > 0 && this.#timers.now() < until
+      // Nothing announces the return of a replica.
+      while (isWaiting()) await untilGate(this.#timers, gate, () => !isWaiting(), RETRY_MS, cluster)
     }
     if (!isOver() && this.#nextCeiling() === undefined) await this.#submit({ kind: 'resume', epoch })
   }

@@ -2,15 +2,21 @@
 // machine, commands. Out: results, and the callbacks of the driver.
 
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
+import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
-import { submitCommand, syncReplica } from '../../replication/commands.js'
+import { relayCommand, submitCommand, syncReplica, WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
-import type { GivenSnapshot, ReplicaState, StateMachine } from '../../replication/machine/types.js'
-import { directCommand } from '../state/connections.js'
-import type { ServiceBackend, StateIdentity } from './service-backend.js'
+import type { ReplicaState } from '../../replication/machine/types.js'
+import { type ConnectedMachine, directCommand, TIMED_LEVEL } from '../state/connections.js'
+import { withBackupPause } from './backup-pause.js'
+import { Evictor } from './evictor.js'
+import { keepGrants } from './grant-keeper.js'
+import { LeaseLength } from './lease.js'
+import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { storageOf } from './service-storage.js'
 import { followQuorum, serviceVoters } from './service-voters.js'
+import { TimeKeeper } from './time-keeper.js'
 
 const RECOVERY_HINT = 'continue without (corosync-services --begin, or beginShared() of the cluster)'
 /** Locks do not wait for the disk, so their writes can be collected. */
@@ -24,37 +30,53 @@ export function isLockService(service: string): boolean {
 export interface LocalReplicaOptions
   extends Required<Pick<ReplicaDriverOptions<unknown>, 'onChange' | 'onEnd' | 'onLost' | 'isInUse'>> {
   readonly service: string
-  readonly machine: StateMachine<unknown, GivenSnapshot>
-  readonly isBookkeeping: (command: Uint8Array) => boolean
+  readonly machine: ConnectedMachine<unknown>
+  /** Commands are committed on this node, and the service has not been stopped. */
+  readonly isActive: () => boolean
 }
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly driver: ReplicaDriver<unknown>
+  readonly #machine: ConnectedMachine<unknown>
+  /** Undefined for a service without a time. */
+  readonly #time: TimeKeeper | undefined
+  readonly #evictor: Evictor | undefined
+  /** Commands that wait for the feature level or for the clock. */
+  #waiting = 0
 
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
     cluster: ClusterHandle,
-    { service, machine, isBookkeeping, onEnd, ...callbacks }: LocalReplicaOptions,
+    { service, machine, isActive, onChange, onEnd, ...callbacks }: LocalReplicaOptions,
   ): Promise<LocalReplica<Result>> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
     const voters = await serviceVoters(cluster, service)
     const commitsInMemory = isLockService(service)
     const directory = await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
+    const { keepsAbsentOwners } = machine
+    const stallSeconds = (): number => LeaseLength.of(cluster).callSeconds
     const setup = {
       // With one quorate side, every acknowledged command must survive a merge.
-      machine: voters.canSplit ? { ...machine, isBookkeeping } : machine,
+      machine: voters.canSplit ? { ...paused, isBookkeeping } : paused,
       quorum: 'majority',
       configured: voters.configured,
       directory,
-      service: { commitsInMemory, followsQuorum: voters.followsQuorum },
+      service: { commitsInMemory, followsQuorum: voters.followsQuorum, keepsAbsentOwners, stallSeconds },
       recoveryHint: RECOVERY_HINT,
     } as const
+    let replica: LocalReplica<Result> | undefined
     let unfollow = (): void => {}
     try {
       const driver = new ReplicaDriver(cluster, group, {
         ...callbacks,
         create: output => createAlgorithm(cluster, setup, output),
         commitsInMemory,
+        survivesOverflow: true,
+        onChange: (state, members) => {
+          onChange(state, members)
+          if (replica !== undefined) replica.#review()
+        },
         directory,
         path: directory?.path,
         onEnd: error => {
@@ -62,9 +84,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
           onEnd(error)
         },
       })
+      replica = new LocalReplica(cluster, machine, driver)
       unfollow = await followQuorum(cluster, driver, voters)
       await driver.join()
-      return new LocalReplica(driver)
+      keepGrants(cluster, machine.gate, driver)
+      return replica
     } catch (error) {
       unfollow()
       await directory?.close()
@@ -72,8 +96,28 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     }
   }
 
-  private constructor(driver: ReplicaDriver<unknown>) {
+  private constructor(cluster: ClusterHandle, machine: ConnectedMachine<unknown>, driver: ReplicaDriver<unknown>) {
     this.driver = driver
+    this.#machine = machine
+    if (machine.isTimed) this.#time = new TimeKeeper(machine, driver, { nodeId: cluster.nodeId, pid: process.pid })
+    if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
+  }
+
+  #review(): void {
+    this.#time?.review()
+    this.#evictor?.review()
+  }
+
+  /** True if this process keeps its locks and jobs although its replica is not active, until its lease expires. */
+  get keepsOwnership(): boolean {
+    const { control, state } = this.driver.algorithm
+    if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL || state === 'closed') return false
+    // rule: partition-ends-ownership
+    return control?.isPartitioned === false
+  }
+
+  now(): number | undefined {
+    return this.#time?.clock.now()
   }
 
   get state(): ReplicaState {
@@ -85,12 +129,51 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return stateId === undefined ? undefined : { stateId, isDurable, isUsed: this.driver.algorithm.index > 0 }
   }
 
-  submit(command: Uint8Array, placed?: () => void): Promise<Result> {
+  submit(command: CommandSource, placed?: () => void): Promise<Result> {
+    const send = (): Promise<unknown> => {
+      const bytes = directCommand(typeof command === 'function' ? command(this.#machine.level) : command)
+      return submitCommand(this.driver, this.#time?.stamp(bytes) ?? bytes, placed)
+    }
+    if (this.#waiting >= WAITING_COMMANDS_MAX) return Promise.reject(new QueueFullError(`${this.#waiting} commands`))
     // Only the command for a closed connection has no result.
-    return submitCommand(this.driver, directCommand(command), placed) as Promise<Result>
+    return this.#whenReady(send) as Promise<Result>
   }
 
-  sync(): Promise<void> {
-    return syncReplica(this.driver)
+  /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
+  relay(command: Uint8Array): Promise<unknown> {
+    return this.#whenReady(() => relayCommand(this.driver, this.#time?.stamp(command) ?? command))
+  }
+
+  #whenReady(send: () => Promise<unknown>): Promise<unknown> {
+    const time = this.#time
+    // No command may overtake those that wait.
+    if (time !== undefined && (this.#waiting > 0 || !time.isReady)) return this.#afterSettling(time, send)
+    try {
+      return send()
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  async #afterSettling(time: TimeKeeper, send: () => Promise<unknown>): Promise<unknown> {
+    this.#waiting++
+    try {
+      await time.settle()
+    } catch (error) {
+      // That was the error of another entry. This command has not been sent.
+      if (this.driver.isClosed) throw this.driver.closeError('no')
+      throw error instanceof NoQuorumError ? error : new NoQuorumError(0, 0, (error as Error).message)
+    } finally {
+      this.#waiting--
+    }
+    return send()
+  }
+
+  async sync(): Promise<void> {
+    const time = this.#time
+    // The commands that wait come first.
+    if (time !== undefined && this.#waiting > 0) await time.settle()
+    await syncReplica(this.driver)
+    if (time !== undefined && !time.isReady && this.driver.algorithm.index > 0) await time.settle()
   }
 }

@@ -3,18 +3,23 @@
 // and a command for each client that disconnects, which releases what it held.
 
 import { ClosedError } from '../../core/errors.js'
-import { relayCommand } from '../../replication/commands.js'
-import type { ReplicaDriver } from '../../replication/driver.js'
+import type { Timers } from '../../core/timers.js'
 import { connectionCommand, connectionEndCommand, type MachineFollower } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { grantsResumed } from './grant-keeper.js'
+import type { LocalReplica } from './local-replica.js'
 
 const RETRY_MS = 1000
 
-export interface StateFollower extends MachineFollower {
+interface ServedReplica {
+  readonly isActive: boolean
+  readonly timers: Timers
+}
+
+export interface StateFollower extends Required<MachineFollower> {
   /** A later state has replaced the current one. */
-  replaced(snapshot: Uint8Array): void
-  activeChanged(isActive: boolean): void
+  replaced(): void
+  activeChanged(): void
   /** Acknowledged writes are lost, or may be. */
   lost(message: string): void
   ended(): void
@@ -22,21 +27,21 @@ export interface StateFollower extends MachineFollower {
 
 export class ServedClients implements MachineFollower {
   /** Undefined while this process has no replica of the service. */
-  driver: ReplicaDriver<unknown> | undefined
+  replica: LocalReplica<unknown> | undefined
   readonly #service: string
   readonly #followers = new Set<StateFollower>()
   /** Closed connections that the other replicas do not know about yet. */
   readonly #disconnected = new Set<number>()
-  readonly #replica: { readonly isActive: boolean }
+  readonly #served: ServedReplica
 
-  constructor(service: string, replica: { readonly isActive: boolean }) {
-    this.#replica = replica
+  constructor(service: string, served: ServedReplica) {
+    this.#served = served
     this.#service = service
   }
 
   add(follower: StateFollower): void {
     this.#followers.add(follower)
-    follower.activeChanged(this.#replica.isActive)
+    follower.activeChanged()
   }
 
   /** Releases everything that the client held. */
@@ -47,12 +52,12 @@ export class ServedClients implements MachineFollower {
   }
 
   async submit(connection: number, number: number, command: Uint8Array): Promise<void> {
-    if (this.driver === undefined) throw new ClosedError(`the service of ${this.#service}`)
+    if (this.replica === undefined) throw new ClosedError(`the service of ${this.#service}`)
     try {
-      await relayCommand(this.driver, connectionCommand(connection, number, command))
+      await this.replica.relay(connectionCommand(connection, number, command))
     } catch (error) {
       // Clients of older releases repeat a paused lock request at once.
-      await grantsResumed(error)
+      await grantsResumed(error, this.#served.timers)
       throw error
     }
   }
@@ -65,14 +70,20 @@ export class ServedClients implements MachineFollower {
     for (const follower of this.#followers) follower.left(owners)
   }
 
-  replaced(machine: { snapshot(): Uint8Array }): void {
-    if (this.#followers.size === 0) return
-    const snapshot = machine.snapshot()
-    for (const follower of this.#followers) follower.replaced(snapshot)
+  levelChanged(level: number): void {
+    for (const follower of this.#followers) follower.levelChanged(level)
   }
 
-  activeChanged(isActive: boolean): void {
-    for (const follower of this.#followers) follower.activeChanged(isActive)
+  advanced(timeMicros: number): void {
+    for (const follower of this.#followers) follower.advanced(timeMicros)
+  }
+
+  replaced(): void {
+    for (const follower of this.#followers) follower.replaced()
+  }
+
+  activeChanged(): void {
+    for (const follower of this.#followers) follower.activeChanged()
     this.#reportDisconnected()
   }
 
@@ -87,13 +98,13 @@ export class ServedClients implements MachineFollower {
   }
 
   #reportDisconnected(): void {
-    const { driver } = this
-    if (!this.#replica.isActive || driver === undefined) return
+    const { replica } = this
+    if (!this.#served.isActive || replica === undefined) return
     for (const connection of this.#disconnected) {
       this.#disconnected.delete(connection)
-      relayCommand(driver, connectionEndCommand(connection)).catch(() => {
+      replica.relay(connectionEndCommand(connection)).catch(() => {
         this.#disconnected.add(connection)
-        setTimeout(() => this.#reportDisconnected(), RETRY_MS).unref()
+        this.#served.timers.after(RETRY_MS, () => this.#reportDisconnected()).unref()
       })
     }
   }

@@ -4,12 +4,22 @@
 import { connect, type Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { MAX_GROUP_MESSAGE_BYTES } from '../../core/assembly.js'
-import { ClosedError, ConnectionLostError, callError, QueueFullError } from '../../core/errors.js'
+import {
+  ClosedError,
+  ConnectionLostError,
+  callError,
+  NoQuorumError,
+  QueueFullError,
+  ResultUnknownError,
+} from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer } from '../../core/timers.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
+import { BASE_LEVEL, TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
+import { LeaseLength } from './lease.js'
 import {
   type ClientFrame,
   decodeFrame,
@@ -18,8 +28,13 @@ import {
   SERVER_FRAME_BYTES_MAX,
   SERVER_VERSION,
   type ServerFrame,
+  TIMED_CLIENT,
 } from './server-frames.js'
-import type { ServiceBackend, StateIdentity } from './service-backend.js'
+import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
+import { ServiceClock } from './service-clock.js'
+
+/** A server that runs fails calls by itself. A client waits this much longer before it takes the server for frozen. */
+const SERVER_FIRST_SECONDS = 2
 
 export interface ServerConnectionOptions<Result> {
   /** The connection closes with it. */
@@ -31,7 +46,11 @@ export interface ServerConnectionOptions<Result> {
   readonly welcomed: (self: Owner) => void
   /** A later state has replaced the current one. */
   readonly replaced: () => void
-  readonly changed: (state: ReplicaState) => void
+  /** See `StateListener` for `keepsOwnership`. */
+  readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
+  /** Why the server commits nothing. */
+  readonly blocked?: (reason: string) => void
+  readonly levelChanged?: (level: number) => void
   /** Acknowledged writes are lost, or may be. */
   readonly lost?: (message: string) => void
   /** Not called before `open` has returned; `open` rejects instead. */
@@ -53,6 +72,12 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   /** Request 0 opens the connection. */
   #last = -1
   #closedBy: Error | undefined
+  readonly #clock: ServiceClock
+  #level = BASE_LEVEL
+  #stateMicros = 0
+  /** Runs while calls are pending. It counts seconds, so that a blocked event loop is not taken for a frozen server. */
+  #watchdog: Timer | undefined
+  #silentSeconds = 0
   state: ReplicaState = 'joining'
   identity: StateIdentity | undefined
 
@@ -62,6 +87,18 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
    */
   static async open<Result>(
     options: ServerConnectionOptions<Result>,
+  ): Promise<ServerConnection<Result> | 'ending' | undefined> {
+    try {
+      return await ServerConnection.#open(options, `${options.service}${TIMED_CLIENT}`)
+    } catch (error) {
+      if (!(error as Error).message.startsWith('there is no service')) throw error
+      return ServerConnection.#open(options, options.service)
+    }
+  }
+
+  static async #open<Result>(
+    options: ServerConnectionOptions<Result>,
+    service: string,
   ): Promise<ServerConnection<Result> | 'ending' | undefined> {
     const connection = new ServerConnection(options)
     const isThere = await new Promise<boolean>(resolve => {
@@ -73,17 +110,19 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
       await connection.#ask(connection.#syncs, () => ({
         kind: 'open',
         version: SERVER_VERSION,
-        service: options.service,
+        service,
       }))
       return connection
     } catch (error) {
       if (error instanceof ConnectionLostError && connection.#closedBy === undefined) return 'ending'
+      connection.#socket.destroy()
       throw error
     }
   }
 
   private constructor(options: ServerConnectionOptions<Result>) {
     this.#options = options
+    this.#clock = new ServiceClock(options.cluster.context.timers)
     this.#socket = connect(options.path)
     this.#socket.on('data', chunk => this.#take(chunk))
     this.#socket.on('error', () => {})
@@ -91,7 +130,12 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     options.cluster.once('end', this.#clusterEnded)
   }
 
-  async submit(command: Uint8Array): Promise<Result> {
+  now(): number | undefined {
+    return this.#clock.now()
+  }
+
+  async submit(source: CommandSource): Promise<Result> {
+    const command = typeof source === 'function' ? source(this.#level) : source
     if (this.#submitted.size >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} commands`)
     if (command.length > MAX_GROUP_MESSAGE_BYTES) {
       const words = `commands have less than ${MAX_GROUP_MESSAGE_BYTES} bytes, not ${command.length}`
@@ -110,7 +154,35 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     return new Promise((resolve, reject) => {
       waiting.set(number, { resolve, reject })
       this.#send(frameOf(number))
+      this.#watch()
     })
+  }
+
+  #watch(): void {
+    this.#watchdog ??= this.#options.cluster.context.timers.after(1000, () => this.#tick()).unref()
+  }
+
+  /** The connection stays open, so that releases reach the server when it resumes. */
+  #tick(): void {
+    this.#watchdog = undefined
+    const hasCalls = this.#submitted.size + this.#syncs.size > 0
+    this.#silentSeconds = hasCalls ? this.#silentSeconds + 1 : 0
+    if (!hasCalls) return
+    // rule: frozen-server-fails-calls
+    if (this.#silentSeconds < LeaseLength.of(this.#options.cluster).callSeconds + SERVER_FIRST_SECONDS) {
+      this.#watch()
+      return
+    }
+    const reason = `the coordination server (corosync-services) has not replied for ${this.#silentSeconds} s, and may be frozen`
+    this.#silentSeconds = 0
+    this.#rejectCalls(new ResultUnknownError('unknown', reason), new NoQuorumError(0, 0, reason))
+  }
+
+  #rejectCalls(ofCommands: Error, ofReads: Error): void {
+    for (const { reject } of this.#submitted.values()) reject(ofCommands)
+    for (const { reject } of this.#syncs.values()) reject(ofReads)
+    this.#submitted.clear()
+    this.#syncs.clear()
   }
 
   #send(frame: ClientFrame): void {
@@ -118,6 +190,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   #take(chunk: Uint8Array): void {
+    this.#silentSeconds = 0
     try {
       for (const bytes of this.#frames.take(chunk)) {
         const frame = decodeFrame(bytes)
@@ -131,19 +204,33 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   }
 
   #handle(frame: ServerFrame): void {
-    const { machine, replaced } = this.#options
+    const { machine, cluster } = this.#options
     switch (frame.kind) {
       case 'welcome':
         this.#self = frame.self
         this.#options.welcomed(frame.self)
-        machine.restore(frame.snapshot)
-        replaced()
+        this.#restore(frame.snapshot)
         this.state = 'readonly'
         this.#settle(this.#syncs, 0)?.resolve()
         break
       case 'state':
-        machine.restore(frame.snapshot)
-        replaced()
+        this.#restore(frame.snapshot)
+        break
+      case 'level':
+        this.#level = frame.level
+        machine.featureLevelChanged?.(frame.level)
+        this.#options.levelChanged?.(frame.level)
+        break
+      case 'time':
+        this.#stateMicros = frame.stateMicros
+        if (this.#level >= TIMED_LEVEL) machine.advance?.(frame.stateMicros)
+        if (frame.nowMicros > 0) this.#clock.observe(frame.nowMicros)
+        this.#clock.isKnown ||= frame.nowMicros > 0
+        LeaseLength.of(cluster).ms = frame.leaseMs
+        break
+      case 'blocked':
+        this.#options.blocked?.(frame.reason)
+        if (this.state !== 'joining') this.#setState('readonly', frame.keepsOwnership)
         break
       case 'active':
         this.#setState(frame.isActive ? 'active' : 'readonly')
@@ -169,6 +256,13 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     }
   }
 
+  #restore(snapshot: Uint8Array): void {
+    const { machine, replaced } = this.#options
+    machine.restore(snapshot)
+    if (this.#level >= TIMED_LEVEL) machine.advance?.(this.#stateMicros)
+    replaced()
+  }
+
   #apply({ owner, number, command }: ServerFrame & { kind: 'applied' }): void {
     if (this.identity?.isUsed === false) this.identity = { ...this.identity, isUsed: true }
     const isOwn = owner.nodeId === this.#self?.nodeId && owner.pid === this.#self.pid
@@ -188,9 +282,9 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     return found
   }
 
-  #setState(state: ReplicaState): void {
+  #setState(state: ReplicaState, keepsOwnership = false): void {
     this.state = state
-    this.#options.changed(state)
+    this.#options.changed(state, keepsOwnership)
   }
 
   get #endError(): Error {
@@ -202,9 +296,8 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.state = 'closed'
     this.#options.cluster.off('end', this.#clusterEnded)
     const error = this.#endError
-    for (const { reject } of [...this.#submitted.values(), ...this.#syncs.values()]) reject(error)
-    this.#submitted.clear()
-    this.#syncs.clear()
+    this.#watchdog?.cancel()
+    this.#rejectCalls(error, error)
     if (wasOpen) this.#options.ended(error)
   }
 

@@ -32,6 +32,11 @@ import { OWNER } from '../state/tickets.js'
 export const SERVER_VERSION = 1
 /** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
 export const STATUS_QUERY = '?status'
+/**
+ * Appended to the name of a service by a client that supports feature level 3. An older server replies that it has no
+ * such service, and the client asks again without it.
+ */
+export const TIMED_CLIENT = '?3'
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024
@@ -80,6 +85,12 @@ const SERVER_FRAMES = {
   lost: [25, recordOf({ message: TEXT })],
   status: [26, recordOf({ json: TEXT })],
   backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
+  // Only for clients that support level 3.
+  level: [28, recordOf({ level: U32 })],
+  /** `stateMicros`: the service time of what follows. `nowMicros`: the server's clock for it, or 0. */
+  time: [29, recordOf({ stateMicros: U53, nowMicros: U53, leaseMs: U53 })],
+  /** In place of `active` with false. */
+  blocked: [30, recordOf({ keepsOwnership: FLAG, reason: TEXT })],
 } as const
 
 const FRAME = variantOf({ ...CLIENT_FRAMES, ...SERVER_FRAMES })

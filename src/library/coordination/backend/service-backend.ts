@@ -11,12 +11,17 @@ export interface StateIdentity {
   readonly isDurable: boolean
 }
 
+/** A command, or a function that makes it for the feature level of the state, and may throw. */
+export type CommandSource = Uint8Array | ((level: number) => Uint8Array)
+
 export interface ServiceBackend<Result> {
   readonly state: ReplicaState
   /** Undefined without a state, and with a coordination server of an older release. */
   readonly identity: StateIdentity | undefined
+  /** The service time in microseconds. Undefined while it is not known. */
+  now(): number | undefined
   /** See `submit` of `Replica`. */
-  submit(command: Uint8Array, placed?: () => void): Promise<Result>
+  submit(command: CommandSource, placed?: () => void): Promise<Result>
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void>
 }

@@ -2,24 +2,23 @@
 // and again after it has closed. It connects to the coordination server if this host has one, and otherwise runs a
 // replica in this process. In: a state machine (NAME/state.ts), commands. Out: results, and changes of the status.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { invokeCallback } from '../../core/callbacks.js'
 import type { Leaver } from '../../core/departure.js'
 import { ClosedError, ClusterError, ConnectionLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer, Timers } from '../../core/timers.js'
+import { BASE_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { ConnectedMachine, type MachineFollower, type OwnedMachine } from '../state/connections.js'
 import type { Owner, Ticket } from '../state/tickets.js'
-import { withBackupPause } from './backup-pause.js'
 import { forceQuorumOnServer, forceReplicaQuorum } from './force-quorum.js'
-import { keepGrants } from './grant-keeper.js'
 import { isLockService, LocalReplica } from './local-replica.js'
 import { ServedClients } from './served-clients.js'
 import { ServerConnection } from './server-connection.js'
-import type { ServiceBackend, StateIdentity } from './service-backend.js'
+import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from './service-status.js'
 import { storageOf } from './service-storage.js'
 
@@ -34,8 +33,12 @@ const PARTITIONED = 'this node is cut off from the majority'
 export interface StateListener {
   /** A later state has replaced the current one, without a notification of each change. */
   replaced(): void
-  /** Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why. */
-  activeChanged(isActive: boolean, reason: string): void
+  /**
+   * Whether commands are committed on this node. If not, the other nodes may decide without it; `reason` says why.
+   * With `keepsOwnership`, the replica is only catching up or waiting for others, and this process keeps what it owns.
+   * A second call without it may follow. It is never true for a state machine without `stakeOf`.
+   */
+  activeChanged(isActive: boolean, reason: string, keepsOwnership: boolean): void
   /** The local state is gone. The next use starts the service again. */
   closed(error: Error): void
 }
@@ -70,7 +73,7 @@ export function runningStatus(cluster: ClusterHandle): readonly ServiceStatus[] 
 export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver {
   /** Used if this process is a coordination server. */
   readonly clients: ServedClients
-  readonly #cluster: ClusterHandle
+  readonly cluster: ClusterHandle
   readonly #service: string
   readonly #create: () => Machine
   readonly #listener: StateListener
@@ -82,8 +85,12 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Commands that wait for the backend. */
   #waiting = 0
   #isActive = false
+  #keepsOwnership = false
+  #level = BASE_LEVEL
+  /** Why the coordination server commits nothing, as it last said. */
+  #serverReason: string | undefined
   #keepsRunning = false
-  #restartTimer: NodeJS.Timeout | undefined
+  #restartTimer: Timer | undefined
   #isClosing = false
   #awaitingClose: (() => void)[] = []
   /** The application or a client has called it. A replica that only runs for other nodes logs no warnings. */
@@ -101,7 +108,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
-    this.#cluster = cluster
+    this.cluster = cluster
     this.#service = service
     this.#create = create
     this.#listener = listener
@@ -125,9 +132,47 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#isActive
   }
 
+  /** See `StateListener`. */
+  get keepsOwnership(): boolean {
+    return this.#keepsOwnership
+  }
+
+  /** Why no command is committed. Undefined while the replica is active. */
+  get blockingReason(): string | undefined {
+    if (this.#isActive) return undefined
+    const reason = this.driver?.algorithm.obstacle?.text ?? this.#serverReason ?? this.#failure?.message
+    return reason ?? 'this node does not have the state yet'
+  }
+
+  get timers(): Timers {
+    return this.cluster.context.timers
+  }
+
+  /** The feature level of the local state. */
+  get level(): number {
+    return this.#level
+  }
+
+  /** The service time in microseconds. Undefined below level 3, and until a command has had a time. */
+  now(): number | undefined {
+    return this.#ready?.now()
+  }
+
+  /** The error for an operation that needs a higher feature level. */
+  unsupported(operation: string): ClusterError {
+    const older = this.driver === undefined ? 'a replica or the coordination server of this node' : 'a replica'
+    const error = new ClusterError(
+      CsError.NOT_SUPPORTED,
+      `${operation} is not available until the service '${this.#service}' is upgraded: ` +
+        `${older} runs an older release, or a voter has been absent since the upgrade`,
+    )
+    error.applied = 'no'
+    return error
+  }
+
   /** Undefined unless this process runs a replica. */
   get driver(): ReplicaDriver<unknown> | undefined {
-    return this.clients.driver
+    return this.clients.replica?.driver
   }
 
   get identity(): StateIdentity | undefined {
@@ -139,7 +184,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     const service = this.#service
     const { driver } = this
     if (driver !== undefined) {
-      const storage = storageOf(this.#cluster)
+      const storage = storageOf(this.cluster)
       const facts = { isExpected: storage.isResponsibleFor(service), failure: storage.failureOf(service) }
       return replicaStatus(service, driver, facts)
     }
@@ -154,12 +199,17 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#connected.snapshot()
   }
 
+  /** The service time of the last command, as the state machine has it. */
+  get stateTime(): number {
+    return this.#connected?.time.micros ?? 0
+  }
+
   isOwn({ owner: { nodeId, pid } }: Ticket): boolean {
     return nodeId === this.#self.nodeId && pid === this.#self.pid
   }
 
   /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
-  submit(command: Uint8Array, placed?: () => void): Promise<Result> {
+  submit(command: CommandSource, placed?: () => void): Promise<Result> {
     const ready = this.#ready
     // No command may overtake those that wait.
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
@@ -168,7 +218,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return ready.submit(command, placed)
   }
 
-  async #submitWhenOpen(command: Uint8Array, placed: (() => void) | undefined): Promise<Result> {
+  async #submitWhenOpen(command: CommandSource, placed: (() => void) | undefined): Promise<Result> {
     this.#waiting++
     let backend: ServiceBackend<Result>
     try {
@@ -180,7 +230,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   /** For commands that release something: a closed replica holds nothing, and need not start again for them. */
-  async submitIfOpen(command: Uint8Array, placed?: () => void): Promise<void> {
+  async submitIfOpen(command: CommandSource, placed?: () => void): Promise<void> {
     // Through `submit`, so that a release does not overtake the request that it cancels.
     if (this.#backend !== undefined && !this.#isClosing && !this.#isStopped) await this.submit(command, placed)
   }
@@ -202,11 +252,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Forced recovery: continues without the missing nodes. Returns false if that was not needed. */
   async forceQuorum(): Promise<boolean> {
-    const path = this.#cluster.context.serverSocket
+    const path = this.cluster.context.serverSocket
     const isNeeded = path === undefined ? undefined : await forceQuorumOnServer(path, this.#service)
     if (isNeeded !== undefined) return isNeeded
     await this.#open()
-    const { driver } = this.clients
+    const { driver } = this
     return driver !== undefined && forceReplicaQuorum(driver)
   }
 
@@ -228,7 +278,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   /** Hands over and closes for good, because another process of this node takes over. */
   async stop(): Promise<void> {
-    const { handOverMs, absentMs } = this.#cluster.context.departure
+    const { handOverMs, absentMs } = this.cluster.context.departure
     this.#isStopped = true
     this.#keepsRunning = false
     await this.#backend?.catch(() => {})
@@ -266,9 +316,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   // Starting and closing.
 
   #restartLater(error: unknown): void {
-    if (!this.#keepsRunning || error instanceof ClosedError || this.#cluster.context.departure.isClosed) return
-    clearTimeout(this.#restartTimer)
-    this.#restartTimer = setTimeout(() => this.hold(), isRefusal(error) ? REFUSED_RESTART_MS : RESTART_MS).unref()
+    if (!this.#keepsRunning || error instanceof ClosedError || this.cluster.context.departure.isClosed) return
+    this.#restartTimer?.cancel()
+    this.#restartTimer = this.timers
+      .after(isRefusal(error) ? REFUSED_RESTART_MS : RESTART_MS, () => this.hold())
+      .unref()
   }
 
   /** By any node. */
@@ -278,7 +330,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   #markUsed(): void {
     this.#isUsed = true
-    if (this.driver !== undefined) storageOf(this.#cluster).noteUse()
+    if (this.driver !== undefined) storageOf(this.cluster).noteUse()
   }
 
   #use(): Promise<ServiceBackend<Result>> {
@@ -296,6 +348,8 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   async #start(): Promise<ServiceBackend<Result>> {
     const machine = this.#create()
     this.#machine = machine
+    this.#level = BASE_LEVEL
+    this.#serverReason = undefined
     try {
       this.#ready = (await this.#connectToServer(machine)) ?? (await this.#startReplica(machine))
     } catch (error) {
@@ -310,10 +364,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Undefined if this host has no coordination server. */
   async #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
     for (let waitedMs = 0; ; waitedMs += SERVER_RETRY_MS) {
-      const path = this.#cluster.context.serverSocket
+      const path = this.cluster.context.serverSocket
       if (path === undefined) return undefined
       const connection = await ServerConnection.open({
-        cluster: this.#cluster,
+        cluster: this.cluster,
         path,
         service: this.#service,
         machine,
@@ -321,7 +375,13 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
           this.#self = self
         },
         replaced: () => this.#listener.replaced(),
-        changed: state => this.#changed(state),
+        changed: (state, keepsOwnership) => this.#changed(state, keepsOwnership),
+        blocked: reason => {
+          this.#serverReason = reason
+        },
+        levelChanged: level => {
+          this.#level = level
+        },
         lost: message => this.#lost(message, false),
         ended: error => this.#closed(error),
       })
@@ -332,19 +392,19 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
           connection === undefined ? `has the ${this.#service} on disk, and is not running` : 'does not reply'
         throw new ConnectionLostError(`the coordination server (corosync-services) ${reason}`)
       }
-      await pause(SERVER_RETRY_MS)
+      await this.timers.pause(SERVER_RETRY_MS)
     }
   }
 
   /** The servers have the state on disk, and none runs. A replica in this process would start an empty one. */
   async #isOnDiskOnly(): Promise<boolean> {
     if (this.#previous?.isDurable !== true || isLockService(this.#service)) return false
-    const members = await this.#cluster.cpg.members(`${SHARED_GROUP_PREFIX}${this.#service}`).catch(() => [])
+    const members = await this.cluster.cpg.members(`${SHARED_GROUP_PREFIX}${this.#service}`).catch(() => [])
     return members.length === 0
   }
 
   async #startReplica(state: Machine): Promise<ServiceBackend<Result>> {
-    const cluster = this.#cluster
+    const cluster = this.cluster
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     const storage = storageOf(cluster)
     const follower: MachineFollower = {
@@ -353,43 +413,51 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
         this.clients.applied(owner, number, command)
       },
       left: owners => this.clients.left(owners),
+      levelChanged: level => {
+        this.#level = level
+        this.clients.levelChanged(level)
+      },
+      advanced: micros => this.clients.advanced(micros),
     }
     const machine = new ConnectedMachine(state, follower, () => {
       this.#listener.replaced()
-      this.clients.replaced(state)
+      this.clients.replaced()
     })
     await this.#released
     const replica = await LocalReplica.start<Result>(cluster, {
       service: this.#service,
-      machine: withBackupPause(machine, () => this.#isActive),
-      isBookkeeping: command => machine.isBookkeeping(command),
-      onChange: status => this.#changed(status),
+      machine,
+      isActive: () => this.#isActive,
+      onChange: status => this.#changed(status, this.clients.replica?.keepsOwnership ?? false),
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#lost(message, true),
       isInUse: () => this.isInUse,
     })
-    this.clients.driver = replica.driver
+    this.clients.replica = replica
     this.#connected = machine
-    keepGrants(cluster, machine.gate, replica.driver)
     if (this.#isUsed) this.#markUsed()
     return replica
   }
 
-  #changed(state: ReplicaState): void {
+  #changed(state: ReplicaState, keepsOwnership: boolean): void {
     // `#closed` follows.
     if (state === 'closed') this.#isClosing = true
-    this.#setActive(state === 'active' && !this.#isStopped)
+    const isActive = state === 'active' && !this.#isStopped
+    // What is lost stays lost until the replica is active again.
+    const keeps = !isActive && keepsOwnership && !this.#isStopped && (this.#isActive || this.#keepsOwnership)
+    this.#setActive(isActive, PARTITIONED, keeps)
     if (state !== 'active') return
     this.#failure = undefined
-    if (this.driver !== undefined && this.isInUse) storageOf(this.#cluster).noteUse()
+    if (this.driver !== undefined && this.isInUse) storageOf(this.cluster).noteUse()
     this.#compareWithPrevious()
   }
 
-  #setActive(isActive: boolean, reason = PARTITIONED): void {
-    if (isActive === this.#isActive) return
+  #setActive(isActive: boolean, reason: string, keepsOwnership = false): void {
+    if (isActive === this.#isActive && keepsOwnership === this.#keepsOwnership) return
     this.#isActive = isActive
-    this.#listener.activeChanged(isActive, reason)
-    this.clients.activeChanged(isActive)
+    this.#keepsOwnership = keepsOwnership
+    this.#listener.activeChanged(isActive, reason, keepsOwnership)
+    this.clients.activeChanged()
   }
 
   /** This process may be the only one that knows of the earlier state. Its locks were lost with the last backend. */
@@ -404,7 +472,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   #lost(message: string, isLogged: boolean): void {
-    const cluster = this.#cluster
+    const cluster = this.cluster
     const { context } = cluster
     this.#previous = undefined
     if (!isLogged) context.log('error', message)
@@ -419,13 +487,13 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.#previous = this.identity ?? this.#previous
     this.#released = Promise.allSettled([this.driver?.release()])
     if (isRefusal(error) && error.message !== this.#failure?.message) {
-      this.#cluster.context.alert('error', `The service '${this.#service}' has stopped on this node: ${error.message}`)
+      this.cluster.context.alert('error', `The service '${this.#service}' has stopped on this node: ${error.message}`)
     }
     this.#failure = error
     this.#backend = undefined
     this.#ready = undefined
     this.#connected = undefined
-    this.clients.driver = undefined
+    this.clients.replica = undefined
     this.#notifyClosed(error)
     this.#restartLater(error)
   }

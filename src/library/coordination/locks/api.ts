@@ -54,7 +54,7 @@ export interface Leader extends LockHolder {
 }
 
 export interface LeaderEvent {
-  /** Undefined while there is no leader. */
+  /** Undefined while there is no leader, or this node cannot know because it has no majority. */
   readonly leader: Leader | undefined
 }
 
@@ -140,6 +140,7 @@ export function lockServiceOf(cluster: ClusterHandle): LockService {
 export class LockService extends ExpiringClaims<Request, LockTicket> {
   readonly replica: ServiceReplica<LockTable, LockAnswer>
   readonly #followers = new Set<Follower>()
+  #isPartitioned = false
 
   constructor(cluster: ClusterHandle) {
     super()
@@ -171,14 +172,32 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   async followLeader(name: string): Promise<Tracking<LeaderEvent>> {
+    const sentAt = this.replica.timers.now()
     const leader = await this.leader(name)
+    this.lease.confirm(sentAt)
     const stream = new EventStream<LeaderEvent>(`the leaders of '${name}'`, async () => {
       this.#followers.delete(follower)
     })
     const follower: Follower = { name, stream, term: leader?.term }
     this.#followers.add(follower)
     stream.push({ leader })
+    this.lease.keep()
     return stream
+  }
+
+  override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
+    super.activeChanged(isActive, reason, keepsOwnership)
+    this.#isPartitioned = !isActive && !keepsOwnership
+    this.changed(undefined)
+  }
+
+  protected override needsLease(): boolean {
+    return this.#followers.size > 0 || super.needsLease()
+  }
+
+  protected override leaseChanged(isValid: boolean): void {
+    super.leaseChanged(isValid)
+    this.changed(undefined)
   }
 
   override closed(error: Error): void {
@@ -198,19 +217,21 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   #notify(follower: Follower): void {
-    const leader = leaderOf(this.replica.machine.holder(LockKind.ELECTION, follower.name))
+    // rule: no-leader-without-majority
+    const isKnown = !this.#isPartitioned && this.lease.isValid
+    const leader = isKnown ? leaderOf(this.replica.machine.holder(LockKind.ELECTION, follower.name)) : undefined
     if (leader?.term === follower.term) return
     follower.term = leader?.term
     follower.stream.push({ leader })
   }
 
   protected async ask({ request, number, mayWait }: Claim<Request, LockTicket>): Promise<boolean> {
-    const command = acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() })
+    const command = acquireCommand({ ...request, number, mayWait, pid: process.pid, clock: clock(this.replica.timers) })
     return (await this.replica.submit(command)).state !== 'busy'
   }
 
   protected free(numbers: readonly number[], placed: () => void): Promise<void> {
-    return this.replica.submitIfOpen(releaseCommand(numbers, clock()), placed)
+    return this.replica.submitIfOpen(releaseCommand(numbers, clock(this.replica.timers)), placed)
   }
 
   protected renewCommand(number: number): Uint8Array {
@@ -218,7 +239,7 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
   }
 
   protected expireCommand(tickets: readonly LockTicket[]): Uint8Array {
-    return expireCommand(tickets, clock())
+    return expireCommand(tickets, clock(this.replica.timers))
   }
 
   protected isGranted({ fence }: LockTicket): boolean {

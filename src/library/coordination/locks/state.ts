@@ -19,6 +19,7 @@ import {
   versioned,
 } from '../../codecs/codecs.js'
 import { FieldReader } from '../../codecs/fields.js'
+import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
 import type { GatedLocks } from '../state/grant-gate.js'
 import {
   EXPIRED_TICKETS,
@@ -26,6 +27,7 @@ import {
   ONE_TICKET,
   type Owner,
   RELEASED_TICKETS,
+  type Stake,
   TIMED_TICKET_FIELDS,
   TicketBook,
   type TimedTicket,
@@ -104,8 +106,11 @@ const COMMAND = variantOf(
   unknownCommand,
 )
 
-const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 })
-const SNAPSHOT = versioned(1, 'the locks', recordOf({ fence: U53, clock: U53, tickets: listOf(TICKET) }))
+const TICKET_FIELDS = { ...TIMED_TICKET_FIELDS, kind: LOCK_KIND, name: TEXT, isShared: STRICT_FLAG, fence: U53 }
+const STATE_FIELDS = { fence: U53, clock: U53, tickets: listOf(recordOf(TICKET_FIELDS)) }
+const SNAPSHOT = versioned(1, 'the locks', recordOf(STATE_FIELDS))
+/** From feature level 3 on. `deadlines` has the `expiresAt` of each ticket. */
+const TIMED_SNAPSHOT = versioned(TIMED_LEVEL, 'the locks', recordOf({ ...STATE_FIELDS, deadlines: listOf(U53) }))
 
 export function acquireCommand({ number, kind, name, isShared, mayWait, pid, ttlMs, clock }: LockRequest): Uint8Array {
   const flags = (isShared ? Flag.SHARED : 0) | (mayWait ? Flag.MAY_WAIT : 0)
@@ -144,12 +149,16 @@ export class LockTable {
     recover: floor => this.prepareRestore(floor),
     tokens: { highest: () => Math.max(this.#fence, this.#clock), clamp: clampClock },
   }
+  readonly legacy: LegacyView = { snapshot: () => encodeWith(SNAPSHOT, this.#state), effect: () => 'same' }
   readonly #output: LockOutput
   readonly #locks = new Map<string, Lock>()
   readonly #tickets = new TicketBook<LockTicket>()
   #fence = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
+  #level = 1
+  /** The service time; 0 while it is not known. */
+  #time = 0
 
   constructor(output: LockOutput) {
     this.#output = output
@@ -195,6 +204,19 @@ export class LockTable {
     for (const { holders } of this.#locks.values()) yield* holders
   }
 
+  stakeOf(owner: Owner): Stake {
+    return this.#tickets.stakeOf(owner, ({ fence }) => fence > 0)
+  }
+
+  featureLevelChanged(level: number): void {
+    this.#level = level
+    this.#time = 0
+  }
+
+  advance(timeMicros: number): void {
+    this.#time = timeMicros
+  }
+
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): LockAnswer {
     const command = decodeWith(COMMAND, bytes)
@@ -206,7 +228,7 @@ export class LockTable {
         this.#free(this.#tickets.findAll(owner, command.numbers))
         return { state: 'freed' }
       case 'renew':
-        return renew(this.find(owner, command.number))
+        return this.#renew(this.find(owner, command.number))
       case 'expire':
         this.#clock = command.clock
         this.#free(findExpired(this.#tickets, command).filter(({ fence }) => fence > 0))
@@ -240,7 +262,19 @@ export class LockTable {
     const key = keyOf(kind, name)
     const lock = this.#locks.get(key) ?? createLock(kind, name)
     // No object spread: it would take a third of the time of this method.
-    const ticket: LockTicket = { owner, number, pid, ttlMs, since: clock, renewals: 0, kind, name, isShared, fence: 0 }
+    const ticket: LockTicket = {
+      owner,
+      number,
+      pid,
+      ttlMs,
+      since: clock,
+      renewals: 0,
+      kind,
+      name,
+      isShared,
+      fence: 0,
+      expiresAt: 0,
+    }
     const isFree = lock.waiting.size === 0 && canHold(lock, ticket)
     if (!isFree && !mayWait) return { state: 'busy' }
     this.#locks.set(key, lock)
@@ -256,9 +290,21 @@ export class LockTable {
     this.#fence = Math.max(this.#fence + 1, this.#clock)
     ticket.fence = this.#fence
     ticket.since = this.#clock
+    this.#startTtl(ticket)
     lock.holders.add(ticket)
     lock.isShared = ticket.isShared
     this.#output.given(ticket)
+  }
+
+  #renew(ticket: LockTicket | undefined): LockAnswer {
+    if (ticket === undefined || ticket.fence === 0) return { state: 'gone' }
+    ticket.renewals++
+    this.#startTtl(ticket)
+    return { state: 'held', fence: ticket.fence }
+  }
+
+  #startTtl(ticket: LockTicket): void {
+    ticket.expiresAt = ticket.ttlMs === 0 || this.#time === 0 ? 0 : this.#time + ticket.ttlMs * 1000
   }
 
   /** Removes all tickets before granting any lock, so that a departing owner receives no new grant. */
@@ -282,19 +328,29 @@ export class LockTable {
     }
   }
 
-  snapshot(): Uint8Array {
+  get #state(): { readonly fence: number; readonly clock: number; readonly tickets: LockTicket[] } {
     const tickets = [...this.#locks.values()].flatMap(({ holders, waiting }) => [...holders, ...waiting])
-    return encodeWith(SNAPSHOT, { fence: this.#fence, clock: this.#clock, tickets })
+    return { fence: this.#fence, clock: this.#clock, tickets }
+  }
+
+  snapshot(): Uint8Array {
+    if (this.#level < TIMED_LEVEL) return this.legacy.snapshot()
+    const state = this.#state
+    return encodeWith(TIMED_SNAPSHOT, { ...state, deadlines: state.tickets.map(({ expiresAt }) => expiresAt ?? 0) })
   }
 
   /** Replaces the whole state without reporting grants: the caller must look up its own tickets afterwards. */
   restore(snapshot: Uint8Array): void {
-    const { fence, clock, tickets } = decodeWith(SNAPSHOT, snapshot)
+    const isTimed = new FieldReader(snapshot).u32() === TIMED_LEVEL
+    const { fence, clock, tickets, deadlines } = isTimed
+      ? decodeWith(TIMED_SNAPSHOT, snapshot)
+      : { ...decodeWith(SNAPSHOT, snapshot), deadlines: [] }
     this.#fence = fence
     this.#clock = clock
     this.#locks.clear()
     this.#tickets.clear()
-    for (const ticket of tickets) {
+    for (const [i, saved] of tickets.entries()) {
+      const ticket: LockTicket = { ...saved, expiresAt: deadlines[i] ?? 0 }
       const { kind, name } = ticket
       const key = keyOf(kind, name)
       const lock = this.#locks.get(key) ?? createLock(kind, name)
@@ -326,10 +382,4 @@ function canHold({ holders, isShared }: Lock, ticket: LockTicket): boolean {
 
 function answerOf({ fence }: LockTicket): LockAnswer {
   return fence === 0 ? { state: 'waiting' } : { state: 'held', fence }
-}
-
-function renew(ticket: LockTicket | undefined): LockAnswer {
-  if (ticket === undefined || ticket.fence === 0) return { state: 'gone' }
-  ticket.renewals++
-  return { state: 'held', fence: ticket.fence }
 }

@@ -7,24 +7,40 @@
 //
 // The rules of feature level 2 are applied here, before a command reaches the state machine and its followers. Clients
 // of an older release therefore compute the same results from the commands and snapshots that they receive.
+//
+// From level 3 on, a command may start with a time stamp (service-time.ts), and the owners of a replica that leaves
+// may keep what they have (absences.ts).
 
-import { listOf, recordOf, U53 } from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, listOf, recordOf, U53 } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
+import { TIMED_LEVEL } from '../../replication/consensus/features.js'
+import type { ReplicaId } from '../../replication/consensus/replica-id.js'
 import type { ReplicasChange, StateMachine } from '../../replication/machine/types.js'
+import { ABSENCES_STATE, AbsentReplicas, NO_ABSENCES } from './absences.js'
+import { CONTROL_COMMAND, type ControlCommand } from './control-commands.js'
 import { encodeGateCommand, GATE_STATE, type GateCommand, type GatedLocks, GrantGate, OPEN_GATE } from './grant-gate.js'
+import { NO_TIME, stampedTime, TIME_STAMP, TIME_STATE, type TimeStamp, type TimeState } from './service-time.js'
 import { checkStateSize, STATE_BYTES_MAX, type StateSize } from './size-limit.js'
-import { type Owner, ownerKey } from './tickets.js'
+import { type Owner, ownerKey, type Stake } from './tickets.js'
+
+export { TIMED_LEVEL }
 
 /** Connection numbers take the place of process ids, which stay far below. */
 export const FIRST_CONNECTION = 2 ** 31
 /** In the place of a connection: a command of the grant gate, which followers do not get. */
 const GATE_CONNECTION = 1
+/** In the place of a connection: a time stamp, followed by the command; a command of control-commands.ts. */
+const STAMP_CONNECTION = 2
+const CONTROL_CONNECTION = 3
 const DURABLE_LEVEL = 2
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_ffff
 /** The replicated state of feature level 2, which followers do not get. */
 const EXTENSION = recordOf({ gate: GATE_STATE, retained: listOf(recordOf({ id: U53, since: U53 })) })
+/** The same for level 3. It follows the extension of level 2. */
+const TIMED_EXTENDED = 0xffff_fffe
+const TIMED_EXTENSION = recordOf({ time: TIME_STATE, absences: ABSENCES_STATE })
 
 export interface OwnedMachine<Result> {
   apply(command: Uint8Array, owner: Owner): Result
@@ -50,12 +66,50 @@ export interface OwnedMachine<Result> {
    * whose snapshots cannot tell. It affects only local timers, so replicas may differ in it.
    */
   readonly retainedSince?: Map<number, number>
+  /** The feature level of the commands that follow; 1 until it is called. Also called before `restore`. */
+  featureLevelChanged?(level: number): void
+  /**
+   * From level 3 on: the service time of what follows, in microseconds. It is 0 until a command has had a stamp, and
+   * for a `left` at an unknown time. Only a service whose state machine has this method gets a clock.
+   */
+  advance?(timeMicros: number): void
+  /** If present, an absent owner with a stake keeps it until it is evicted, from level 3 on. */
+  stakeOf?(owner: Owner): Stake
+  /** Present if level 3 changes commands or snapshots. */
+  readonly legacy?: LegacyView
+}
+
+/** The state as clients need it that predate level 3. They apply commands to their own, older state machine. */
+export interface LegacyView {
+  snapshot(): Uint8Array
+  /**
+   * What gives their copy the effect of the last `apply` or `left`: the `same` call, other commands, or a `snapshot`.
+   * The sender gets its result from the last of these commands, or from its own command after the snapshot.
+   */
+  effect(): 'same' | 'snapshot' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
+}
+
+/** Notifications for the parts of a replica that measure time. */
+export interface MachineObserver {
+  /** A command had a reading, has asked for one, or has started the service time by the time of day. */
+  stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined, hasStarted: boolean): void
+  /** An entry of a replica on that node was applied. */
+  heard?(nodeId: number): void
+  /** Replicas have left or joined, or the state was replaced; then `joined` is undefined. */
+  membersChanged?(joined: readonly Owner[] | undefined): void
+}
+
+export interface ChangedReplicas {
+  readonly left: readonly ReplicaId[]
+  readonly joined: readonly ReplicaId[]
 }
 
 export interface MachineFollower {
   /** `number` is the client's number for the command, or 0 for a command of a replica. */
   applied(owner: Owner, number: number, command: Uint8Array): void
   left(owners: readonly Owner[]): void
+  levelChanged?(level: number): void
+  advanced?(timeMicros: number): void
 }
 
 /** A command of the replica itself. */
@@ -84,6 +138,23 @@ export function gateCommand(command: GateCommand): Uint8Array {
   return fields.finish()
 }
 
+export function controlCommand(command: ControlCommand): Uint8Array {
+  const fields = new FieldWriter()
+  fields.u32(CONTROL_CONNECTION)
+  fields.raw(encodeWith(CONTROL_COMMAND, command))
+  return fields.finish()
+}
+
+/** Any of the commands above, with a time stamp. */
+export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array): Uint8Array {
+  const fields = new FieldWriter(4 + TIME_STAMP.minBytes + command.length)
+  fields.u32(STAMP_CONNECTION)
+  fields.u53(reading)
+  fields.u53(timeOfDay)
+  fields.raw(command)
+  return fields.finish()
+}
+
 /**
  * Turns a snapshot of a ConnectedMachine from a backup into the first one of a new cluster. `machine` is an unused
  * state machine of the service. Throws a RangeError for a malformed snapshot.
@@ -94,7 +165,7 @@ export function restoredSnapshot(
   floorMicros: number,
 ): Uint8Array {
   const connected = new ConnectedMachine(machine, { applied: () => {}, left: () => {} }, () => {})
-  connected.featureLevelChanged(DURABLE_LEVEL)
+  connected.featureLevelChanged(TIMED_LEVEL)
   connected.restore(snapshot)
   connected.prepareRestore(floorMicros)
   return connected.snapshot()
@@ -103,6 +174,8 @@ export function restoredSnapshot(
 export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {
   /** Undefined for a service without locks. */
   readonly gate: GrantGate | undefined
+  readonly absences = new AbsentReplicas()
+  readonly observers = new Set<MachineObserver>()
   readonly #machine: OwnedMachine<Result>
   readonly #follower: MachineFollower
   readonly #onReplaced: () => void
@@ -110,6 +183,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** The open connections of each replica. */
   readonly #connections = new Map<string, Set<number>>()
   #level = 1
+  #time = NO_TIME
 
   /** `onReplaced`: the state has changed other than by a command or a departure, so followers need a snapshot. */
   constructor(
@@ -125,14 +199,48 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#limitBytes = limitBytes
   }
 
+  get level(): number {
+    return this.#level
+  }
+
+  get time(): TimeState {
+    return this.#time
+  }
+
+  /** Its commands need time stamps from level 3 on. */
+  get isTimed(): boolean {
+    return this.#machine.advance !== undefined
+  }
+
+  /** At level 3. */
+  get keepsAbsentOwners(): boolean {
+    return this.#machine.stakeOf !== undefined
+  }
+
   featureLevelChanged(level: number): void {
     this.#level = level
+    this.#machine.featureLevelChanged?.(level)
+    this.#follower.levelChanged?.(level)
+  }
+
+  heard(nodeId: number): void {
+    for (const observer of this.observers) observer.heard?.(nodeId)
+  }
+
+  /** The highest stake of the replica and its clients. */
+  stakeOf(replica: Owner): Stake {
+    const stakes = this.#ownersOf(replica).map(owner => this.#machine.stakeOf?.(owner))
+    return stakes.includes('leased') ? 'leased' : stakes.includes('kept') ? 'kept' : 'none'
   }
 
   isBookkeeping(bytes: Uint8Array): boolean {
     const fields = new FieldReader(bytes)
-    const connection = fields.u32()
-    if (connection === GATE_CONNECTION) return true
+    let connection = fields.u32()
+    if (connection === STAMP_CONNECTION) {
+      TIME_STAMP.read(fields)
+      connection = fields.u32()
+    }
+    if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
     if (connection !== 0) fields.u53()
     const command = fields.rest()
     return command.length === 0 || (this.#machine.isBookkeeping?.(command) ?? false)
@@ -141,7 +249,16 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** Returns undefined for commands of the gate, and for the command that closes a connection. */
   apply(bytes: Uint8Array, replica: Owner): Result | undefined {
     const fields = new FieldReader(bytes)
-    const connection = fields.u32()
+    let connection = fields.u32()
+    if (this.#level >= TIMED_LEVEL) {
+      const stamp = connection === STAMP_CONNECTION ? { reading: fields.u53(), timeOfDay: fields.u53() } : undefined
+      if (stamp !== undefined) connection = fields.u32()
+      if (connection === CONTROL_CONNECTION) {
+        this.#control(decodeWith(CONTROL_COMMAND, fields.rest()), stamp, replica)
+        return undefined
+      }
+      if (stamp !== undefined) this.#stamp(stamp, replica, undefined)
+    }
     if (connection === GATE_CONNECTION) {
       this.gate?.apply(fields.rest())
       return undefined
@@ -170,6 +287,35 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     }
   }
 
+  #stamp(stamp: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined): void {
+    const time = stampedTime(this.#time, stamp)
+    if (time === this.#time && control !== 'ask') return
+    const hasStarted = !this.#time.isRunning
+    this.#time = time
+    this.#advance(time.micros)
+    for (const observer of this.observers) observer.stamped?.(stamp, from, control, hasStarted)
+  }
+
+  #advance(micros: number): void {
+    if (this.#level < TIMED_LEVEL || this.#machine.advance === undefined) return
+    this.#machine.advance(micros)
+    this.#follower.advanced?.(micros)
+  }
+
+  #control(command: ControlCommand, stamp: TimeStamp | undefined, from: Owner): void {
+    // rule: estimate-only-without-reply
+    if (command.kind === 'estimate' && command.micros === this.#time.micros) this.#stopTime()
+    if (stamp !== undefined) this.#stamp(stamp, from, command.kind)
+    if (command.kind !== 'evict') return
+    // rule: evict-only-that-absence
+    const absence = this.absences.list.find(({ number }) => number === command.number)
+    if (absence !== undefined) this.#release([this.absences.take(absence)!])
+  }
+
+  #stopTime(): void {
+    this.#time = { ...this.#time, isRunning: false }
+  }
+
   /** Throws on every replica alike if the command is refused. */
   #admit(command: Uint8Array): Uint8Array {
     const { stored } = this.#machine
@@ -178,21 +324,54 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.gate?.admit(command) ?? command
   }
 
-  /** Replicas that leave take their clients with them. */
-  membersChanged({ members, left, joined }: ReplicasChange): void {
+  /** Replicas that leave take their clients with them. `ids` has the same replicas with their incarnations. */
+  membersChanged({ members, left, joined }: ReplicasChange, ids?: ChangedReplicas): void {
     // No replica has stayed: the state is new, or all nodes have stopped.
     const isRestart = this.#level >= DURABLE_LEVEL && joined.length > 0 && joined.length === members.length
     // First, so that the departures grant no lock.
     // rule: restart-pauses-grants
     if (isRestart) this.recovered()
-    const owners = left.flatMap(replica => {
-      const key = ownerKey(replica)
-      const connections = [...(this.#connections.get(key) ?? [])]
-      this.#connections.delete(key)
-      return [replica, ...connections.map(connection => ({ nodeId: replica.nodeId, pid: connection }))]
-    })
-    this.#left(owners)
+    if (isRestart) this.#stopTime()
+    const keeps = this.#level >= TIMED_LEVEL && this.keepsAbsentOwners && ids !== undefined
+    // A membership change has no stamp, and the last one may be old.
+    // rule: departure-has-no-time
+    this.#advance(0)
+    this.#release(keeps ? this.#noteAbsences(ids, isRestart) : left)
+    this.#advance(this.#time.micros)
     if (isRestart && this.#machine.restarted?.(members)) this.#onReplaced()
+    for (const observer of this.observers) observer.membersChanged?.(joined)
+  }
+
+  /** Returns the replicas whose owners lose everything now. */
+  #noteAbsences({ left, joined }: ChangedReplicas, isRestart: boolean): readonly Owner[] {
+    const gone: Owner[] = []
+    for (const replica of left) {
+      // rule: absent-owners-keep-their-stakes
+      if (this.stakeOf(replica) !== 'none') this.absences.add(replica)
+      else gone.push(replica)
+    }
+    for (const replica of joined) {
+      // rule: return-ends-absence
+      const absence = this.absences.take(replica)
+      // rule: other-incarnation-ends-ownership
+      if (absence !== undefined && absence.incarnation !== replica.incarnation) gone.push(absence)
+    }
+    // The first read after a stop of all nodes must not show the owners from before.
+    for (const absence of isRestart ? this.absences.list : []) {
+      if (joined.some(({ nodeId }) => nodeId === absence.nodeId)) gone.push(this.absences.take(absence)!)
+    }
+    return gone
+  }
+
+  #ownersOf({ nodeId, pid }: Owner): readonly Owner[] {
+    const connections = this.#connections.get(ownerKey({ nodeId, pid })) ?? []
+    return [pid, ...connections].map(each => ({ nodeId, pid: each }))
+  }
+
+  #release(replicas: readonly Owner[]): void {
+    const owners = replicas.flatMap(replica => this.#ownersOf(replica))
+    for (const replica of replicas) this.#connections.delete(ownerKey(replica))
+    this.#left(owners)
   }
 
   recovered(): void {
@@ -204,6 +383,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   /** See `restoredSnapshot`. */
   prepareRestore(floorMicros: number): void {
     this.#connections.clear()
+    this.absences.state = NO_ABSENCES
+    this.#stopTime()
     // rule: restore-recovers-gate
     this.gate?.recover()
     this.#machine.prepareRestore?.(floorMicros)
@@ -213,9 +394,10 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     const fields = new FieldWriter()
     if (this.#level >= DURABLE_LEVEL) {
       const retained = Array.from(this.#machine.retainedSince ?? [], ([id, since]) => ({ id, since }))
-      fields.u32(EXTENDED)
+      fields.u32(this.#level >= TIMED_LEVEL ? TIMED_EXTENDED : EXTENDED)
       EXTENSION.write(fields, { gate: this.gate?.state ?? OPEN_GATE, retained })
     }
+    if (this.#level >= TIMED_LEVEL) TIMED_EXTENSION.write(fields, { time: this.#time, absences: this.absences.state })
     fields.list([...this.#connections], ([replica, connections]) => {
       fields.text(replica)
       fields.list([...connections], connection => fields.u32(connection))
@@ -225,19 +407,26 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   }
 
   restore(snapshot: Uint8Array): void {
-    const isExtended = new FieldReader(snapshot).u32() === EXTENDED
+    const mark = new FieldReader(snapshot).u32()
+    const isExtended = mark === EXTENDED || mark === TIMED_EXTENDED
     const fields = new FieldReader(isExtended ? snapshot.subarray(4) : snapshot)
     const { gate, retained } = isExtended ? EXTENSION.read(fields) : { gate: OPEN_GATE, retained: [] }
+    const { time, absences } =
+      mark === TIMED_EXTENDED ? TIMED_EXTENSION.read(fields) : { time: NO_TIME, absences: NO_ABSENCES }
     const readReplica = (): [string, number[]] => [fields.text(), fields.list(4, () => fields.u32())]
     const connections = fields.list(8, readReplica)
     const state = fields.rest()
     checkRead(fields)
     this.#machine.restore(state)
+    this.#time = time
+    this.absences.state = absences
+    this.#advance(time.micros)
     for (const { id, since } of retained) this.#machine.retainedSince?.set(id, since)
     this.#connections.clear()
     for (const [replica, own] of connections) this.#connections.set(replica, new Set(own))
     if (this.gate !== undefined) this.gate.state = gate
     this.#onReplaced()
+    for (const observer of this.observers) observer.membersChanged?.(undefined)
   }
 
   #left(owners: readonly Owner[]): void {

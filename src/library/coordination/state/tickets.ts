@@ -11,6 +11,9 @@ export interface Owner {
   readonly pid: number
 }
 
+/** What an owner has: `leased` if it must be notified before another owner gets it, such as a lock. */
+export type Stake = 'none' | 'kept' | 'leased'
+
 export interface Ticket {
   readonly owner: Owner
   /** Unique per owner. */
@@ -27,6 +30,8 @@ export interface TimedTicket extends Ticket {
   since: number
   /** How often the TTL has been restarted. */
   renewals: number
+  /** The end of the TTL in the service time; 0 or undefined if it counts on each host's own clock. */
+  expiresAt?: number
 }
 
 export const OWNER: FieldCodec<Owner> = recordOf({ nodeId: U32, pid: U32 })
@@ -92,6 +97,14 @@ export class TicketBook<Entry extends Ticket> {
       const tickets = [...(this.#byOwner.get(ownerKey(owner))?.values() ?? [])]
       return tickets.sort((a, b) => a.number - b.number)
     })
+  }
+
+  /** `leased` if one of the owner's tickets is granted. */
+  stakeOf(owner: Owner, isGranted: (ticket: Entry) => boolean = () => false): Stake {
+    const tickets = this.#byOwner.get(ownerKey(owner))
+    if (tickets === undefined) return 'none'
+    for (const ticket of tickets.values()) if (isGranted(ticket)) return 'leased'
+    return 'kept'
   }
 
   /** Every owner that has a ticket. Sorted, so that the order is the same after a restore. */

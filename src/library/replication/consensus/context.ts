@@ -65,6 +65,10 @@ export interface ServiceOptions {
   readonly commitsInMemory?: boolean | undefined
   /** Commits need the cluster's quorum, and a minority of the voters may take over. */
   readonly followsQuorum?: boolean | undefined
+  /** From level 3 on, a replica that leaves keeps what it owns, so its commands stay valid when it returns. */
+  readonly keepsAbsentOwners?: boolean | undefined
+  /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */
+  readonly stallSeconds?: (() => number) | undefined
   /** A snapshot that replicas without feature levels reject with a clear error. */
   readonly refusal?: Uint8Array | undefined
 }
@@ -111,5 +115,7 @@ export interface ReplicaContext {
   readonly mayCommit: boolean
   /** Up to this index, the log is committed and survives whatever the state is meant to survive. */
   readonly securedLength: number
+  /** How often this replica was declared gone. A command that was sent before the last time is void. */
+  readonly departures: number
   reportStatus(extra?: Partial<Pick<StatusReport, 'answered' | 'asks' | 'orders' | 'isTakeover'>>): void
 }

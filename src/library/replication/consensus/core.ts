@@ -17,7 +17,7 @@ import { nextTerm, type Obstacle } from './choice.js'
 import { atBaseLevel } from './command-parts.js'
 import type { ConsensusOptions, HaltReason, ReplicaContext } from './context.js'
 import { Election } from './election.js'
-import { BASE_LEVEL } from './features.js'
+import { BASE_LEVEL, TIMED_LEVEL } from './features.js'
 import { ReplicaGroup } from './group.js'
 import { Journal, type ReplicaImage, type SavedReplica } from './journal.js'
 import { EntryKind, ReplicaLog } from './log.js'
@@ -186,6 +186,13 @@ export class ConsensusCore implements ReplicaContext {
     return this.options.service?.followsQuorum === true && this.memory.log.features.level > BASE_LEVEL
   }
 
+  get departures(): number {
+    const { log } = this.memory
+    const { service, self } = this.options
+    // rule: absent-owner-keeps-its-commands
+    return service?.keepsAbsentOwners && log.features.level >= TIMED_LEVEL ? 0 : log.departuresOf(self)
+  }
+
   get mayCommit(): boolean {
     return this.isQuorate || !this.followsQuorum
   }
@@ -330,7 +337,7 @@ export class ConsensusCore implements ReplicaContext {
   }
 
   #takeCommand(term: Term): AnyGroupMessage | undefined {
-    const command = this.pending.next(this.memory.log.departuresOf(this.options.self))
+    const command = this.pending.next(this.departures)
     if (command === undefined) return undefined
     const { incarnation } = this.options.self
     const { number, data } = command

@@ -473,7 +473,7 @@ export class OpenTerm {
     for (const { kind, from, number } of log.tail) {
       if (isSubmitted(kind) && sameReplica(from, self)) tail.add(number)
     }
-    const lost = pending.termOpened(log.lastNumber(self), tail, log.departuresOf(self))
+    const lost = pending.termOpened(log.lastNumber(self), tail, this.#context.departures)
     for (const number of lost) output.resultLost(number)
   }
 

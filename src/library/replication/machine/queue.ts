@@ -13,7 +13,7 @@ import { type CommittedEntry, EntryKind } from '../consensus/log.js'
 import { keepsState, type ReplicaId, sameReplica } from '../consensus/replica-id.js'
 import { MAX_BACKLOG_BYTES } from '../consensus/transfer.js'
 import { MachineCalls } from './calls.js'
-import type { GivenSnapshot, StateMachine } from './types.js'
+import type { GivenSnapshot, ServiceMachine, StateMachine } from './types.js'
 
 export interface MachineOwner<Result> {
   /** Removes and returns the callbacks of that command, if this replica submitted it. */
@@ -37,7 +37,7 @@ export class MachineQueue<Result> {
   readonly #owner: MachineOwner<Result>
   readonly #calls: MachineCalls
   readonly #work = new Fifo<CommittedEntry | (() => void)>()
-  readonly #mayHang: boolean
+  readonly #service: ServiceMachine | undefined
   #workBytes = 0
   /** Queued calls of `restore`. */
   #restores = 0
@@ -47,17 +47,17 @@ export class MachineQueue<Result> {
   #parts = new CommandParts()
 
   /**
-   * `index` is the number of commands that the state machine has already applied. `mayHang`: false for a state machine
-   * whose promises always settle soon, so that its backlog needs no limit.
+   * `index` is the number of commands that the state machine has already applied. The promises of a service always
+   * settle soon, so its backlog needs no limit.
    */
   constructor(
     machine: StateMachine<Result, GivenSnapshot>,
     self: ReplicaId,
     owner: MachineOwner<Result>,
     index: number,
-    mayHang = true,
+    isService = false,
   ) {
-    this.#mayHang = mayHang
+    this.#service = isService ? machine : undefined
     this.#machine = machine
     this.#self = self
     this.#owner = owner
@@ -87,7 +87,7 @@ export class MachineQueue<Result> {
     this.#work.push(committed)
     this.#workBytes += committed.entry.data.length
     // A state machine that hangs must not exhaust the memory.
-    if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#mayHang) {
+    if (this.#workBytes > MAX_BACKLOG_BYTES && this.#calls.isBusy && this.#service === undefined) {
       this.#owner.failed(new Error('it takes too long: more than 64 MiB of commands wait for it'))
     }
   }
@@ -138,6 +138,7 @@ export class MachineQueue<Result> {
       }
       const { entry, attendance } = next
       this.#workBytes -= entry.data.length
+      if (entry.kind === EntryKind.COMMAND || entry.kind === EntryKind.SYNC) this.#service?.heard?.(entry.from.nodeId)
       if (entry.kind === EntryKind.COMMAND) this.#apply(entry)
       else if (entry.kind === EntryKind.SYNC && sameReplica(entry.from, this.#self)) this.#owner.synced(entry.number)
       else if (attendance !== undefined) {
@@ -181,7 +182,8 @@ export class MachineQueue<Result> {
     if (left.length + joined.length === 0) return
     const change = { members: membersOf(attendance.members), left, joined }
     this.#calls.call(
-      () => this.#machine.membersChanged?.(change),
+      () =>
+        this.#service ? this.#service.membersChanged?.(change, attendance) : this.#machine.membersChanged?.(change),
       () => {},
       error => this.#owner.failed(error),
     )

@@ -3,10 +3,18 @@
 
 import type { Bytes } from '../../core/arguments.js'
 import type { Member, MemberChange } from '../../core/events.js'
+import type { AttendanceChange } from '../consensus/attendance.js'
 import type { WriteLoss } from '../consensus/context.js'
 import type { HandoverState } from '../consensus/core.js'
 import type { ReplicaObstacle } from './blocking-reason.js'
 import type { AppliedCommand } from './history.js'
+
+/** @internal The functions of a coordination service's state machine that those of applications lack. */
+export interface ServiceMachine {
+  /** A command or a read of a replica on that node is about to be applied. */
+  heard?(nodeId: number): void
+  membersChanged?(change: ReplicasChange, ids?: AttendanceChange): void
+}
 
 export interface CommandMeta extends Member {
   /** The command's number in the history of the state, from 1; the same on every replica. */
@@ -110,6 +118,10 @@ export interface ReplicaHealth {
 export interface MajorityControl {
   readonly status: ReplicaHealth
   readonly handover: HandoverState
+  /** The ring lacks a majority of the voters. */
+  readonly isPartitioned: boolean
+  /** This replica has missed events of its group, and joins it again. */
+  missedEvents(): void
   /** Announces that this replica is closing. */
   depart(): void
   /** True when no member still waits for that announcement. */

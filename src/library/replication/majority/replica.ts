@@ -104,7 +104,11 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   #isWithoutQuorum = false
   /** Timeouts in a row at which the replicas were waiting for disks. */
   #diskTimeouts = 0
+  /** Seconds in a row in which calls were waiting, and nothing was committed. */
+  #stalledSeconds = 0
   #hasRing = false
+  /** Unlike those of the core, these include the nodes of replicas that are left out. */
+  #ringNodes: readonly number[] = []
   #closedBy: Error | undefined
   /** Reported after the current event, because it may be set during the constructor. */
   #halted: Error | undefined
@@ -147,7 +151,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
       this.#self,
       this.#machineOwner,
       inherited?.index ?? 0,
-      service === undefined,
+      service !== undefined,
     )
     const { output } = options
     directory?.attach(this.#core, {
@@ -237,6 +241,18 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return handover === 'last' && this.#everyone.some(isJoining) ? 'busy' : handover
   }
 
+  get isPartitioned(): boolean {
+    const { voters } = this
+    return voters.filter(voter => this.#ringNodes.includes(voter)).length < majorityOf(voters)
+  }
+
+  missedEvents(): void {
+    if (this.#isClosed) return
+    this.#group = this.#group.missedEvents()
+    this.#quorumFollower?.review(true)
+    this.#review()
+  }
+
   depart(): void {
     this.#core.depart()
     this.#options.output.wake()
@@ -310,14 +326,18 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   quorumTimedOut(): void {
     if (this.#isClosed || this.#state === 'active' || this.#isGettingState) return
     this.#isWithoutQuorum = true
+    this.#failCalls(this.#missing)
+  }
+
+  #failCalls(reason: string): void {
     for (const { first, last, reject } of [...this.#submissions.values()]) {
       let isUnsent = false
       for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
       this.#submissions.delete(last)
-      reject(isUnsent ? this.#noQuorum() : new ResultUnknownError('unknown', `no quorum: ${this.#missing}`))
+      reject(isUnsent ? this.#noQuorum(reason) : new ResultUnknownError('unknown', `no quorum: ${reason}`))
     }
-    this.#rejectSyncs(this.#noQuorum())
-    this.#voters.giveUp(this.#noQuorum())
+    this.#rejectSyncs(this.#noQuorum(reason))
+    this.#voters.giveUp(this.#noQuorum(reason))
   }
 
   /** Commands do not time out during a state transfer, however long it takes. */
@@ -325,10 +345,10 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     return this.#core.isReceiving || this.#machine.isRestoring
   }
 
-  #noQuorum(): NoQuorumError {
+  #noQuorum(reason = this.#missing): NoQuorumError {
     const { voters } = this.#core.memory.log
     const needed = majorityOf(voters.length > 0 ? voters : this.#lists.voters)
-    return new NoQuorumError(this.#core.nodes.length, needed, this.#missing)
+    return new NoQuorumError(this.#core.nodes.length, needed, reason)
   }
 
   get #missing(): string {
@@ -397,7 +417,9 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     this.#everyone = everyone
     this.#nonReplicas = this.#nonReplicas.filter(member => includesMember(everyone, member))
     const isOfRing = [...left, ...joined].some(({ reason }) => reason === 'nodedown' || reason === 'nodeup')
-    this.#quorumFollower?.nodesLeft(left.flatMap(({ nodeId, reason }) => (reason === 'nodedown' ? [nodeId] : [])))
+    const down = left.flatMap(({ nodeId, reason }) => (reason === 'nodedown' ? [nodeId] : []))
+    this.#ringNodes = this.#ringNodes.filter(node => !down.includes(node))
+    this.#quorumFollower?.nodesLeft(down)
     this.#group.membershipChanged(everyone, isOfRing)
     this.#review()
   }
@@ -405,6 +427,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   ringChanged(ring: { readonly nodeId: number; readonly seq: number }, nodes: readonly number[]): void {
     if (this.#isClosed) return
     this.#hasRing = true
+    this.#ringNodes = nodes
     // The missing nodes may have joined.
     this.#isWithoutQuorum = false
     this.#quorumFollower?.ringChanged(ring.seq, nodes)
@@ -430,6 +453,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   messageDelivered(from: Member, bytes: Uint8Array): void {
     if (this.#isClosed) return
     this.#group.deliver(from, bytes)
+    if (this.#core.isReceiving) this.#stalledSeconds = 0
     this.#review()
   }
 
@@ -457,7 +481,20 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   confirmationsTimedOut(): void {
     if (this.#isClosed) return
     this.#group.confirmationsTimedOut()
+    this.#watchStall()
     this.#review()
+  }
+
+  /** No event tells a replica that its daemon is frozen, or that the other replicas have stopped writing. */
+  #watchStall(): void {
+    const limit = this.#options.service?.stallSeconds
+    const hasCalls = this.#submissions.size + this.#syncs.size > 0 && !this.#machine.isRestoring
+    this.#stalledSeconds = hasCalls ? this.#stalledSeconds + 1 : 0
+    // rule: stalled-calls-fail
+    if (limit === undefined || !hasCalls || this.#stalledSeconds < limit()) return
+    const cause = 'the daemon of this node may be frozen, or a majority of the replicas is busy'
+    this.#failCalls(this.obstacle?.text ?? `nothing was committed for ${this.#stalledSeconds} s: ${cause}`)
+    this.#stalledSeconds = 0
   }
 
   // Decisions of the consensus core, which the state machine gets in order.
@@ -467,6 +504,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   committed(committed: CommittedEntry): void {
+    this.#stalledSeconds = 0
     this.#machine.add(committed)
   }
 

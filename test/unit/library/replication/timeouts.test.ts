@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SYSTEM_TIMERS } from '../../../../src/library/core/timers.js'
 import type { ReplicaState, ReplicationAlgorithm } from '../../../../src/library/replication/machine/types.js'
 import { ReplicaTimeouts } from '../../../../src/library/replication/timeouts.js'
 
@@ -15,6 +16,7 @@ describe('the log of a replica that waits', () => {
     const core: Shown = { state: 'active', awaitsReplies: false, obstacle: undefined }
     const lines: string[] = []
     const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
+      timers: SYSTEM_TIMERS,
       quorumTimeoutMs: 10_000,
       replicas: () => undefined,
       report: (level, words) => lines.push(`${level}: ${words}`),
@@ -49,6 +51,7 @@ describe('a replica without a quorum', () => {
     const core = { state: 'readonly', awaitsReplies: false, quorumTimedOut: () => refusals++ }
     for (const quorumTimeoutMs of [10_000, 3e9, Number.POSITIVE_INFINITY]) {
       const patience = new ReplicaTimeouts(core as unknown as ReplicationAlgorithm<unknown>, {
+        timers: SYSTEM_TIMERS,
         quorumTimeoutMs,
         replicas: () => undefined,
         report: () => {},

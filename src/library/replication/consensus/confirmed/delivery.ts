@@ -358,13 +358,28 @@ export class ConfirmedDelivery {
    * they have left it out, so it has to be like one that has died: without memory.
    */
   #stepOut(): void {
-    this.#core.uncertain([this.#self.nodeId])
-    this.#flush()
-    this.#core.memory.stayBehind(true)
+    this.#forget()
     this.#isLost = true
     this.#view = undefined
     this.#isInformed = false
     this.#greet()
+  }
+
+  #forget(): void {
+    this.#core.uncertain([this.#self.nodeId])
+    this.#flush()
+    this.#core.memory.stayBehind(true)
+  }
+
+  /**
+   * The group has dropped events of this replica, and ended its membership. The others have counted it as a holder of
+   * entries that it never got. Returns the object for its next membership.
+   */
+  missedEvents(): ConfirmedDelivery {
+    // rule: overflow-forgets
+    this.#forget()
+    this.#core.membershipChanged([])
+    return new ConfirmedDelivery(this.#core, this.#isSafe)
   }
 
   /** Others come in, and nobody stops for it. */

@@ -1,0 +1,171 @@
+// What the coordination server sends to one client of a service: a snapshot, then every command in order, and the
+// replies to its calls. A client that does not read is skipped, and gets a new snapshot when it reads again. A client
+// that predates feature level 3 gets the state in the older form. In: notifications of the replica. Out: frames.
+
+import type { Socket } from 'node:net'
+import { ResultUnknownError } from '../../core/errors.js'
+import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
+import type { Owner } from '../state/tickets.js'
+import { LeaseLength } from './lease.js'
+import type { StateFollower } from './served-clients.js'
+import { encodeFrame, type ServerFrame } from './server-frames.js'
+import type { StateIdentity } from './service-backend.js'
+import type { AnyServiceReplica } from './service-replica.js'
+
+/** Unsent bytes for a client that does not read, in addition to its last snapshot. */
+const UNREAD_BYTES_MAX = 64 << 20
+
+export interface ClientFeedOptions {
+  readonly socket: Socket
+  readonly replica: AnyServiceReplica
+  /** The client as an owner. */
+  readonly self: Owner
+  readonly isLegacy: boolean
+  /** Called when `isBehind` has changed. */
+  readonly onBehind: () => void
+}
+
+export class ClientFeed implements StateFollower {
+  readonly #options: ClientFeedOptions
+  #stateBytes = 0
+  /** As last sent to the client. */
+  #identity: StateIdentity | undefined
+  /** Defined while the client is skipped: the replies that follow its next snapshot. */
+  #delayed: ServerFrame[] | undefined
+
+  constructor(options: ClientFeedOptions) {
+    this.#options = options
+    this.#sendState(true)
+    options.socket.on('drain', () => this.#catchUp())
+  }
+
+  get isBehind(): boolean {
+    return this.#delayed !== undefined
+  }
+
+  /** Undefined if the client gets commands and snapshots as they are. */
+  get #legacy(): LegacyView | undefined {
+    const { isLegacy, replica } = this.#options
+    return isLegacy && replica.level >= TIMED_LEVEL ? replica.machine.legacy : undefined
+  }
+
+  applied(owner: Owner, number: number, command: Uint8Array): void {
+    const { self } = this.#options
+    const isOwn = owner.nodeId === self.nodeId && owner.pid === self.pid
+    if (this.#mustSkip()) {
+      if (isOwn) this.reply({ kind: 'failed', number, error: new ResultUnknownError('yes') })
+      return
+    }
+    const effect = this.#legacy?.effect() ?? 'same'
+    if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
+    else {
+      if (effect === 'snapshot') this.#sendState()
+      if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command })
+    }
+  }
+
+  left(owners: readonly Owner[]): void {
+    if (this.#mustSkip()) return
+    const effect = this.#legacy?.effect() ?? 'same'
+    if (effect === 'same') this.#write({ kind: 'left', owners })
+    else if (effect === 'snapshot') this.#sendState()
+    else this.#sendCommands(effect, 0)
+  }
+
+  /** The last one has `number`. */
+  #sendCommands(commands: Exclude<ReturnType<LegacyView['effect']>, string>, number: number): void {
+    for (const [i, { owner, command }] of commands.entries()) {
+      this.#write({ kind: 'applied', owner, number: i === commands.length - 1 ? number : 0, command })
+    }
+  }
+
+  levelChanged(level: number): void {
+    if (!this.#options.isLegacy && !this.isBehind) this.#write({ kind: 'level', level })
+  }
+
+  advanced(stateMicros: number): void {
+    const { socket, replica, isLegacy } = this.#options
+    if (isLegacy || this.isBehind) return
+    // Another frame follows, and they leave in one write.
+    socket.cork()
+    process.nextTick(() => socket.uncork())
+    const leaseMs = LeaseLength.of(replica.cluster).ms
+    this.#write({ kind: 'time', stateMicros, nowMicros: replica.now() ?? 0, leaseMs })
+  }
+
+  replaced(): void {
+    if (!this.#mustSkip()) this.#sendState()
+  }
+
+  activeChanged(): void {
+    const { isActive, keepsOwnership, blockingReason = '' } = this.#options.replica
+    this.#sendIdentity()
+    if (isActive || this.#options.isLegacy) this.reply({ kind: 'active', isActive })
+    else this.reply({ kind: 'blocked', keepsOwnership, reason: blockingReason })
+  }
+
+  lost(message: string): void {
+    this.reply({ kind: 'lost', message })
+  }
+
+  ended(): void {
+    this.#options.socket.end()
+  }
+
+  synced(number: number): void {
+    this.advanced(this.#options.replica.stateTime)
+    this.reply({ kind: 'synced', number })
+  }
+
+  /** The frame follows the state that the replica has now. */
+  reply(frame: ServerFrame): void {
+    if (this.#mustSkip()) this.#delayed!.push(frame)
+    else this.#write(frame)
+  }
+
+  /** The replica does not announce that its state has become durable. */
+  sendIdentityUntilDurable(): void {
+    if (this.#identity?.isDurable !== true) this.#sendIdentity()
+  }
+
+  /** With it, the client can tell whether the next server continues this state. */
+  #sendIdentity(): void {
+    const { identity } = this.#options.replica
+    const sent = this.#identity
+    if (identity === undefined || (identity.stateId === sent?.stateId && identity.isDurable === sent.isDurable)) return
+    this.#identity = identity
+    this.reply({ kind: 'identity', ...identity })
+  }
+
+  #sendState(isFirst = false): void {
+    const { replica, self } = this.#options
+    const snapshot: Uint8Array = (this.#legacy ?? replica.machine).snapshot()
+    this.#stateBytes = snapshot.length
+    this.#sendIdentity()
+    this.levelChanged(replica.level)
+    this.advanced(replica.stateTime)
+    this.#write(isFirst ? { kind: 'welcome', self, snapshot } : { kind: 'state', snapshot })
+  }
+
+  #mustSkip(): boolean {
+    if (this.isBehind) return true
+    if (this.#options.socket.writableLength <= this.#stateBytes + UNREAD_BYTES_MAX) return false
+    this.#delayed = []
+    this.#options.onBehind()
+    return true
+  }
+
+  #catchUp(): void {
+    const delayed = this.#delayed
+    if (delayed === undefined) return
+    this.#delayed = undefined
+    this.#sendState()
+    for (const frame of delayed) this.#write(frame)
+    this.#options.onBehind()
+  }
+
+  #write(frame: ServerFrame): void {
+    const { socket } = this.#options
+    if (socket.writable) socket.write(encodeFrame(frame))
+  }
+}

@@ -1,0 +1,135 @@
+// Decides when an absent replica (../state/absences.ts) is gone, so that its locks, jobs and ephemeral entries are
+// released. Every replica runs one; repeated commands have no effect. In: the absences, the processes in the group of
+// replicas, the clock. Out: evictions. docs/committed-state.md has the rules.
+
+import { EXITED_NODES_KEY } from '../../../base/wire/cpg-safety-ipc.js'
+import type { GroupEvent } from '../../core/events.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import { includesMember } from '../../core/members.js'
+import type { Timer } from '../../core/timers.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import type { Absence } from '../state/absences.js'
+import { type ConnectedMachine, controlCommand, type MachineObserver } from '../state/connections.js'
+import { type Owner, ownerKey } from '../state/tickets.js'
+import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
+
+/** After a command or a message has failed. */
+const RETRY_MS = 200
+/** Departures from the group that are remembered. The owners of a forgotten one only wait for their lease. */
+const DEPARTURES_MAX = 1024
+
+export class Evictor implements MachineObserver {
+  readonly #cluster: ClusterHandle
+  readonly #machine: ConnectedMachine<unknown>
+  readonly #driver: ReplicaDriver<unknown>
+  readonly #submit: (command: Uint8Array) => Promise<unknown>
+  /** When an entry from each node was last applied. */
+  readonly #heardAt = new Map<number, number>()
+  /** The entries before this time are not known one by one. */
+  #restoredAt: number
+  /** How processes have left the group, until the log shows them again. */
+  readonly #departures = new Map<string, 'exited' | 'with its node'>()
+  #run: 'idle' | 'running' | 'again' = 'idle'
+  #timer: Timer | undefined
+
+  constructor(
+    cluster: ClusterHandle,
+    machine: ConnectedMachine<unknown>,
+    driver: ReplicaDriver<unknown>,
+    submit: (command: Uint8Array) => Promise<unknown>,
+  ) {
+    this.#cluster = cluster
+    this.#machine = machine
+    this.#driver = driver
+    this.#submit = submit
+    this.#restoredAt = driver.timers.now()
+    machine.observers.add(this)
+    driver.presence.onChange = event => this.#presenceChanged(event)
+  }
+
+  heard(nodeId: number): void {
+    // rule: lease-counts-from-last-entry
+    this.#heardAt.set(nodeId, this.#driver.timers.now())
+  }
+
+  membersChanged(joined: readonly Owner[] | undefined): void {
+    if (joined === undefined) {
+      // rule: lease-counts-from-restore
+      this.#restoredAt = this.#driver.timers.now()
+      this.#departures.clear()
+    }
+    // rule: return-forgets-exit
+    for (const replica of joined ?? []) this.#departures.delete(ownerKey(replica))
+    this.review()
+  }
+
+  #presenceChanged(event: GroupEvent): void {
+    if (event.type === 'membership') {
+      for (const member of event.left) {
+        this.#departures.set(ownerKey(member), member.reason === 'nodedown' ? 'with its node' : 'exited')
+      }
+      for (const member of event.joined) this.#departures.delete(ownerKey(member))
+      for (const oldest of this.#departures.keys()) {
+        if (this.#departures.size <= DEPARTURES_MAX) break
+        this.#departures.delete(oldest)
+      }
+    }
+    this.review()
+  }
+
+  /** To be called when the replica's state has changed. Never rejects. */
+  async review(): Promise<void> {
+    const isRunning = this.#run !== 'idle'
+    this.#run = 'again'
+    if (isRunning) return
+    // The state machine finishes its work first.
+    await Promise.resolve()
+    while (this.#run === 'again') {
+      this.#run = 'running' as 'running' | 'again'
+      this.#timer?.cancel()
+      const waitMs = await this.#evict().catch(() => RETRY_MS)
+      if (waitMs < Number.POSITIVE_INFINITY)
+        this.#timer = this.#driver.timers.after(waitMs, () => this.review()).unref()
+    }
+    this.#run = 'idle'
+  }
+
+  /** Returns the time until the next eviction is due. */
+  async #evict(): Promise<number> {
+    const absences = this.#machine.absences.list
+    if (absences.length === 0 || this.#driver.algorithm.state !== 'active') return Number.POSITIVE_INFINITY
+    // The events of that group may be behind those of the log.
+    // rule: evict-by-recent-members
+    if (!(await this.#driver.presence.roundTrip())) return RETRY_MS
+    const evictOne = async (absence: Absence): Promise<number> => {
+      const waitMs = await this.#waitMs(absence)
+      if (waitMs > 0) return waitMs
+      await this.#submit(controlCommand({ kind: 'evict', number: absence.number }))
+      return Number.POSITIVE_INFINITY
+    }
+    return Math.min(...(await Promise.all(absences.map(evictOne))))
+  }
+
+  async #waitMs(absence: Absence): Promise<number> {
+    const { members = [], nodes } = this.#driver.presence
+    // rule: busy-process-is-not-evicted
+    if (includesMember(members, absence)) return Number.POSITIVE_INFINITY
+    const departure = this.#departures.get(ownerKey(absence))
+    // The process has exited, or its node has told it that it is disconnected.
+    // rule: exit-frees-at-once
+    if (departure === 'exited' || nodes.includes(absence.nodeId)) return 0
+    if (this.#machine.stakeOf(absence) !== 'leased') return 0
+    if (departure !== undefined && (await this.#hasExited(absence.nodeId))) return 0
+    const length = LeaseLength.of(this.#cluster)
+    const leaseMs = Math.max(length.ms, await length.read())
+    const since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
+    // rule: wait-out-the-lease
+    return Math.max(0, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - this.#driver.timers.now()))
+  }
+
+  /** C daemons and older releases do not tell. */
+  async #hasExited(nodeId: number): Promise<boolean> {
+    const entry = await this.#cluster.stats.get(EXITED_NODES_KEY).catch(() => undefined)
+    return String(entry?.value).split(' ').includes(String(nodeId))
+  }
+}

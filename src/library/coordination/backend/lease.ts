@@ -1,0 +1,166 @@
+// The lease under which a process holds locks and jobs. It runs on this process's monotonic clock, from the sending of
+// the last call that was committed. Other replicas wait longer than that after they last heard of its node
+// (evictor.ts), so a holder that runs is notified first. In: committed calls, timers. Out: heartbeats, and the expiry.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { ClusterHandle } from '../../core/handle.js'
+import { DEFAULT_RING_CHANGE_MS, readRingChangeMs } from '../../core/ring-change-time.js'
+import type { Timer, Timers } from '../../core/timers.js'
+
+/** Beyond a membership change: for the last heartbeat, and for an election that leaves out a busy replica. */
+const SLACK_MS = 5000
+/** The others wait this much longer than a lease. It covers late timers, and clocks that run at different rates. */
+export const LEASE_MARGIN_MS = 1000
+const HEARTBEAT_MS = 1000
+const TICK_MS = 500
+/** A timer that is later than this shows that the event loop was blocked. */
+const STALL_MS = 250
+/** Enough for a replica that was left out to return, even if each turn of the event loop is a stall. */
+const GRACES_MAX = 16
+/** A call that takes longer fails, even if the lease is shorter. */
+const CALL_TIMEOUT_MS = 10_000
+/** The timers of the ring can change with a reload. */
+const REREAD_MS = 10_000
+
+/** The length of leases on a cluster, by the timers of its ring. */
+export class LeaseLength {
+  readonly #cluster: ClusterHandle
+  /** Until the timers are read, a holder must assume the shortest ones. */
+  #ms = SLACK_MS
+  #readAt = Number.NEGATIVE_INFINITY
+  #isGiven = false
+
+  static of(cluster: ClusterHandle): LeaseLength {
+    return cluster.context.feature('lease length', () => new LeaseLength(cluster))
+  }
+
+  private constructor(cluster: ClusterHandle) {
+    this.#cluster = cluster
+  }
+
+  /** As last read. */
+  get ms(): number {
+    if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) this.read()
+    return this.#ms
+  }
+
+  /** A client of a coordination server takes the server's value. */
+  set ms(ms: number) {
+    this.#ms = ms
+    this.#isGiven = true
+  }
+
+  /** After this many seconds without a commit, calls fail. A membership change alone must not take that long. */
+  get callSeconds(): number {
+    return Math.ceil(Math.max(CALL_TIMEOUT_MS, this.ms) / 1000)
+  }
+
+  /** Never rejects. */
+  async read(): Promise<number> {
+    this.#readAt = this.#cluster.context.timers.now()
+    this.#isGiven = false
+    const changeMs = await readRingChangeMs(this.#cluster)
+    if (changeMs !== undefined || this.#ms === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
+    return this.#ms
+  }
+}
+
+export interface LeaseHolder {
+  /** Resolves when an entry that was sent after the call is committed. */
+  heartbeat(): Promise<unknown>
+  /** False if the process holds nothing, so that the heartbeats may stop. */
+  isNeeded(): boolean
+  /** The lease has expired, or has been renewed after that. */
+  changed(isValid: boolean): void
+}
+
+export class Lease {
+  isValid = true
+  readonly #length: LeaseLength
+  readonly #timers: Timers
+  readonly #holder: LeaseHolder
+  /** When the last committed call was sent. */
+  #confirmedAt = Number.NEGATIVE_INFINITY
+  /** After a stall, the lease lasts at least until then. */
+  #graceUntil = Number.NEGATIVE_INFINITY
+  #graces = 0
+  #renewing: Promise<void> | undefined
+  #timer: Timer | undefined
+
+  constructor(cluster: ClusterHandle, holder: LeaseHolder) {
+    this.#length = LeaseLength.of(cluster)
+    this.#timers = cluster.context.timers
+    this.#holder = holder
+  }
+
+  get lengthMs(): number {
+    return this.#length.ms
+  }
+
+  /** Enough of it is left to outlast a membership change. */
+  get isFresh(): boolean {
+    return this.#timers.now() - this.#confirmedAt <= HEARTBEAT_MS + TICK_MS
+  }
+
+  get hasTimeLeft(): boolean {
+    return this.#timers.now() < this.#end
+  }
+
+  get #end(): number {
+    return this.#confirmedAt + this.#length.ms
+  }
+
+  /** A call that was sent at that time has been committed. */
+  confirm(sentAt: number): void {
+    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
+    this.#graces = 0
+    if (this.isValid || !this.hasTimeLeft) return
+    this.isValid = true
+    this.#holder.changed(true)
+  }
+
+  /** Sends a heartbeat, unless one is in flight. Rejects like a read. */
+  renew(): Promise<void> {
+    this.#renewing ??= this.#renew().finally(() => {
+      this.#renewing = undefined
+    })
+    return this.#renewing
+  }
+
+  async #renew(): Promise<void> {
+    const sentAt = this.#timers.now()
+    await this.#holder.heartbeat()
+    // rule: lease-runs-from-sending
+    this.confirm(sentAt)
+  }
+
+  /** Keeps the lease from now on, for as long as it is needed. */
+  keep(): void {
+    if (this.#timer !== undefined) return
+    const now = this.#timers.now()
+    const leftMs = Math.max(this.#end, this.#graceUntil) - now
+    const delayMs = leftMs > 0 ? Math.min(TICK_MS, Math.ceil(leftMs)) : TICK_MS
+    this.#timer = this.#timers.after(delayMs, () => this.#tick(now + delayMs)).unref()
+  }
+
+  async #tick(dueAt: number): Promise<void> {
+    // A reply may be waiting to be read.
+    if (!this.hasTimeLeft) await nextTurn()
+    this.#timer = undefined
+    if (!this.#holder.isNeeded()) return
+    const now = this.#timers.now()
+    const stallMs = Math.min(now - dueAt, this.#length.ms)
+    // The process could not renew the lease. It first asks whether it still holds its locks.
+    // rule: stall-extends-lease
+    if (stallMs > STALL_MS && now + stallMs > this.#end && this.#graces++ < GRACES_MAX) {
+      this.#graceUntil = Math.max(this.#graceUntil, now + stallMs)
+    }
+    // rule: holder-sends-heartbeats
+    if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(() => {})
+    this.keep()
+    // rule: lease-expires
+    if (!this.isValid || now < Math.max(this.#end, this.#graceUntil)) return
+    this.isValid = false
+    this.#holder.changed(false)
+  }
+}

@@ -1,0 +1,143 @@
+// Stamps the commands of a replica with the service time (../state/service-time.ts), and keeps its clock in step with
+// the other replicas. A replica that has started asks them for a reading before it sends a command. The time of day
+// counts only if none has a clock. In: stamps in the log, commands. Out: stamped commands, questions and replies.
+
+import type { Timer, Timers } from '../../core/timers.js'
+import { submitCommand, syncReplica } from '../../replication/commands.js'
+import type { ReplicaDriver } from '../../replication/driver.js'
+import {
+  type ConnectedMachine,
+  controlCommand,
+  type MachineObserver,
+  stampedCommand,
+  TIMED_LEVEL,
+} from '../state/connections.js'
+import type { ControlCommand } from '../state/control-commands.js'
+import type { TimeStamp } from '../state/service-time.js'
+import type { Owner } from '../state/tickets.js'
+import { clock } from './clock.js'
+import { ServiceClock } from './service-clock.js'
+
+/** A reply that takes longer is too old a reading. A stamp that is further behind gets a reply, too. */
+const LAG_MS = 250
+const QUESTIONS_MAX = 3
+/** Without a reply in this time, the time of day counts. */
+const REPLY_MS = 2000
+
+export class TimeKeeper implements MachineObserver {
+  readonly clock: ServiceClock
+  readonly #machine: ConnectedMachine<unknown>
+  readonly #driver: ReplicaDriver<unknown>
+  readonly #self: Owner
+  readonly #timers: Timers
+  /** The replica has applied the log up to a time after its start. */
+  #isLive = false
+  #settling: Promise<void> | undefined
+  #readings = 0
+  #onReading: (() => void) | undefined
+  #telling: 'no' | 'yes' | 'again' = 'no'
+
+  constructor(machine: ConnectedMachine<unknown>, driver: ReplicaDriver<unknown>, self: Owner) {
+    this.clock = new ServiceClock(driver.timers)
+    this.#machine = machine
+    this.#driver = driver
+    this.#self = self
+    this.#timers = driver.timers
+    machine.observers.add(this)
+  }
+
+  /** True if `stamp` may be called now. Otherwise it may when `settle` has resolved. */
+  get isReady(): boolean {
+    if (this.#machine.level < TIMED_LEVEL) return this.#driver.algorithm.state === 'active'
+    // rule: ask-before-stamping
+    return this.clock.isKnown || (this.#isLive && this.#isUnused)
+  }
+
+  /** A question would make the state count as used. */
+  get #isUnused(): boolean {
+    return this.#machine.time.micros === 0 && this.#driver.algorithm.index === 0
+  }
+
+  stamp(command: Uint8Array): Uint8Array {
+    if (this.#machine.level < TIMED_LEVEL) return command
+    return stampedCommand({ reading: this.clock.now() ?? 0, timeOfDay: clock(this.#timers) }, command)
+  }
+
+  /** Gets a reading if the state is in use. Rejects like a read. */
+  settle(): Promise<void> {
+    this.#settling ??= this.#settle().finally(() => {
+      this.#settling = undefined
+    })
+    return this.#settling
+  }
+
+  /** A replica needs the time to expire what others have written, even if its process never makes a call. */
+  review(): void {
+    const isDue = this.#machine.level >= TIMED_LEVEL && !this.clock.isKnown && !this.#isUnused
+    if (isDue && this.#driver.algorithm.state === 'active') this.settle().catch(() => {})
+  }
+
+  async #settle(): Promise<void> {
+    await syncReplica(this.#driver)
+    this.#isLive = true
+    if (this.#machine.level < TIMED_LEVEL || this.#isUnused) return
+    for (let questions = 1; !this.clock.isKnown; questions++) {
+      const askedAt = this.#timers.now()
+      const before = this.#readings
+      await this.#submit({ kind: 'ask' })
+      const { micros } = this.#machine.time
+      if (this.#readings === before) await this.#nextReading()
+      if (this.#readings === before) await this.#submit({ kind: 'estimate', micros })
+      // rule: late-reading-is-repeated
+      if (this.#timers.now() - askedAt <= LAG_MS || questions === QUESTIONS_MAX) this.#know()
+    }
+  }
+
+  #nextReading(): Promise<void> {
+    let timer: Timer | undefined
+    return new Promise<void>(resolve => {
+      this.#onReading = resolve
+      timer = this.#timers.after(REPLY_MS, resolve).unref()
+    }).then(() => timer?.cancel())
+  }
+
+  #know(): void {
+    this.clock.observe(this.#machine.time.micros)
+    this.clock.isKnown = true
+  }
+
+  stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined, hasStarted: boolean): void {
+    const now = this.clock.now()
+    if (reading > 0 || hasStarted) {
+      this.clock.observe(this.#machine.time.micros)
+      this.#readings++
+      this.#onReading?.()
+    }
+    const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
+    if (now === undefined) {
+      if (hasStarted && isOwn && this.#isLive) this.#know()
+      else this.review()
+    } else if (!isOwn && control !== 'tell' && reading < now - LAG_MS * 1000) this.#tell()
+  }
+
+  membersChanged(): void {
+    this.review()
+  }
+
+  async #tell(): Promise<void> {
+    const isRunning = this.#telling !== 'no'
+    this.#telling = 'again'
+    if (isRunning) return
+    // The state machine finishes its command first.
+    await Promise.resolve()
+    while (this.#telling === 'again') {
+      this.#telling = 'yes' as 'yes' | 'again'
+      await this.#submit({ kind: 'tell' }).catch(() => {})
+    }
+    this.#telling = 'no'
+  }
+
+  #submit(command: ControlCommand): Promise<unknown> {
+    return submitCommand(this.#driver, this.stamp(controlCommand(command)))
+  }
+}

@@ -1,0 +1,24 @@
+// The replicated time of a service, in microseconds. Deadlines in this time are the same on every replica, so restarts
+// and state transfers do not move them. In: the stamps of commands. Out: a time that never decreases.
+// ../backend/time-keeper.ts makes the stamps.
+
+import { type Decoded, FLAG, recordOf, U53 } from '../../codecs/codecs.js'
+
+/** `reading`: the sender's clock for the service time, or 0 if it has none. `timeOfDay`: its wall clock. */
+export const TIME_STAMP = recordOf({ reading: U53, timeOfDay: U53 })
+export type TimeStamp = Decoded<typeof TIME_STAMP>
+
+/** `timeOfDay` is that of the last stamp that counted. `isRunning` is false while no replica has a clock. */
+export const TIME_STATE = recordOf({ micros: U53, timeOfDay: U53, isRunning: FLAG })
+export type TimeState = Decoded<typeof TIME_STATE>
+export const NO_TIME: TimeState = { micros: 0, timeOfDay: 0, isRunning: false }
+
+/** The same object if the stamp tells nothing new. */
+export function stampedTime(state: TimeState, { reading, timeOfDay }: TimeStamp): TimeState {
+  // rule: service-time-never-decreases
+  if (reading > 0) return { micros: Math.max(state.micros, reading), timeOfDay, isRunning: true }
+  // rule: running-time-ignores-wall-clock
+  if (state.isRunning) return state
+  // rule: service-time-counts-downtime
+  return { micros: state.micros + Math.max(0, timeOfDay - state.timeOfDay), timeOfDay, isRunning: true }
+}
