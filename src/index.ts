@@ -91,6 +91,7 @@ export type {
   VoteTrackEvent,
 } from './library/core/votequorum.js'
 export type { WaitOptions } from './library/core/wait-options.js'
+export type { EncryptionOptions } from './library/embedded/encryption.js'
 export type { NodeDescription } from './library/embedded/node-description.js'
 export type { EvsGuarantee, MulticastOptions, OpenGroupEvent, OpenGroups } from './library/evs/api.js'
 export type { EvsConfiguration } from './library/evs/state.js'

@@ -2,6 +2,7 @@
 // out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
 
 import { resolve } from 'node:path'
+import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Availability } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
@@ -159,8 +160,8 @@ async function show<Data extends object>(
     doubt = error.reason
     return ask(true)
   })
-  if (json) terminal.out(JSON.stringify({ schema: SCHEMA, ...data }, null, 2))
-  else for (const line of linesOf(data)) terminal.out(line)
+  if (json) terminal.out(printableJson({ schema: SCHEMA, ...data }, 2))
+  else for (const line of linesOf(data)) terminal.out(escapeControls(line))
   if (doubt !== undefined) throw new Failure(`${PROGRAM}: this may be out of date: ${doubt}`)
 }
 
@@ -173,9 +174,9 @@ async function give(availability: Availability, request: Request, terminal: Term
   if (timeoutS === 0) return
   const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })
   for (const { number, text, what } of (await availability.state()).events) {
-    if (number > last && what !== 'administered') terminal.out(text)
+    if (number > last && what !== 'administered') terminal.out(escapeControls(text))
   }
-  const lines = (await availability.explain(name)).map(withLocalTimes)
+  const lines = (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
   if (isDone) {
     terminal.out(lines[0]!)
     return
@@ -196,7 +197,7 @@ async function watch(availability: Availability, terminal: Terminal): Promise<vo
     // The latest ones tell how it came to be as it is.
     last ??= state.events.at(-EARLIER_EVENTS)?.number ?? 0
     for (const { number, at = new Date(), text } of state.events) {
-      if (number > last) terminal.out(`${localTime(at)}  ${text}`)
+      if (number > last) terminal.out(`${localTime(at)}  ${escapeControls(text)}`)
     }
     last = Math.max(last, lastEvent(state))
   }

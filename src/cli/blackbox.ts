@@ -4,6 +4,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { printableJson } from '../base/printable.js'
 import { type FlightData, FlightDataError, readFlightData } from '../base/wire/flight-data.js'
 import { WRITING_FLIGHT_DATA } from '../daemon/flight-files.js'
 import { errorText, findStateDirectory, mainFilePath } from '../engine/config/index.js'
@@ -55,7 +56,7 @@ export async function blackbox(args: readonly string[], terminal: Terminal): Pro
   try {
     const data = asked === undefined ? readFlightData(readFileSync(file)) : await readWritten(file, asked)
     if (given === undefined && asked === undefined) terminal.err(`${PROGRAM}: ${leftBehind(data)}`)
-    terminal.out(json ? JSON.stringify(forPrograms(file, data), null, 2) : forPeople(file, data))
+    terminal.out(json ? printableJson(forPrograms(file, data), 2) : forPeople(file, data))
     if (data.damage === undefined) return 0
     terminal.err(`${PROGRAM}: ${file} is damaged, records are missing: ${data.damage}`)
   } catch (error) {

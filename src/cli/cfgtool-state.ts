@@ -1,6 +1,7 @@
 // What corosync-cfgtool shows of links, redundant rings and nodes (spec: tools 3 and 9). In: the daemon's answers. Out:
 // lines in the form of the C program of each generation, or JSON.
 
+import { printableJson } from '../base/printable.js'
 import type { NodeStatus, RingStatusText } from '../base/wire/cfg-ipc.js'
 import { transportInForce } from '../engine/config/transport-in-force.js'
 import type { DaemonClient } from './daemon-client.js'
@@ -85,7 +86,7 @@ export async function showState(
   const state = await readClusterState(daemon, terminal)
   if (state === undefined) return 1
   if (wishes.json) {
-    terminal.out(JSON.stringify({ schema: 'corosync-cfgtool/1', ...state }, null, 2))
+    terminal.out(printableJson({ schema: 'corosync-cfgtool/1', ...state }, 2))
     return 0
   }
   terminal.out(`Local node ID ${state.localNodeId}, transport ${state.transport}`)

@@ -1,6 +1,7 @@
 // Values of the map as corosync-cmapctl prints and reads them (spec: tools 4.1, 4.2). In: values and texts. Out: texts
 // and values, or what is wrong in the words of the C program.
 
+import { escapeControls, printableJson } from '../base/printable.js'
 import { findStoredKey, ignoredWord } from '../engine/config/keys.js'
 import type { MapValue } from '../engine/config/map.js'
 import type { MapChange } from '../library/core/cmap.js'
@@ -40,7 +41,7 @@ export function valueLine(key: string, value: MapValue, { quiet, binary }: Print
 }
 
 export function valueText(value: Exclude<MapValue, { type: 'bin' }>): string {
-  return value.type === 'flt' || value.type === 'dbl' ? fixed(value.value) : String(value.value)
+  return value.type === 'flt' || value.type === 'dbl' ? fixed(value.value) : escapeControls(String(value.value))
 }
 
 /** As %f of C: six decimals, also of numbers that toFixed would write with an exponent. */
@@ -62,17 +63,13 @@ export type KeyAndValue = readonly [key: string, value: MapValue]
 
 /** What `--json` prints of keys. */
 export function keysJson(schema: string, entries: readonly KeyAndValue[]): string {
-  return JSON.stringify(
-    { schema, keys: Object.fromEntries(entries.map(([key, value]) => [key, typed(value)])) },
-    null,
-    2,
-  )
+  return printableJson({ schema, keys: Object.fromEntries(entries.map(([key, value]) => [key, typed(value)])) }, 2)
 }
 
 /** What it prints of a change, in one line. */
 export function changeJson(schema: string, { event, key, before, after }: MapChange): string {
   const shown = (value: MapValue | undefined) => (value === undefined ? null : typed(value))
-  return JSON.stringify({ schema, event, key, before: shown(before), after: shown(after) })
+  return printableJson({ schema, event, key, before: shown(before), after: shown(after) })
 }
 
 function typed(value: MapValue) {

@@ -1,6 +1,7 @@
 // corosync-cpgtool: the closed process groups of the cluster and who is in them. Its options, words and exit codes are
 // those of the C program (spec: tools 5), and `--json` prints for programs (docs/observing.md).
 
+import { printableJson } from '../base/printable.js'
 import { textBytes } from '../base/wire/text.js'
 import { GroupDirectory } from '../library/core/group-directory.js'
 import { escapedBytes } from './cmapctl-values.js'
@@ -49,8 +50,7 @@ export async function cpgtool(args: readonly string[], terminal: Terminal): Prom
     const shown = (group: string) => (escaped ? escapedBytes(textBytes(group)) : group)
     if (namesOnly) {
       const groups = await directory.groups()
-      if (json)
-        terminal.out(JSON.stringify({ schema: 'corosync-cpgtool/1', groups: groups.map(name => ({ name })) }, null, 2))
+      if (json) terminal.out(printableJson({ schema: 'corosync-cpgtool/1', groups: groups.map(name => ({ name })) }, 2))
       else if (delimiter !== '') terminal.out(groups.map(group => shown(group) + delimiter).join(''))
       else for (const group of groups) terminal.out(shown(group))
       return 0
@@ -106,7 +106,7 @@ async function showMembers(
       groups.set(group, [...list, { nodeId, pid, addresses: addresses.get(nodeId) }])
     }
     const listed = [...groups].map(([name, list]) => ({ name, members: list }))
-    terminal.out(JSON.stringify({ schema: 'corosync-cpgtool/1', groups: listed }, null, 2))
+    terminal.out(printableJson({ schema: 'corosync-cpgtool/1', groups: listed }, 2))
     return
   }
   if (delimiter !== '') {

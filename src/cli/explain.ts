@@ -3,6 +3,7 @@
 // topics are available.
 
 import { readFileSync } from 'node:fs'
+import { printableJson } from '../base/printable.js'
 import { type FlightData, readFlightData } from '../base/wire/flight-data.js'
 import { whyClearText } from '../engine/config/clear-text.js'
 import { transportInForce } from '../engine/config/transport-in-force.js'
@@ -152,7 +153,7 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
   }
   try {
     const answer = await answerTo(session, operands, { count, watchdogSeconds })
-    terminal.out(json ? JSON.stringify({ schema: 'corosync-explain/1', ...answer.json }, null, 2) : answer.text)
+    terminal.out(json ? printableJson({ schema: 'corosync-explain/1', ...answer.json }, 2) : answer.text)
     return 0
   } catch (error) {
     if (error instanceof Failure) terminal.err(error.message)

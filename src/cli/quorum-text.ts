@@ -1,5 +1,6 @@
 // The status of quorum as the C program prints it (spec: tools 6.1). In: a report. Out: lines.
 
+import { escapeControls } from '../base/printable.js'
 import { ringText } from '../engine/totem/types.js'
 import type { NameStyle, QuorumReport, Voter } from './quorum-report.js'
 
@@ -62,7 +63,7 @@ export function voterLines({ voters, votequorum }: QuorumReport, style: ReportSt
     const state = column ? ` ${deviceState(voter).slice(0, DEVICE_COLUMN).padStart(10)}` : ''
     const name = nameText(voter, style)
     lines.push(
-      `${nodeIdText(voter.nodeId, style)} ${String(voter.votes).padStart(10)}${state} ${name}${voter.local ? ' (local)' : ''}`,
+      `${nodeIdText(voter.nodeId, style)} ${String(voter.votes).padStart(10)}${state} ${escapeControls(name)}${voter.local ? ' (local)' : ''}`,
     )
   }
   // Also when it is registered on other nodes only: this one knows its name from them.
@@ -70,7 +71,9 @@ export function voterLines({ voters, votequorum }: QuorumReport, style: ReportSt
     const { device } = votequorum
     const votes = device.castsVote ? device.votes : 0
     const told = device.castsVote ? '' : ` (votes ${device.votes})`
-    lines.push(`${nodeIdText(0, style)} ${String(votes).padStart(10)}${' '.repeat(12)}${device.name}${told}`)
+    lines.push(
+      `${nodeIdText(0, style)} ${String(votes).padStart(10)}${' '.repeat(12)}${escapeControls(device.name)}${told}`,
+    )
   }
   return lines
 }

@@ -2,6 +2,7 @@
 // options, words and exit codes are those of the C program (spec: tools 6), and `--json` prints for programs
 // (docs/observing.md).
 
+import { printableJson } from '../base/printable.js'
 import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'
 import { Quorum } from '../library/core/quorum.js'
 import { VoteQuorum } from '../library/core/votequorum.js'
@@ -163,7 +164,7 @@ async function act(wishes: Wishes, services: Services, terminal: Terminal): Prom
   for (const { nodeId, addresses } of report.voters) {
     if (addresses.length === 0) terminal.err(`Unable to get node address for nodeid ${nodeId}: CS_ERR_NOT_EXIST`)
   }
-  if (wishes.json) terminal.out(JSON.stringify({ schema: 'corosync-quorumtool/1', ...report }, null, 2))
+  if (wishes.json) terminal.out(printableJson({ schema: 'corosync-quorumtool/1', ...report }, 2))
   else if (action === 'l') terminal.out(voterLines(report, wishes).join('\n'))
   else terminal.out(reportLines(report, wishes).join('\n'))
   if (action === 'l') return 0
@@ -235,7 +236,7 @@ async function monitor(
     for await (const event of events) {
       if (event.type !== 'quorum') continue
       const report = await readReport({ ...services, votes, provider }, wishes)
-      if (wishes.json) terminal.out(JSON.stringify({ schema: 'corosync-quorumtool/1', ...report }))
+      if (wishes.json) terminal.out(printableJson({ schema: 'corosync-quorumtool/1', ...report }))
       else terminal.out(`${reportLines(report, wishes).join('\n')}\n`)
     }
   } catch (error) {

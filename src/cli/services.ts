@@ -1,6 +1,7 @@
 // corosync-services: lists locks, maps and queues, waits for readiness, and runs the coordination server
 // (docs/sharing.md). In: options. Out: a list as text or JSON; an exit status.
 
+import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
@@ -141,11 +142,11 @@ async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
 async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<void> {
   const overview = onlyNamed(await overviewOf(cluster), name)
   const services = await cluster.serviceStatus()
-  if (json) terminal.out(JSON.stringify({ schema: 'corosync-services/1', ...overview, services }, null, 2))
+  if (json) terminal.out(printableJson({ schema: 'corosync-services/1', ...overview, services }, 2))
   else {
-    for (const line of overviewLines(overview, name)) terminal.out(line)
-    if (name === undefined) for (const line of storageLines(services)) terminal.out(line)
+    for (const line of overviewLines(overview, name)) terminal.out(escapeControls(line))
+    if (name === undefined) for (const line of storageLines(services)) terminal.out(escapeControls(line))
   }
-  const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${line}`)
+  const doubts = doubtLines(overview.uncertain).map(line => `${PROGRAM}: ${escapeControls(line)}`)
   if (doubts.length > 0) throw new Failure(doubts.join('\n'))
 }

@@ -3,6 +3,7 @@
 
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
+import { escapeControls } from '../base/printable.js'
 import { CpgReason } from '../engine/services/cpg/types.js'
 import { ringText } from '../engine/totem/types.js'
 import { connect } from '../library/connect.js'
@@ -93,8 +94,10 @@ class Callbacks {
     out(stamp())
     if (event.type === 'message') {
       const text = new TextDecoder().decode(event.data).replace(/\0$/, '')
+      // The C program sends each line with its newline.
+      const shown = text.endsWith('\n') ? `${escapeControls(text.slice(0, -1))}\n` : escapeControls(text)
       const from = `${this.node(event.nodeId)}/${event.pid}`
-      out(`DeliverCallback: message (len=${event.data.length})from node/pid ${from}: '${text}'`)
+      out(`DeliverCallback: message (len=${event.data.length})from node/pid ${from}: '${shown}'`)
       return
     }
     out(`ConfchgCallback: group '${this.#group}'`)

@@ -2,6 +2,7 @@
 // its arguments to an exit status.
 
 import { basename } from 'node:path'
+import { escapeControls } from '../base/printable.js'
 import { textBytes } from '../base/wire/text.js'
 import { errorText } from '../engine/config/errors.js'
 import { ClusterError } from '../library/core/errors.js'
@@ -26,7 +27,7 @@ const TERMINAL: Terminal = {
     if (unwritable !== undefined) process.exit(unwritable)
     process.stdout.write(textBytes(`${text}\n`))
   },
-  err: text => process.stderr.write(`${text}\n`),
+  err: text => process.stderr.write(`${text.replace(/[^\n]+/g, escapeControls)}\n`),
 }
 
 export type Tool = (args: readonly string[], terminal: Terminal) => Promise<number>

@@ -9,9 +9,11 @@ import { asksForEncryption, whyClearText } from '../engine/config/clear-text.js'
 import { type ConfigProblem, type Configuration, loadConfiguration, problemLines } from '../engine/config/index.js'
 import { parseIp } from '../engine/config/ip.js'
 import type { HostInfo } from '../engine/config/localnode.js'
+import { unknownKeyWarning } from '../engine/config/unknown-keys.js'
 import { threadProblem } from '../runtime/executive/handle.js'
 import { HOST_FILES, readHost, resolveHost, resolveNames } from '../runtime/executive/host.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
+import { printable } from '../runtime/log/format.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
 import { EngineRecording } from '../runtime/recorder/engine-recording.js'
@@ -19,30 +21,36 @@ import { Cluster } from './cluster.js'
 import { nodeDirectoryPath, storageNameOf } from './coordination/backend/service-directories.js'
 import { unusedGroups } from './coordination/backend/service-replica.js'
 import { storageOf } from './coordination/backend/service-storage.js'
-import {
-  checkAmount,
-  checkBoolean,
-  checkFunction,
-  checkOptions,
-  checkText,
-  checkWord,
-  unchecked,
-  wrongArgument,
-} from './core/arguments.js'
+import { checkAmount, checkBoolean, checkFunction, checkText, checkWord, wrongArgument } from './core/arguments.js'
 import { checkHandOver, HAND_OVER_MS } from './core/departure.js'
 import type { EngineConnection, EngineListener } from './core/engine-connection.js'
 import { ClusterError, EngineError } from './core/errors.js'
+import { checkKnownOptions, type OptionChecks, unchecked } from './core/options.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
+import {
+  checkEncryption,
+  clearTextWarning,
+  type EncryptionOptions,
+  encryptedDescription,
+  GIVEN_KEY_PATH,
+  ringKeyOf,
+  weakKeyWarning,
+} from './embedded/encryption.js'
 import { handOverAtSignal } from './embedded/exit-signals.js'
 import { findMisplacedEncryption, type MisplacedEncryption } from './embedded/misplaced-encryption.js'
-import { findMisplacedOptions } from './embedded/misplaced-options.js'
 import { checkDescription, configurationText, type NodeDescription } from './embedded/node-description.js'
+import { reportUnknownFields } from './embedded/unknown-fields.js'
 import { WorkerConnection } from './embedded/worker-connection.js'
 import { holdServicesOnVoter, preloadServices } from './services.js'
 
 export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
   readonly config: string | NodeDescription
+  /**
+   * Encrypts and authenticates all traffic with a key, which must be the same on every node. It needs a description
+   * and the native engine. Without encryption, a node on a non-loopback address warns; `false` suppresses the warning.
+   */
+  readonly encryption?: EncryptionOptions | false
   /**
    * `native`: a separate thread with the native loop (Linux, with the binding to the C library). `dgram`: this thread
    * with node:dgram, transport udpu only. `auto` (default) is `native` where that works, otherwise `dgram`, and logs
@@ -90,13 +98,14 @@ const DESCRIPTION_FILE = '(description)'
 /** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
 export async function startNode(options: StartOptions): Promise<Cluster> {
   checkStart(options)
-  const log = options.log ?? (() => {})
+  const given = options.log ?? (() => {})
+  const log = (record: LogRecord): void => given({ ...record, message: printable(record.message) })
   const rank = levelRank(options.logLevel ?? 'info')
   const remarks = (record: LogRecord): void => {
     if (levelRank(record.level) <= rank) log(record)
   }
   const configuration = await startConfiguration(options, remarks)
-  if (typeof options.log !== 'function') warnOfClearText(configuration)
+  warnOfClearText(configuration, options, remarks)
   const start: Start = { setup: setupOf(configuration, options), log, remarks, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()
@@ -146,11 +155,16 @@ function stateDirOf(configuration: Configuration, { config, stateDir }: StartOpt
 }
 
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {
-  if (options.engine === 'dgram') return startDgram(start)
+  const isEncrypted = typeof options.encryption === 'object' && options.encryption !== null
+  if (options.engine === 'dgram') {
+    if (isEncrypted) throw new EngineError("encryption needs the native engine: remove engine: 'dgram'")
+    return startDgram(start)
+  }
   const started = await startNative(start)
   if (started instanceof Cluster) return started
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
+  if (isEncrypted) throw new EngineError(`encryption is not available, because ${problem}`, { cause: started.cause })
   const message = `This node runs over node:dgram, on the thread of its program, because ${problem}`
   start.remarks({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   try {
@@ -217,24 +231,23 @@ async function onRing(
   return cluster
 }
 
+const START_CHECKS: OptionChecks<StartOptions> = {
+  config: unchecked,
+  encryption: unchecked,
+  engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
+  stateDir: checkText,
+  memoryOnly: checkBoolean,
+  handOverMs: checkHandOver,
+  log: checkFunction,
+  logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
+  record: checkText,
+  maxQueuedBytes: checkAmount,
+  strict: checkBoolean,
+}
+
+/** Checks types. `startConfiguration` reports unknown fields, after the errors about misplaced encryption settings. */
 export function checkStart(options: StartOptions): void {
-  checkOptions(
-    options,
-    {
-      engine: (name, value) => checkWord(name, value, ['auto', 'native', 'dgram']),
-      stateDir: checkText,
-      memoryOnly: checkBoolean,
-      handOverMs: checkHandOver,
-      log: checkFunction,
-      logLevel: (name, value) => checkWord(name, value, LOG_LEVELS),
-      record: checkText,
-      maxQueuedBytes: checkAmount,
-      strict: checkBoolean,
-      config: unchecked,
-    },
-    'startNode',
-    { isStrict: options?.strict === true },
-  )
+  checkKnownOptions(options, START_CHECKS)
   const { config } = options
   if (typeof config === 'string') return
   if (typeof config !== 'object' || config === null) {
@@ -243,10 +256,22 @@ export function checkStart(options: StartOptions): void {
   checkDescription(config)
 }
 
-/** A program without a log is told only that its packets are not encrypted, by Node.js. */
-function warnOfClearText({ map }: Configuration): void {
-  const reason = whyClearText(name => map.getString(`totem.${name}`))
-  if (reason !== undefined) process.emitWarning(reason)
+function warnOfClearText(configuration: Configuration, options: StartOptions, log: (record: LogRecord) => void): void {
+  const file = typeof options.config === 'string' ? options.config : undefined
+  // The configuration's own warning, which a log or the user of a description has received already.
+  const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
+  if (mistake !== undefined) {
+    if (file !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
+    return
+  }
+  const message = options.encryption === false ? undefined : clearTextWarning(configuration, file)
+  if (message !== undefined) alert(options, log, message)
+}
+
+/** Without a log, the message becomes a process warning. */
+function alert(options: StartOptions, log: (record: LogRecord) => void, message: string): void {
+  if (typeof options.log === 'function') log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  else process.emitWarning(printable(message))
 }
 
 /** A program has no reason to write anything but on or off, so that another word is a mistake. */
@@ -282,6 +307,7 @@ function setupOf(configuration: Configuration, options: StartOptions): Executive
     { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
     {
       stateDir: stateDirOf(configuration, options),
+      isEmbedded: true,
       ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
     },
   )
@@ -291,21 +317,24 @@ export async function startConfiguration(
   options: StartOptions,
   log: (record: LogRecord) => void,
 ): Promise<Configuration> {
-  const { config } = options
+  const strictness = { isStrict: options.strict === true }
+  const encryption = checkEncryption(options.encryption, strictness)
+  const config = encryption === undefined ? options.config : encryptedDescription(options.config, encryption)
   const described = typeof config !== 'string'
   const path = described ? DESCRIPTION_FILE : config
-  const text = described ? new TextEncoder().encode(describedText(config)) : undefined
+  const given = new Map<string, Uint8Array>()
+  if (described) given.set(path, new TextEncoder().encode(describedText(config)))
+  if (encryption?.key !== undefined) given.set(GIVEN_KEY_PATH, ringKeyOf(encryption.key))
   const result = loadConfiguration({
     path,
     ...HOST_FILES,
-    ...(text === undefined ? {} : { read: file => (file === path ? text : HOST_FILES.read(file)), list: () => [] }),
+    ...(described ? { read: file => given.get(file) ?? HOST_FILES.read(file), list: () => [] } : {}),
     host: described ? await hostOf(config) : await resolveHost(path),
     environment: process.env,
     withoutWireAdvice: described,
   })
-  const { warnings } = result.ok ? result.configuration : result
-  const warn = (message: string): void => log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
-  for (const { message } of warnings) warn(message)
+  const warnings = (result.ok ? result.configuration : result).warnings.map(({ message }) => message)
+  for (const message of warnings) log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   const misplaced = findMisplacedEncryption(options, result.ok ? result.configuration : undefined)
   const problems = [
     ...inFile(path, misplaced.problems),
@@ -313,11 +342,28 @@ export async function startConfiguration(
   ]
   if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
   if (described) checkSecurity(result.configuration)
-  for (const message of [...misplaced.warnings, ...findMisplacedOptions(options)]) {
-    if (typeof options.log === 'function') warn(message)
-    else process.emitWarning(message)
+  const hasLog = typeof options.log === 'function'
+  reportUnknownFields(
+    options,
+    Object.keys(START_CHECKS),
+    strictness,
+    hasLog || strictness.isStrict ? [] : misplaced.paths,
+  )
+  const weakKey = encryption?.key === undefined ? undefined : weakKeyWarning(encryption.key)
+  const unlogged = described && !hasLog ? withoutUnknownKeys(warnings, config) : []
+  for (const message of [...misplaced.warnings, ...unlogged, ...(weakKey === undefined ? [] : [weakKey])]) {
+    alert(options, log, message)
   }
   return result.configuration
+}
+
+/** Unknown keys have had a process warning. */
+function withoutUnknownKeys(warnings: readonly string[], config: NodeDescription): readonly string[] {
+  const paths = (['totem', 'quorum'] as const).flatMap(name =>
+    Object.keys(config[name] ?? {}).map(key => `${name}.${key}`),
+  )
+  const reported = paths.map(unknownKeyWarning)
+  return warnings.filter(message => !reported.includes(message))
 }
 
 /** A name such as `keyFile` cannot be written to a file, so its right spelling is reported here. */

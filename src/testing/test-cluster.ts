@@ -2,8 +2,9 @@
 // `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
 
 import type { Cluster } from '../library/cluster.js'
-import { checkFunction, checkOptions, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
+import { checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
+import { checkOptions } from '../library/core/options.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { MemoryNetwork } from './memory-network.js'
 import { checkRealImmediates, Scheduler } from './scheduler.js'

@@ -2,6 +2,7 @@
 // to the daemon, options. Out: a socket, metrics in the configuration map, and a notification of systemd.
 
 import { setTimeout as pause } from 'node:timers/promises'
+import { escapeControls } from '../../base/printable.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster.js'
 import { loadedReplicas } from '../../library/coordination/backend/service-replica.js'
@@ -46,7 +47,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     mode: options.mode,
     replicaOf: service => keepReplica(cluster, service),
     status: async () => ({ folder, services: await serviceStatus(cluster) }),
-    log: line => terminal.err(`${PROGRAM}: ${line}`),
+    log: line => terminal.err(`${PROGRAM}: ${escapeControls(line)}`),
   })
   await server.listen().catch(error => {
     throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)

@@ -110,3 +110,7 @@ function parseWords(text: string, mayEndInV4: boolean): number[] | undefined {
   }
   return words
 }
+
+export function isLoopback({ family, text }: IpAddress): boolean {
+  return family === 4 ? text.startsWith('127.') : text === '::1'
+}

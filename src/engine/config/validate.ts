@@ -15,7 +15,7 @@ import {
 import { noteKnet, noteLegacyWire, noteNetwork, noteOthers, noteSystem } from './effective.js'
 import { errorText } from './errors.js'
 import { ExitCode } from './exit-codes.js'
-import { type IpAddress, parseIp } from './ip.js'
+import { isLoopback, parseIp } from './ip.js'
 import { schemaOf } from './keys.js'
 import { membersOn, readKnet, runnableLinks } from './knet.js'
 import { readLegacy } from './legacy.js'
@@ -282,8 +282,4 @@ function isWithinHost({ links, members }: ConfiguredNetwork): boolean {
     const address = parseIp(text)
     return address !== undefined && isLoopback(address)
   })
-}
-
-function isLoopback({ family, text }: IpAddress): boolean {
-  return family === 4 ? text.startsWith('127.') : text === '::1'
 }

@@ -4,9 +4,8 @@
 // checked where the service is.
 
 import { isAnyArrayBuffer } from 'node:util/types'
+import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
-import { ArgumentError, LENIENT, reportIgnored, type Strictness } from './ignored-input.js'
-import { nearestOption } from './nearest-option.js'
 
 /** Bytes as programs have them: text as UTF-8, any view (typed array, Buffer, DataView), or a whole ArrayBuffer. */
 export type Bytes = string | ArrayBufferView | ArrayBufferLike
@@ -14,6 +13,12 @@ export type Bytes = string | ArrayBufferView | ArrayBufferLike
 export const U32_MAX = 0xffffffff
 /** Longest part of a text that an error repeats. */
 const SHOWN_CHARACTERS = 40
+
+/** A mistake in a call. It has the code of corosync's error for that, too. */
+export class ArgumentError extends TypeError {
+  readonly code = 'CS_ERR_INVALID_PARAM'
+  readonly number = CsError.INVALID_PARAM
+}
 
 export function wrongArgument(name: string, wanted: string, value: unknown): TypeError {
   return new ArgumentError(`${name} must be ${wanted}, not ${describeValue(value)}`)
@@ -66,66 +71,7 @@ export function checkAmount(name: string, value: unknown): void {
   if (typeof value !== 'number' || !(value >= 0)) throw wrongArgument(name, 'a number of 0 or more', value)
 }
 
-/** For an option that accepts any value, or that is checked where it is used. */
-export function unchecked(): void {}
-
-/** A check for each option. The compiler rejects a list that lacks one. */
-export type OptionChecks<Options> = {
-  readonly [Name in keyof Options & string]: (name: string, value: unknown) => void
-}
-
-/**
- * Runs a check for each option that is given; `null` counts as not given. Any other field is reported as an unknown
- * option of `call`.
- */
-export function checkOptions<Options extends object>(
-  options: Options,
-  checks: OptionChecks<NoInfer<Options>>,
-  call = 'this call',
-  strictness = LENIENT,
-): void {
-  checkObject('options', options)
-  for (const name in checks) {
-    const value: unknown = options[name as keyof Options]
-    if (value !== undefined && value !== null) checks[name as keyof typeof checks](name, value)
-  }
-  for (const name in options) {
-    if (!Object.hasOwn(checks, name)) reportUnknownOption(options, name, Object.keys(checks), call, strictness)
-  }
-  if (options instanceof Map || options instanceof Promise) {
-    const describe = (): string => `The options of ${call} must be a plain object, not ${describeValue(options)}.`
-    reportIgnored('COROSYNC_UNKNOWN_OPTION', call, strictness, describe)
-  }
-}
-
-/** Never shows the value, which may be a secret. `advice` replaces the suggestion of the nearest valid option. */
-export function reportUnknownOption(
-  options: object,
-  name: string,
-  valid: readonly string[],
-  call: string,
-  strictness: Strictness,
-  advice?: string,
-): void {
-  // A getter belongs to the application, and is not called.
-  const field = Object.getOwnPropertyDescriptor(options, name)
-  if (field?.writable !== undefined && field.value === undefined) return
-  reportIgnored('COROSYNC_UNKNOWN_OPTION', `${call} ${name}`, strictness, () => {
-    const effect = strictness.isStrict ? '' : ' is ignored'
-    return `Unknown option ${describeValue(name)} of ${call}${effect}. ${advice ?? suggestion(name, valid)}`
-  })
-}
-
-function suggestion(name: string, valid: readonly string[]): string {
-  const nearest = nearestOption(name, valid)
-  if (nearest === undefined) return 'It has no options.'
-  if (nearest.isLikely) return `Did you mean '${nearest.name}'?`
-  const others = valid.filter(other => other !== nearest.name)
-  if (others.length === 0) return `The only valid option is '${nearest.name}'.`
-  return `The nearest valid option is '${nearest.name}'; the others are ${others.join(', ')}.`
-}
-
-function describeValue(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === 'string') {
     return `'${escapeControls(value.length > SHOWN_CHARACTERS ? `${value.slice(0, SHOWN_CHARACTERS)}...` : value)}'`
   }

@@ -34,20 +34,11 @@ import {
 } from '../../engine/config/map.js'
 import { CMAP_HANDLES_MAX, PROGRAM_KEYS_MAX } from '../../engine/services/cmap/limits.js'
 import { readValue, typeNumber, valueLength, writeValue } from '../../engine/services/cmap/value-bytes.js'
-import {
-  type Bytes,
-  bytesOf,
-  checkObject,
-  checkOptions,
-  checkText,
-  checkWhole,
-  checkWord,
-  unchecked,
-  wrongArgument,
-} from './arguments.js'
+import { type Bytes, bytesOf, checkObject, checkText, checkWhole, checkWord, wrongArgument } from './arguments.js'
 import { ClusterError, callError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
 import { LENIENT, type Strictness } from './ignored-input.js'
+import { checkOptions, unchecked } from './options.js'
 import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
 
 /** A change of a key. */

@@ -2,6 +2,7 @@
 // `cluster.context`, so the handle does not have to know them.
 
 import type { LogLevel } from '../../base/log-types.js'
+import { escapeControls } from '../../base/printable.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 import { ReplicaDeparture } from './departure.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
@@ -29,12 +30,12 @@ export class ClusterContext {
 
   log(level: LogLevel, message: string): void {
     const { logger } = this
-    logger?.({ timeMs: this.timers.timeOfDay(), level, subsystem: 'CPG', message })
+    logger?.({ timeMs: this.timers.timeOfDay(), level, subsystem: 'CPG', message: escapeControls(message) })
   }
 
   /** For messages that must not go unnoticed: without a log, they become warnings of the process. */
   alert(level: LogLevel, message: string): void {
-    if (this.logger === undefined) process.emitWarning(message)
+    if (this.logger === undefined) process.emitWarning(escapeControls(message))
     else this.log(level, message)
   }
 

@@ -11,7 +11,7 @@ import {
   CPG_MAX_NAME_LENGTH,
   CPG_MEMBERS_MAX,
 } from '../../engine/services/cpg/types.js'
-import { type Bytes, bytesOf, checkBoolean, checkFunction, checkOptions, checkText, checkWord } from './arguments.js'
+import { type Bytes, bytesOf, checkBoolean, checkFunction, checkText, checkWord } from './arguments.js'
 import { MAX_GROUP_MESSAGE_BYTES } from './assembly.js'
 import { invokeCallback, reportUncaught } from './callbacks.js'
 import type { EngineConnection } from './engine-connection.js'
@@ -28,6 +28,7 @@ import {
 import type { GroupEvent, Member, MembershipEvent, RingEvent, SafeGroupEvent } from './events.js'
 import type { Strictness } from './ignored-input.js'
 import type { ConnectionEnd, MemberConnection } from './member-connection.js'
+import { checkOptions } from './options.js'
 
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */

@@ -1,8 +1,8 @@
 // Reports input that the library accepts but cannot honor: unknown options, and values that JSON changes. In: a
 // description of the mistake. Out: one process warning for each distinct mistake, or a TypeError in strict mode.
 
-import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
+import { ArgumentError } from './arguments.js'
 
 /** The `strict` option of `startNode` and `connect`. The context of a cluster is one of these. */
 export interface Strictness {
@@ -11,12 +11,6 @@ export interface Strictness {
 
 /** For calls that belong to no cluster. */
 export const LENIENT: Strictness = { isStrict: false }
-
-/** A mistake in a call. It has the code of corosync's error for that, too. */
-export class ArgumentError extends TypeError {
-  readonly code = 'CS_ERR_INVALID_PARAM'
-  readonly number = CsError.INVALID_PARAM
-}
 
 /** Distinct warnings of each code. Field names may come from data, so their number has no other bound. */
 export const INPUT_WARNINGS_MAX = 256

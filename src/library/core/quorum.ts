@@ -16,10 +16,11 @@ import {
   readQuorumV1Quorum,
   TrackFlag,
 } from '../../base/wire/quorum-ipc.js'
-import { checkOptions, checkWord, unchecked } from './arguments.js'
+import { checkWord } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
 import { LENIENT, type Strictness } from './ignored-input.js'
+import { checkOptions, unchecked } from './options.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 

@@ -1,18 +1,11 @@
 // How values and names of programs travel: as JSON, or as the bytes that they are; as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
-import {
-  bytesOf,
-  checkBoolean,
-  checkOptions,
-  checkText,
-  isPromise,
-  type OptionChecks,
-  wrongArgument,
-} from './arguments.js'
+import { bytesOf, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 import { LENIENT, reportIgnored, type Strictness } from './ignored-input.js'
 import { findJsonLoss } from './json-loss.js'
+import { checkOptions, type OptionChecks } from './options.js'
 
 export interface ValueFormat<Value> {
   encode(value: Value): Uint8Array

@@ -17,10 +17,11 @@ import {
   type VotequorumRequestFields,
   writeVotequorumRequest,
 } from '../../base/wire/votequorum-ipc.js'
-import { checkBoolean, checkObject, checkOptions, checkText, checkWhole, U32_MAX, unchecked } from './arguments.js'
+import { checkBoolean, checkObject, checkText, checkWhole, U32_MAX } from './arguments.js'
 import { type ClusterError, callError } from './errors.js'
 import type { Tracking } from './event-stream.js'
 import { LENIENT, type Strictness } from './ignored-input.js'
+import { checkOptions, unchecked } from './options.js'
 import type { RingId } from './quorum.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'

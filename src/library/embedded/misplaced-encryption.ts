@@ -1,6 +1,6 @@
 // Finds encryption settings that a program passed to startNode in a place where they have no effect. In: the options,
 // and the configuration that they resulted in. Out: errors and warnings that name the field and the right place, and
-// never a value. Other unknown fields are allowed, because programs pass objects that hold their own settings too.
+// never a value. unknown-fields.ts reports all other unknown fields.
 
 import { asksForEncryption } from '../../engine/config/clear-text.js'
 import { findKey, meantKey, schemaOf } from '../../engine/config/keys.js'
@@ -35,6 +35,8 @@ type Scope = 'settings' | 'node' | 'other'
 export interface MisplacedEncryption {
   readonly problems: readonly Pick<ConfigProblem, 'key' | 'message' | 'help'>[]
   readonly warnings: readonly string[]
+  /** The paths of the fields that the warnings are about. */
+  readonly paths: readonly string[]
 }
 
 /** `configuration` is undefined if it is invalid: a misplaced field is then a likely cause. */
@@ -44,18 +46,22 @@ export function findMisplacedEncryption(
 ): MisplacedEncryption {
   const isFile = typeof options.config === 'string'
   const section = isFile ? `the totem section of ${options.config}` : 'config.totem'
-  const howToEncrypt = `set transport: 'knet', secauth: 'on' and key or keyfile in ${section}`
+  const option = isFile ? '' : 'pass encryption: { key } beside config, or '
+  const howToEncrypt = `${option}set transport: 'knet', secauth: 'on' and key or keyfile in ${section}`
   const isClear = configuration === undefined || cipherOf(configuration) === 'none'
   const problems: Pick<ConfigProblem, 'key' | 'message' | 'help'>[] = []
   const warnings: string[] = []
+  const paths: string[] = []
   for (const { path, name, meaning, value } of fieldsOf(options, '', 'settings', new Set())) {
     if (meaning === 'encryption' || meaning === 'perhaps encryption') {
       if (!isClear || !asksForEncryption(textOf(value))) continue
       const message = `${path} is not a setting of startNode, and does not enable encryption`
       if (meaning === 'encryption') problems.push({ message, help: `to encrypt, ${howToEncrypt}` })
       else warnings.push(`${message}: packets travel in the clear. To encrypt, ${howToEncrypt}.`)
+      paths.push(path)
     } else if (configuration !== undefined && isInForce(meaning, value, configuration)) {
       warnings.push(`${path} has no effect, but the same value is in force. It belongs in ${section}, as ${meaning}.`)
+      paths.push(path)
     } else {
       const help = isFile ? `set ${meaning} in ${section}` : correction(path, name, meaning)
       problems.push({ key: `totem.${meaning}`, message: `${path} has no effect`, help })
@@ -64,7 +70,7 @@ export function findMisplacedEncryption(
   if (!isFile && configuration !== undefined && isClear && hasUnusedKey(configuration)) {
     warnings.push(`Packets travel in the clear, although ${section} has a key. To encrypt, ${howToEncrypt}.`)
   }
-  return { problems, warnings }
+  return { problems, warnings, paths }
 }
 
 function correction(path: string, name: string, setting: Setting): string {
@@ -77,6 +83,7 @@ function* fieldsOf(object: object, path: string, scope: Scope, ancestors: Set<ob
   if (ancestors.has(object) || ancestors.size === DEPTH_MAX) return
   ancestors.add(object)
   for (const name of namesOf(object)) {
+    if (path === '' && name === 'encryption') continue
     if (path === 'config.totem' && Object.hasOwn(object, name) && findKey(`totem.${name}`) !== undefined) continue
     const value = readField(object, name)
     if (value === undefined || value === null || typeof value === 'function') continue

@@ -35,10 +35,7 @@ export interface NodeDescription {
    */
   readonly continueAfterMs?: number
   readonly clusterName?: string
-  /**
-   * More keys of the totem section, with their names in corosync.conf. Encryption is set here and nowhere else:
-   * `{ transport: 'knet', secauth: 'on', key }`.
-   */
+  /** More keys of the totem section, with their names in corosync.conf. */
   readonly totem?: Readonly<Record<string, string | number>>
   /**
    * Keys of the quorum section. `provider: 'corosync_votequorum'` enables votes. With `shared_state: 'follow'`, locks,

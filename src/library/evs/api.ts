@@ -4,12 +4,13 @@
 
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
-import { type Bytes, bytesOf, checkOptions, checkWord, wrongArgument } from '../core/arguments.js'
+import { type Bytes, bytesOf, checkWord, wrongArgument } from '../core/arguments.js'
 import { ClosedError, ClusterError, callError } from '../core/errors.js'
 import { EventStream, STREAM_EVENTS_MAX } from '../core/event-stream.js'
 import type { GroupEvent, MessageEvent } from '../core/events.js'
 import type { Group } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { checkOptions } from '../core/options.js'
 import { type Closable, RefCounted } from '../core/ref-counted.js'
 import {
   Configurations,

@@ -7,13 +7,13 @@ import {
   checkBoolean,
   checkFunction,
   checkObject,
-  checkOptions,
   checkText,
   wrongArgument,
 } from '../core/arguments.js'
 import { ConfiguredNodes } from '../core/configured-nodes.js'
 import { ClusterError } from '../core/errors.js'
 import type { ClusterHandle } from '../core/handle.js'
+import { checkOptions } from '../core/options.js'
 import type { GivenSnapshot, StateMachine } from './machine/types.js'
 import type { ReplicaOptions } from './replicate.js'
 import type { WitnessOptions } from './witness.js'

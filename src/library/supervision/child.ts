@@ -3,8 +3,9 @@
 // (recovery.ts).
 
 import { CsError } from '../../base/cs-errors.js'
-import { type Bytes, checkBoolean, checkFunction, checkOptions } from '../core/arguments.js'
+import { type Bytes, checkBoolean, checkFunction } from '../core/arguments.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
+import { checkOptions } from '../core/options.js'
 import {
   markedMessage,
   SUPERVISOR_VARIABLE,

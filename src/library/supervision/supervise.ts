@@ -12,14 +12,13 @@ import {
   checkBoolean,
   checkFunction,
   checkObject,
-  checkOptions,
   checkText,
   checkWord,
-  unchecked,
   wrongArgument,
 } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClusterError } from '../core/errors.js'
+import { checkOptions, unchecked } from '../core/options.js'
 import type { Quorum } from '../core/quorum.js'
 import { ProcessKeys, type ProcessKeysMap } from './keys.js'
 import { checkSignal, storedData } from './messages.js'

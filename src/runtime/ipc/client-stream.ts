@@ -2,7 +2,7 @@
 // it closes when the server stops. In: the location of the server. Out: the handshake response; calls of the owner.
 
 import { Socket, type SocketConstructorOpts } from 'node:net'
-import { Errno } from '../../base/sys/errno.js'
+import { Errno, errnoName } from '../../base/sys/errno.js'
 import { connectUnix, isRetry, peerPid, sendNotifications } from '../../base/sys/unix-socket.js'
 import {
   type Connected,
@@ -140,7 +140,17 @@ function refusal(errno: number): IpcError {
       return new IpcError(errno, 'the daemon does not allow this user to connect')
     case Errno.EMFILE:
       return new IpcError(errno, 'the daemon has as many connections as it may open files, its limit (LimitNOFILE)')
+    case Errno.ENFILE:
+      return new IpcError(errno, 'the host has reached its limit of open files (sysctl fs.file-max)')
+    case Errno.ENOSPC:
+      return new IpcError(
+        errno,
+        '/dev/shm is full, and each connection to the daemon takes up to 3 MiB of it: close unused channels and ' +
+          'groups, or enlarge it (docker run --shm-size)',
+      )
+    case Errno.ENOMEM:
+      return new IpcError(errno, 'the daemon has no memory left for another connection')
     default:
-      return new IpcError(errno, `the daemon refused the connection (error ${errno})`)
+      return new IpcError(errno, `the daemon refused the connection: ${errnoName(errno)} (error ${errno})`)
   }
 }

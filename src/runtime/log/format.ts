@@ -5,6 +5,7 @@
 // Times are local. Lines come without their newline. Knows no destinations.
 
 import type { LogLevel, Subsystem } from '../../base/log-types.js'
+import { escapeControls } from '../../base/printable.js'
 import type { LoggingConfiguration } from '../../engine/config/types.js'
 import { originOf } from './call-site.js'
 import type { LogRecord } from './record.js'
@@ -67,11 +68,8 @@ export function timestamp(timeMs: number, mode: LineStyle['timestamp']): string 
  * Texts of programs and other nodes are in some lines: names, reasons. None of them begins a line of its own, or tells
  * a terminal what to do.
  */
-const CONTROL = /[^\P{Cc}\t]/gu
-
 export function printable(message: string): string {
-  const text = message.endsWith('\n') ? message.slice(0, -1) : message
-  return text.replace(CONTROL, character => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
+  return escapeControls(message.endsWith('\n') ? message.slice(0, -1) : message)
 }
 
 /** `file.js:123 `, `function ` or `file.js:function:123 `, as the settings ask (spec: config 16.1). */

@@ -1,6 +1,7 @@
 // Why this part of the cluster may act or not, and what would change that. In: facts from the votequorum service and
 // the nodelist. Out: a sentence, then lines of detail. Must not know: where the numbers come from.
 
+import { escapeControls } from '../../base/printable.js'
 import { named } from './words.js'
 
 export interface QuorumFacts {
@@ -189,7 +190,7 @@ function deviceLines({ votes }: QuorumFacts): string[] {
     return [`${whose}, whose daemon is not connected to this node: ${help}`]
   }
   const why = device.alive ? 'does not give this part its vote' : 'does not answer'
-  return [`the quorum device ${device.name} (${device.votes} votes) ${why}`]
+  return [`the quorum device ${escapeControls(device.name)} (${device.votes} votes) ${why}`]
 }
 
 function present({ nodes }: QuorumFacts): string[] {

@@ -171,23 +171,6 @@ describe('embedded nodes with a state directory', { timeout: 120_000 }, () => {
     assert.match(warnings[0]!, /in memory only: startNode has no stateDir/)
   })
 
-  it('warn about options that are misspelled or misplaced', async t => {
-    const { optionsOf, start } = await site(t, 1)
-    const messages: string[] = []
-    const config = { ...(optionsOf(1).config as object), stateDir: '/unused' }
-    const log = ({ message }: { message: string }) => messages.push(message)
-    const node = await start(1, { config, log, dataDir: '/unused', handoverMs: 1 } as never)
-    assert.deepEqual(
-      messages.filter(message => message.startsWith('startNode ignores')),
-      [
-        'startNode ignores dataDir. Did you mean stateDir?',
-        'startNode ignores handoverMs. Did you mean handOverMs?',
-        'startNode ignores config.stateDir. Did you mean stateDir, beside config?',
-      ],
-    )
-    await assert.rejects(node.ready({ timeoutMs: 1 } as never), /must be 'waitMs' or 'signal', not 'timeoutMs'/)
-  })
-
   it('keep any cluster name inside it', () => {
     assert.equal(nodeDirectoryPath('/s', '../a b', 7), '/s/services-..%2fa%20b-7')
     assert.match(nodeDirectoryPath('/s', 'ä'.repeat(100), 7), /^\/s\/services-[0-9a-f]{64}-7$/)

@@ -1,9 +1,10 @@
 // The API of locks and elections. Each grant has a signal that aborts when it is lost. state.ts is the state machine
 // that decides who holds what, and ../backend/claims.ts tracks the requests of this process.
 
-import { checkBoolean, checkOptions } from '../../core/arguments.js'
+import { checkBoolean } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import type { Claim, ClaimRequest } from '../backend/claim.js'

@@ -2,10 +2,11 @@
 // read waits until the local copy is up to date, and then reads that.
 
 import { isDeepStrictEqual } from 'node:util'
-import { checkBoolean, checkFunction, checkOptions } from '../../core/arguments.js'
+import { checkBoolean, checkFunction } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
+import { checkOptions } from '../../core/options.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
 import { clock } from '../backend/clock.js'

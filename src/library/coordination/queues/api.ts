@@ -2,9 +2,9 @@
 // the jobs, and ../backend/claims.ts tracks the jobs that this process has taken.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { checkOptions } from '../../core/arguments.js'
 import { ClusterError, OwnershipLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { checkOptions } from '../../core/options.js'
 import type { ValueFormat } from '../../core/values.js'
 import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'

@@ -75,6 +75,8 @@ export interface Obstacle {
     | 'restored'
     | 'quorum'
   readonly nodes: readonly number[]
+  /** Those of the nodes that have a replica which has not answered, if there are any. Only for reports. */
+  readonly silent?: readonly number[]
 }
 
 export interface ChosenLog {
@@ -333,9 +335,10 @@ function hasHome({ home }: StatusReport): boolean {
 function asHeard(obstacle: Obstacle, silent: readonly number[], voters: readonly number[]): Obstacle {
   const unheard = obstacle.nodes.filter(node => silent.includes(node))
   const known = voters.length - obstacle.nodes.length
+  if (unheard.length === 0) return obstacle
   return known < majorityOf(voters) && known + unheard.length >= majorityOf(voters)
     ? { kind: 'answers', nodes: unheard }
-    : obstacle
+    : { ...obstacle, silent: unheard }
 }
 
 function none(kind: Obstacle['kind'], nodes: readonly number[]): Choice {

@@ -21,58 +21,92 @@ export interface ReplicaObstacle {
 }
 
 interface ObstacleAdvice {
-  /** What an administrator does who will not wait for nodes that are missing. */
+  /** How an administrator forces a recovery. */
   readonly order?: string | undefined
+  /** The nodes of the ring. */
+  readonly ring: readonly number[]
+  /** The nodes on which a replica runs. */
+  readonly replicas: readonly number[]
+  /** The nodes of replicas that the others have excluded, because they did not answer. */
+  readonly excluded: readonly number[]
   /** The state has not begun, and the configuration says who may keep it. */
   readonly isConfigurable?: boolean
   /** The state follows the cluster's quorum, and an absent voter may have continued alone. */
   readonly isOutOfSync?: boolean
 }
 
-export function toObstacle(
-  { kind, nodes }: Obstacle,
-  { order = 'call begin()', isConfigurable = false, isOutOfSync = false }: ObstacleAdvice = {},
-): ReplicaObstacle {
-  if (kind === 'voters' && isOutOfSync) {
-    const [list, them] = [nodesInWords(nodes), nodes.length === 1 ? 'it' : 'them']
-    return { kind, nodes, text: `${list} may have continued alone and have later writes: start ${them}, or ${order}` }
-  }
-  return { kind, nodes, text: textOf(kind, nodes, order) + (isConfigurable ? adviceFor(kind, nodes) : '') }
+/** A forced recovery can lose writes, so a text offers it only if no replica is left to start or to wait for. */
+export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: ObstacleAdvice): ReplicaObstacle {
+  // Nothing is known about the state of a replica that has not answered.
+  const unheard = nodes.filter(node => silent.includes(node) || advice.excluded.includes(node))
+  const isCause = kind === 'voters' ? unheard.length === nodes.length : kind !== 'states' && kind !== 'restored'
+  if (unheard.length > 0 && isCause) return { kind: 'answers', nodes: unheard, text: unresponsive(unheard) }
+  return { kind, nodes, text: textOf(kind, nodes, advice) }
 }
 
-/** Changes of the configuration that let the state begin. */
-function adviceFor(kind: Obstacle['kind'], nodes: readonly number[]): string {
-  const them = nodes.length === 1 ? 'it' : 'them'
-  if (kind === 'nodes') return `, or take ${them} out of the nodelist`
-  return kind === 'voters' ? `: start what keeps it there, or give ${them} shared_state: no` : ''
-}
-
-function textOf(kind: Obstacle['kind'], nodes: readonly number[], order: string): string {
-  const isOne = nodes.length === 1
+function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: ObstacleAdvice): string {
+  const { order = 'call begin()', replicas, isConfigurable, isOutOfSync } = advice
   const list = nodesInWords(nodes)
-  const start = `start ${isOne ? 'it' : 'them'}, or ${order}`
+  const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
+  const absent = nodes.filter(node => !replicas.includes(node))
+  const present = nodes.filter(node => replicas.includes(node))
+  const remedy = absent.length > 0 ? startAdvice(absent, advice) : `to accept the loss, ${order}`
   switch (kind) {
-    case 'voters':
-      return `more than half of the voters must hold the state, and ${list} ${isOne ? 'does' : 'do'} not`
+    case 'voters': {
+      const fact = isOutOfSync
+        ? `${list} may have continued alone and have later writes`
+        : `more than half of the voters must hold the state, and ${list} ${nodes.length === 1 ? 'does' : 'do'} not`
+      const steps = [
+        ...(absent.length > 0 ? [startAdvice(absent, advice)] : []),
+        ...(present.length > 0
+          ? [`check whether the process on ${nodesInWords(present)} is blocked or still receiving it`]
+          : []),
+        ...(isConfigurable ? [`or give ${them} shared_state: no`] : []),
+      ]
+      return `${fact}: ${steps.join(', ')}`
+    }
     case 'memory':
-      return `${list} restarted without the state, and may have had commands that no other replica has: start the other replicas, or ${order}`
-    case 'disk':
-      return `${list} ${isOne ? 'has' : 'have'} not written to disk what counts for a majority`
+      if (absent.length === 0) {
+        return `${list} restarted without the state, and may have had commands that no other replica has: ${remedy}`
+      }
+      return `${present.length > 0 ? `${nodesInWords(present)} restarted without the state, and ` : ''}acknowledged writes may exist only on ${nodesInWords(absent)}: ${remedy}`
+    case 'disk': {
+      const fact = `${list} ${has} not written to disk what counts for a majority`
+      return absent.length > 0 ? `${fact}: check the disks, or ${remedy}` : fact
+    }
     case 'nodes':
-      return `no replica here has a state, and ${list} may have one: ${start}`
+      return `no replica here has a state, and ${list} may have one: ${remedy}${isConfigurable ? `, or take ${them} out of the nodelist` : ''}`
     case 'states':
-      return `${list} ${isOne ? 'has' : 'have'} a state that began independently: close the replicas of one state`
+      return `${list} ${has} a state that began independently: close the replicas of one state`
     case 'witness':
-      return `only a witness knows of the last commands, and ${list} may have had them: ${start}`
-    case 'damaged':
-      return `a directory is damaged, and acknowledged writes may exist only on ${list}: ${start}`
+      return `only a witness knows of the last commands, and ${list} may have had them: ${remedy}`
+    case 'damaged': {
+      const step = absent.length > 0 ? remedy : `start the replica that has the directory on ${list}`
+      return `a directory is damaged, and acknowledged writes may exist only on ${list}: ${step}`
+    }
     case 'replaced':
       return `the directory was damaged on ${list}, and no other replica has the state: restore a backup, or ${order}`
     case 'restored':
-      return `a backup was restored, but ${list} still ${isOne ? 'has' : 'have'} the state of the old cluster: move the old directories away`
+      return `a backup was restored, but ${list} still ${has} the state of the old cluster: move the old directories away`
     case 'quorum':
       return 'the cluster has no quorum'
     case 'answers':
-      return `the replicas of ${list} have not answered yet`
+      return present.length > 0 ? unresponsive(present) : `the replicas of ${list} have not answered yet`
   }
+}
+
+function unresponsive(nodes: readonly number[]): string {
+  const isOne = nodes.length === 1
+  const subject = `the ${isOne ? 'process' : 'processes'} on ${nodesInWords(nodes)} ${isOne ? 'does' : 'do'}`
+  return `${subject} not answer: check whether ${isOne ? 'it is' : 'they are'} busy, blocked or stopped`
+}
+
+/** A node that is in the ring lacks only the process that holds its replica. */
+function startAdvice(absent: readonly number[], { ring }: ObstacleAdvice): string {
+  const down = absent.filter(node => !ring.includes(node))
+  const up = absent.filter(node => ring.includes(node))
+  return [
+    ...(down.length > 0 ? [`start or reconnect ${nodesInWords(down)}`] : []),
+    ...(up.length > 0 ? [`check that the process with the replica is running on ${nodesInWords(up)}`] : []),
+  ].join(' and ')
 }

@@ -211,8 +211,12 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (obstacle === undefined) return undefined
     const { configuration, order } = this.#options
     const { followsQuorum, memory } = this.#core
+    const replicas = this.#everyone.filter(member => !includesMember(this.#nonReplicas, member))
     return toObstacle(obstacle, {
       order,
+      ring: this.#ringNodes,
+      replicas: replicas.map(({ nodeId }) => nodeId),
+      excluded: replicas.filter(member => !includesMember(this.members, member)).map(({ nodeId }) => nodeId),
       isConfigurable: this.isBlank && configuration?.() !== undefined,
       isOutOfSync: followsQuorum && !memory.isInSync,
     })

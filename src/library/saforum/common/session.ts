@@ -3,8 +3,8 @@
 // order. Must not know: what a service is for.
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
-import { checkOptions, unchecked } from '../../core/arguments.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
+import { checkOptions, unchecked } from '../../core/options.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
   SA_AIS_ERR_BAD_FLAGS,

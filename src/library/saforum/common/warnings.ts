@@ -1,5 +1,7 @@
 // The SA Forum API has only error codes and no log, so the reason for an error becomes a process warning.
 
+import { escapeControls } from '../../../base/printable.js'
+
 /** A client that retries a call in a loop gets one warning in this time. */
 const REPEAT_MS = 60_000
 
@@ -9,5 +11,5 @@ export function warn(message: string): void {
   if (recent.has(message)) return
   recent.add(message)
   setTimeout(() => recent.delete(message), REPEAT_MS).unref()
-  process.emitWarning(message, { type: 'CorosyncWarning' })
+  process.emitWarning(escapeControls(message), { type: 'CorosyncWarning' })
 }

@@ -135,7 +135,7 @@ describe('the list of what programs share', { timeout: 60_000 }, () => {
       locks.map(({ name, holders }) => [name, holders[0]?.nodeId]),
       [['printer', 2]],
     )
-    const why = 'more than half of the voters must hold the state, and nodes 2 3 do not'
+    const why = 'more than half of the voters must hold the state, and nodes 2 3 do not: start or reconnect nodes 2 3'
     assert.deepEqual(doubtLines(uncertain), [`locks, maps: may be out of date: ${why}`])
     const unknown = uncertain.map(service => ({ ...service, isKnown: false }))
     assert.deepEqual(doubtLines(unknown), [`locks, maps: unknown: ${why}`])

@@ -48,7 +48,7 @@ describe('a witness', () => {
     await site.rings([1, 3], [2])
     await site.does(one.submit('a'))
     await site.rings([1], [2, 3])
-    const text = 'only a witness knows of the last commands, and node 1 may have had them: start it, or call begin()'
+    const text = 'only a witness knows of the last commands, and node 1 may have had them: start or reconnect node 1'
     for (const { obstacle } of [two, third]) assert.deepEqual(obstacle, { kind: 'witness', nodes: [1], text })
     await site.rings()
     assert.equal(await site.does(two.submit('b')), 2)

@@ -73,10 +73,10 @@ describe('voters that follow the configuration', () => {
       while (!message.test(replica.obstacle?.text ?? '')) await site.does(pause(5))
     }
     await site.run(1, 2)
-    await begins(/nodes 3 4 5 may have one: start them, or call begin\(\), or take them out of the nodelist$/)
+    await begins(/nodes 3 4 5 may have one: start or reconnect nodes 3 4 5, or take them out of the nodelist$/)
     for (const idle of [3, 4]) site.join(idle)
     site.reload({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
-    await begins(/nodes 3 4 do not: start what keeps it there, or give them shared_state: no$/)
+    await begins(/nodes 3 4 do not: check that the process with the replica is running on nodes 3 4, or give them shared_state: no$/)
     site.reload({ 1: undefined, 2: undefined, 3: 'no', 4: 'no' })
     await site.votes(1, 1, 2)
   })

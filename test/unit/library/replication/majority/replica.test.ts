@@ -129,7 +129,7 @@ describe('a replica whose others stand still', () => {
     )
     for (const error of errors) {
       assert.ok(error instanceof NoQuorumError)
-      assert.match(error.message, /^no quorum: more than half of the voters must hold the state, and nodes 2 3 do not;/)
+      assert.match(error.message, /^no quorum: more than half of the voters must hold the state, and nodes 2 3 do not: start/)
     }
     assert.equal(errors.length, 2)
   })

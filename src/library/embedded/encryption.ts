@@ -1,0 +1,110 @@
+// The `encryption` option of `startNode`. In: a key, or the path of one. Out: the settings of corosync.conf that
+// encrypt the ring, and the warning for a node that does not. No message shows a key.
+
+import { hkdfSync } from 'node:crypto'
+import { CsError } from '../../base/cs-errors.js'
+import { asksForEncryption } from '../../engine/config/clear-text.js'
+import { KEY_BYTES_MAX, KEY_BYTES_MIN } from '../../engine/config/crypto.js'
+import { isLoopback, parseIp } from '../../engine/config/ip.js'
+import { weaknessOfKey } from '../../engine/config/key-strength.js'
+import type { Configuration } from '../../engine/config/types.js'
+import { ArgumentError, type Bytes, bytesOf, checkText, isPromise } from '../core/arguments.js'
+import { ClusterError } from '../core/errors.js'
+import type { Strictness } from '../core/ignored-input.js'
+import { checkOptions, unchecked } from '../core/options.js'
+import type { NodeDescription } from './node-description.js'
+
+/** `key`: 32 to 4096 random bytes or characters. `keyFile`: the path of a file that corosync-keygen has created. */
+export type EncryptionOptions =
+  | { readonly key: Bytes; readonly keyFile?: undefined }
+  | { readonly keyFile: string; readonly key?: undefined }
+
+/** The key of AES-256. A key that is shorter than knet needs is expanded. */
+const GIVEN_BYTES_MIN = 32
+/** Part of the wire format: nodes with different values derive different keys. */
+const EXPANSION_LABEL = 'corosync-ts ring key'
+
+/** The key file of a configuration with `encryption.key`. This keeps the key out of the configuration map. */
+export const GIVEN_KEY_PATH = '(encryption.key)'
+
+const USAGE = 'encryption must be { key }, { keyFile } or false'
+
+/** Undefined if the option does not turn encryption on. Throws a TypeError if it is malformed. */
+export function checkEncryption(value: unknown, strictness: Strictness): EncryptionOptions | undefined {
+  if (value === undefined || value === null) return undefined
+  if (typeof value !== 'object' && !asksForEncryption(String(value))) return undefined
+  if (isPromise(value)) throw new ArgumentError(`${USAGE}, not a promise`)
+  if (typeof value !== 'object' || ArrayBuffer.isView(value)) throw new ArgumentError(USAGE)
+  const options = value as EncryptionOptions
+  const { key, keyFile } = options
+  const hasKey = (key ?? keyFile ?? undefined) !== undefined
+  // Without a key, a misspelled field is the cause of the error.
+  const checks = { key: unchecked, keyFile: (_: string, path: unknown) => checkText('encryption.keyFile', path) }
+  checkOptions(options, checks, "startNode's encryption", hasKey ? strictness : { isStrict: true })
+  if (!hasKey) throw new ArgumentError(`${USAGE}, but both key and keyFile are missing`)
+  if (key === undefined || key === null) return { keyFile: keyFile! }
+  if (typeof keyFile === 'string') throw new ArgumentError(`${USAGE}, but it has both key and keyFile`)
+  const { length } = bytesOf('encryption.key', key)
+  if (length >= GIVEN_BYTES_MIN && length <= KEY_BYTES_MAX) return { key }
+  throw new ArgumentError(
+    `encryption.key must have ${GIVEN_BYTES_MIN} to ${KEY_BYTES_MAX} bytes, not ${length}. Create one with: openssl rand -hex 32`,
+  )
+}
+
+/** The description with the settings that encrypt. Throws if it has settings that contradict or replace these. */
+export function encryptedDescription(
+  config: string | NodeDescription,
+  { keyFile }: EncryptionOptions,
+): NodeDescription {
+  if (typeof config === 'string') {
+    const advice = `set transport: knet, secauth: on and keyfile in the totem section of ${config}`
+    throw new ClusterError(CsError.INVALID_PARAM, `encryption applies only to a description: ${advice}`)
+  }
+  const added = { transport: 'knet', secauth: 'on', keyfile: keyFile ?? GIVEN_KEY_PATH }
+  for (const [name, value] of Object.entries(config.totem ?? {})) {
+    const isOther = Object.hasOwn(added, name) && value !== added[name as keyof typeof added]
+    if (isOther || name === 'key' || (/^crypto_(cipher|hash)$/.test(name) && value === 'none')) {
+      throw new ClusterError(
+        CsError.INVALID_PARAM,
+        `config.totem.${name} conflicts with encryption: remove one of them`,
+      )
+    }
+  }
+  const { nodeId, nodes, port, token, continueAfterMs, clusterName, quorum } = config
+  // The fields may be inherited, which a spread would lose.
+  const fields = { nodeId, nodes, port, token, continueAfterMs, clusterName, quorum }
+  return { ...fields, totem: { ...config.totem, ...added } } as NodeDescription
+}
+
+/** The same bytes as from `totem.key` for long text, and as from a key file for many bytes. */
+export function ringKeyOf(key: Bytes): Uint8Array {
+  const bytes = bytesOf('encryption.key', key)
+  // corosync includes the terminating NUL of a key that is given as text.
+  const whole = typeof key === 'string' ? Uint8Array.of(...bytes, 0) : new Uint8Array(bytes)
+  if (whole.length >= KEY_BYTES_MIN) return whole
+  return new Uint8Array(hkdfSync('sha256', bytes, '', EXPANSION_LABEL, KEY_BYTES_MIN))
+}
+
+/** The configuration checks the key that the ring uses. Expansion, or the NUL after text, hides a weakness from it. */
+export function weakKeyWarning(key: Bytes): string | undefined {
+  if (weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
+  const weakness = weaknessOfKey(bytesOf('encryption.key', key))
+  return weakness && `encryption.key is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
+}
+
+/** Undefined if the node encrypts, or uses only loopback addresses. `file`: its corosync.conf, if it has one. */
+export function clearTextWarning(configuration: Configuration, file: string | undefined): string | undefined {
+  const { crypto, legacyWire, members, nodeId, bindAddress } = configuration
+  if (((crypto ?? legacyWire?.security)?.cipher ?? 'none') !== 'none') return undefined
+  const own = members.find(member => member.nodeId === nodeId)?.addresses ?? [bindAddress]
+  const exposed = own.map(parseIp).find(address => address !== undefined && !isLoopback(address))
+  if (exposed === undefined) return undefined
+  const remedy =
+    file === undefined
+      ? 'Pass encryption: { key } to startNode on every node'
+      : `Set transport: knet and secauth: on in ${file} on every node`
+  return (
+    `Node ${nodeId} runs on ${exposed.text} without encryption: other hosts on that network can read and forge its ` +
+    `messages. ${remedy}, or pass encryption: false if the network is trusted.`
+  )
+}

@@ -1,0 +1,89 @@
+// Reports the unknown fields in the options of `startNode`, at every level. In: options whose types are checked. Out:
+// process warnings, or a TypeError in strict mode. A field that is valid at another level is reported with that place.
+
+import { findKey } from '../../engine/config/keys.js'
+import { SCHEMA } from '../../engine/config/schema.js'
+import type { Strictness } from '../core/ignored-input.js'
+import { nearestOption } from '../core/nearest-option.js'
+import { reportUnknownOption } from '../core/options.js'
+import type { NodeDescription } from './node-description.js'
+
+const DESCRIPTION_FIELDS = Object.keys({
+  nodeId: true,
+  nodes: true,
+  port: true,
+  token: true,
+  continueAfterMs: true,
+  clusterName: true,
+  totem: true,
+  quorum: true,
+} satisfies Record<keyof NodeDescription, true>)
+
+const NODE_FIELDS = Object.keys({
+  nodeId: true,
+  address: true,
+  name: true,
+  sharedState: true,
+} satisfies Record<keyof NodeDescription['nodes'][number], true>)
+
+/** An object in the options, and its valid fields. */
+interface Level {
+  /** For example `config.nodes[]`. Empty for the options themselves. */
+  readonly path: string
+  readonly fields: readonly string[]
+}
+
+/** `valid`: the options of `startNode`. `reported`: paths of fields that have had a warning, such as `config.tls`. */
+export function reportUnknownFields(
+  options: { readonly config: string | NodeDescription },
+  valid: readonly string[],
+  strictness: Strictness,
+  reported: readonly string[],
+): void {
+  const { config } = options
+  const top = { path: '', fields: valid }
+  const description = { path: 'config', fields: DESCRIPTION_FIELDS }
+  const node = { path: 'config.nodes[]', fields: NODE_FIELDS }
+  const sections = (['totem', 'quorum'] as const).map(name => ({ name, path: `config.${name}`, fields: keysOf(name) }))
+  const levels = typeof config === 'string' ? [top] : [top, description, ...sections, node]
+  const report = (object: object, level: Level, name: string, path = level.path): void => {
+    if (reported.includes(path === '' ? name : `${path}.${name}`)) return
+    const call = level.path === '' ? 'startNode' : `startNode's ${level.path}`
+    reportUnknownOption(object, name, level.fields, call, strictness, otherPlace(name, level, levels))
+  }
+  const check = (object: object, level: Level, path?: string): void => {
+    for (const name in object) if (!level.fields.includes(name)) report(object, level, name, path)
+  }
+  check(options, top)
+  if (typeof config === 'string') return
+  check(config, description)
+  for (const [i, each] of config.nodes.entries()) check(each, node, `config.nodes[${i}]`)
+  for (const section of sections) {
+    const keys = config[section.name] ?? {}
+    for (const name in keys) if (isUnknownKey(`${section.name}.${name}`)) report(keys, section, name)
+  }
+}
+
+/** For a key of corosync.conf, such as `totem.token`. */
+function isUnknownKey(path: string): boolean {
+  return findKey(path)?.path.endsWith('**') !== false
+}
+
+function keysOf(section: string): readonly string[] {
+  return SCHEMA.flatMap(({ path }) => {
+    const [first, name, deeper] = path.split('.')
+    return first === section && name !== undefined && deeper === undefined && !name.includes('*') ? [name] : []
+  })
+}
+
+/** Advice for a field that is valid in another object, or resembles only a field of another object. */
+function otherPlace(name: string, own: Level, levels: readonly Level[]): string | undefined {
+  const likely = ({ fields }: Level): string | undefined => {
+    const nearest = nearestOption(name, fields)
+    return nearest?.isLikely ? nearest.name : undefined
+  }
+  const exact = levels.find(({ fields }) => fields.includes(name))
+  const level = exact ?? (likely(own) === undefined ? levels.slice(0, 2).find(likely) : undefined)
+  if (level === undefined) return undefined
+  return `Did you mean '${likely(level)}' ${level.path === '' ? 'beside config' : `in ${level.path}`}?`
+}
