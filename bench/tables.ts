@@ -86,6 +86,13 @@ export const TABLES: readonly BenchTable[] = [
     places: ['durable'],
   },
   {
+    name: 'increments',
+    what: 'increments of one key beside plain writes',
+    program: 'increments',
+    quick: ['--rounds', '1'],
+    places: ['increments'],
+  },
+  {
     name: 'scale',
     what: 'an operation beside 100 000 others',
     program: 'scale',

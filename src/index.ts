@@ -31,7 +31,18 @@ export type {
   LockInfo,
   LockOptions,
 } from './library/coordination/locks/api.js'
-export type { EntryChange, EntryOptions, MapTracking, ReadOptions, SharedMap } from './library/coordination/maps/api.js'
+export type { EntryInfo, MapPage, SharedMap, TransactionResult } from './library/coordination/maps/api.js'
+export type { VersionCondition } from './library/coordination/maps/commands.js'
+export type {
+  EntryOptions,
+  IncrementOptions,
+  MapTransaction,
+  MapWatchOptions,
+  PageOptions,
+  ReadOptions,
+  TransactionWrite,
+} from './library/coordination/maps/options.js'
+export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
 export type { Job, JobInfo, JobQueue, QueueInfo, TakeOptions } from './library/coordination/queues/api.js'
 export type { Bytes } from './library/core/arguments.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'

@@ -74,7 +74,7 @@ const PURE = [
   /^library\/codecs\//,
   /^library\/core\/(arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
-  /^library\/coordination\/(state\/|maps\/snapshot$)/,
+  /^library\/coordination\/(state\/|maps\/(catch-up|commands|counter|history|legacy|snapshot|key-index)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
   /^library\/saforum\/msg\/(commands|flow|groups|queues|requests)$/,

@@ -142,6 +142,47 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
+  ...caughtIn('coordination/maps/revisions', {
+    'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
+    'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],
+    'resumes after each revision': [['a resumed watch skips the history', skip('resume-replays-history')]],
+    'beyond the history gets a resync': [
+      ['a resumed watch continues after a gap', skip('gap-ends-resumed-watch')],
+      ['a resync has no mark', set('gap-marks-differences', 'false')],
+      ['a gap without differences is silent', skip('gap-marks-next-change')],
+      ['a watch can resume in the middle of a resync', set('resync-ends-with-revision', 'toRevision')],
+    ],
+    'has discarded its changes': [['a watch resumes from any revision', skip('unknown-revision-is-a-gap')]],
+    'has the same revision': [['equal revisions mean equal states', set('history-must-match-state', 'true')]],
+    'the restore of a backup': [['a restore keeps the history', skip('restore-drops-history')]],
+    'before the switch gets a resync': [['the history covers older writes', skip('history-begins-at-switch')]],
+    'a bounded number of changes': [
+      ['the history has no bound', set('history-bound', 'Infinity')],
+      ['dropped changes leave no trace', skip('history-floor-follows')],
+    ],
+    'gives way to data': [['the history passes the size limit', set('history-within-size-limit', 'Infinity')]],
+  }),
+  ...caughtIn('coordination/maps/operations', {
+    'travels with a snapshot': [
+      ['a snapshot has no deadlines', set('deadline-in-snapshot', '0')],
+      ['a condition sees an expired entry', set('commands-see-no-expired-entry', 'false')],
+    ],
+    'stay or change as a write says': [
+      ['an update drops the expiry', skip('write-keeps-expiry')],
+      ['an update drops the owner', set('write-keeps-owner', 'false')],
+    ],
+    'from before the switch': [['older entries get no deadline', skip('old-entries-get-deadlines')]],
+    'sets the expiry once': [['each increment restarts the TTL', set('increment-sets-expiry-once', 'false')]],
+    'if all versions match': [['a transaction ignores its conditions', set('transaction-checks-versions', 'true')]],
+    'new commands are unknown': [['new map commands apply at any level', skip('map-commands-begin-at-switch')]],
+    'an older client in step': [['older clients count versions themselves', set('legacy-versions', '0')]],
+  }),
+  ...caughtIn('coordination/maps/cluster', {
+    'past its time': [
+      ['a read ignores the clock', skip('read-commits-expiry')],
+      ['a read ignores the time of the state', skip('reads-hide-expired-entries')],
+    ],
+  }),
   ...caughtIn('coordination/stop-of-all', {
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
     'the downtime counts against every retention time': [

@@ -1,160 +1,68 @@
-// The API of replicated maps. state.ts is the state machine that holds the entries. A write submits a command to it; a
-// read waits until the local copy is up to date, and then reads that.
+// The API of replicated maps. It checks arguments and converts values. A write submits a command to the state machine
+// (state.ts); a read waits until the local copy is up to date, and then reads that (service.ts).
 
 import { isDeepStrictEqual } from 'node:util'
-import { checkBoolean, checkFunction } from '../../core/arguments.js'
-import { EventStream, type Tracking } from '../../core/event-stream.js'
+import { CsError } from '../../../base/cs-errors.js'
+import { checkFunction, checkWhole } from '../../core/arguments.js'
+import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { includesMember } from '../../core/members.js'
-import { checkOptions } from '../../core/options.js'
+import { checkOptions, type OptionChecks } from '../../core/options.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
-import { checkTime } from '../../core/wait-options.js'
-import { clock } from '../backend/clock.js'
-import { ExpiryWatch } from '../backend/expiry.js'
-import { ServiceReplica } from '../backend/service-replica.js'
-import type { Owner } from '../state/tickets.js'
+import { TIMED_LEVEL } from '../state/connections.js'
+import { incrementCommand, transactCommand } from './commands.js'
 import {
-  changeCommand,
-  clearCommand,
-  type Expected,
-  expireEntriesCommand,
-  MapTable,
-  type SharedEntry,
-} from './state.js'
+  checkedTransaction,
+  commandTtlOf,
+  ENTRY_CHECKS,
+  type EntryOptions,
+  INCREMENT_CHECKS,
+  type IncrementOptions,
+  type MapTransaction,
+  type MapWatchOptions,
+  PAGE_CHECKS,
+  type PageOptions,
+  READ_CHECKS,
+  type ReadOptions,
+  WATCH_CHECKS,
+} from './options.js'
+import { MapService, withPrefix } from './service.js'
+import type { MapTable, SharedEntry } from './state.js'
+import type { MapTracking } from './watchers.js'
 
-export interface EntryOptions {
-  /** The entry expires after this time, at most a few seconds late, unless it is set again. */
-  readonly ttlMs?: number
-  /** The entry is deleted when this process exits or its node is partitioned. */
-  readonly ephemeral?: boolean
+export type { ReadOptions }
+export { MapService }
+
+export interface EntryInfo<Value> {
+  readonly value: Value
+  /** The revision of its last write. A condition of a transaction compares it. */
+  readonly version: number
+  /** The remaining time to live; undefined without an expiry. */
+  readonly ttlMs: number | undefined
+  readonly ephemeral: boolean
 }
 
-export interface ReadOptions {
-  /** Reads the local copy without contacting other nodes. The result may be stale. */
-  readonly local?: boolean
-}
-
-export interface EntryChange<Value> {
-  readonly key: string
-  /** Undefined for a deleted entry. */
-  readonly value: Value | undefined
-  /** Undefined for a new entry. */
-  readonly before: Value | undefined
-}
-
-/** A stream of changes, and the entries before the first of them. */
-export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
+export interface MapPage<Value> {
+  /** In key order. */
   readonly entries: ReadonlyMap<string, Value>
+  /** The `after` of the next page; undefined on the last page. */
+  readonly next: string | undefined
 }
 
-/** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
-const OWNER_FIRST_MS = 1000
-
-interface Watcher {
-  readonly map: string
-  readonly prefix: string
-  readonly notify: (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
-  readonly end: (error: Error) => void
+export interface TransactionResult {
+  /** False if a condition did not hold. Then nothing was written. */
+  readonly succeeded: boolean
+  /** The version afterwards of each key that the transaction names; 0 if there is no entry. */
+  readonly versions: ReadonlyMap<string, number>
 }
+
+const PAGE_ENTRIES_DEFAULT = 100
 
 export function mapServiceOf(cluster: ClusterHandle): MapService {
   return cluster.context.feature('maps', () => new MapService(cluster, 'maps'))
 }
 
 export function openMap<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): SharedMap<Value> {
-  return new SharedMap(mapServiceOf(cluster), name, valueFormatOf<Value>(name, options))
-}
-
-export class MapService {
-  readonly replica: ServiceReplica<MapTable, ReturnType<MapTable['apply']>>
-  readonly #expiry: ExpiryWatch<SharedEntry>
-  readonly #watchers = new Set<Watcher>()
-  /** Pending while the entries that expired during a stop of all nodes are deleted. */
-  #purging: Promise<void> | undefined
-
-  constructor(cluster: ClusterHandle, kind: string) {
-    this.#expiry = new ExpiryWatch(entries => this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {}))
-    this.replica = new ServiceReplica(
-      cluster,
-      kind,
-      () =>
-        new MapTable(
-          (before, after) => this.#changed(before, after),
-          replicas => this.#restarted(replicas),
-        ),
-      {
-        replaced: () => {},
-        activeChanged: () => {},
-        closed: error => {
-          this.#expiry.clear()
-          for (const { end } of this.#watchers) end(error)
-          this.#watchers.clear()
-        },
-      },
-    )
-  }
-
-  /** With `isLocal`, the result may be stale. */
-  async table(isLocal = false): Promise<MapTable> {
-    if (isLocal) return this.replica.open()
-    const table = await this.replica.sync()
-    if (this.#purging !== undefined) await this.#purging
-    return table
-  }
-
-  /** False if the entry is not the expected one. */
-  async change(
-    map: string,
-    key: string,
-    value: Uint8Array | undefined,
-    expected: Expected,
-    { ttlMs, ephemeral }: EntryOptions = {},
-  ): Promise<boolean> {
-    const isEphemeral = ephemeral === true
-    const request = { map, key, value, expected, isEphemeral, ttlMs: ttlMs ?? 0, clock: clock() }
-    return (await this.replica.submit(changeCommand(request))).isDone
-  }
-
-  async clear(map: string): Promise<void> {
-    await this.replica.submit(clearCommand(map))
-  }
-
-  watch(watcher: Watcher): void {
-    this.#watchers.add(watcher)
-  }
-
-  unwatch(watcher: Watcher): void {
-    this.#watchers.delete(watcher)
-  }
-
-  async #restarted(replicas: readonly Owner[]): Promise<void> {
-    // Otherwise the log on disk replays an earlier restart.
-    if (!includesMember(replicas, this.replica.self)) return
-    // rule: maps-count-downtime
-    const purging = this.#expiry.countDowntime(({ version }) => version)
-    this.#purging = purging
-    await purging
-    if (this.#purging === purging) this.#purging = undefined
-  }
-
-  #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    if (before !== undefined) this.#expiry.delete(before)
-    if (after !== undefined) this.#expiry.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
-    const { map, key } = (after ?? before)!
-    for (const watcher of this.#watchers) {
-      if (watcher.map === map && key.startsWith(watcher.prefix)) this.#notify(watcher, before, after)
-    }
-  }
-
-  /** An exception in a watcher must not reach the state machine, or the replicas would diverge. */
-  #notify(watcher: Watcher, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    try {
-      watcher.notify(before, after)
-    } catch (error) {
-      this.#watchers.delete(watcher)
-      watcher.end(error as Error)
-    }
-  }
+  return new SharedMap(mapServiceOf(cluster), name, valueFormatOf<Value>(name, options, 'map', cluster.context))
 }
 
 export class SharedMap<Value> {
@@ -170,27 +78,65 @@ export class SharedMap<Value> {
   }
 
   /** Undefined if there is no such entry. */
-  async get(key: string, options?: ReadOptions): Promise<Value | undefined> {
-    checkName('key', key)
-    return this.#valueOf((await this.#read(options)).find(this.name, key))
+  async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    return this.#valueOf(await this.#find('map.get', key, options))
   }
 
-  async has(key: string, options?: ReadOptions): Promise<boolean> {
-    checkName('key', key)
-    return (await this.#read(options)).find(this.name, key) !== undefined
+  async has(key: string, options: ReadOptions = {}): Promise<boolean> {
+    return (await this.#find('map.has', key, options)) !== undefined
+  }
+
+  /** The value with its version and its remaining time to live. Undefined if there is no such entry. */
+  async getEntry(key: string, options: ReadOptions = {}): Promise<EntryInfo<Value> | undefined> {
+    const entry = await this.#find('map.getEntry', key, options)
+    this.#checkLevel('getEntry')
+    if (entry === undefined) return undefined
+    const { value, version, ttlMs, expiresAt, isEphemeral } = entry
+    const now = this.#maps.replica.now()
+    const leftMs = expiresAt === 0 || now === undefined ? ttlMs : Math.min(ttlMs, Math.ceil((expiresAt - now) / 1000))
+    const remaining = ttlMs === 0 ? undefined : Math.max(1, leftMs)
+    return { value: this.#format.decode(value), version, ttlMs: remaining, ephemeral: isEphemeral }
   }
 
   /** All entries with that key prefix, in the order in which they were first set. */
-  async entries(prefix = '', options?: ReadOptions): Promise<ReadonlyMap<string, Value>> {
+  async entries(prefix = '', options: ReadOptions = {}): Promise<ReadonlyMap<string, Value>> {
     checkName('prefix', prefix)
-    return this.#entriesOf(await this.#read(options), prefix)
+    this.#check('map.entries', options, READ_CHECKS)
+    return this.#valuesOf(await this.#maps.entries(this.name, prefix, options.local === true))
   }
 
-  /** Resolves when the change is committed. */
+  /** The next entries with a key prefix, in key order. Each page is a separate read. */
+  async page(options: PageOptions = {}): Promise<MapPage<Value>> {
+    this.#check('map.page', options, PAGE_CHECKS)
+    const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
+    const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
+    const isLocal = options.local === true
+    // One more entry tells whether there is a next page.
+    const select = (table: MapTable): readonly SharedEntry[] => {
+      const entries: SharedEntry[] = []
+      for (const entry of table.sorted(this.name, after !== undefined && after > prefix ? after : prefix)) {
+        if (entries.length > limit || !entry.key.startsWith(prefix)) break
+        if (entry.key !== after && this.#maps.isVisible(table, entry, isLocal)) entries.push(entry)
+      }
+      return entries
+    }
+    const entries = select(await this.#maps.settled(select, isLocal))
+    const next = entries.length > limit ? entries[limit - 1]!.key : undefined
+    return { entries: this.#valuesOf(entries.slice(0, limit)), next }
+  }
+
+  /** Replaces the entry, with its expiry. Resolves when the change is committed. */
   async set(key: string, value: Value, options: EntryOptions = {}): Promise<void> {
     checkName('key', key)
-    checkEntryOptions(options)
-    await this.#maps.change(this.name, key, this.#format.encode(value), 'any', options)
+    this.#check('map.set', options, ENTRY_CHECKS)
+    const { ttlMs } = options
+    const ephemeral = options.ephemeral === true
+    const bytes = this.#format.encode(value)
+    if (ttlMs !== 'keep') await this.#maps.change(this.name, key, bytes, 'any', { ttlMs, ephemeral })
+    else {
+      const command = transactCommand(this.name, [], [{ key, value: bytes, isEphemeral: ephemeral, ttlMs }])
+      await this.#maps.submitTimed("ttlMs: 'keep'", command)
+    }
   }
 
   /** True if there was such an entry. */
@@ -205,8 +151,35 @@ export class SharedMap<Value> {
   }
 
   /**
+   * Adds an integer to the value in one step, and resolves with the sum. A missing entry counts as 0. Rejects without a
+   * change if the value or the sum is not a safe integer.
+   */
+  async increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
+    checkName('key', key)
+    checkWhole('by', by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
+    this.#check('map.increment', options, INCREMENT_CHECKS)
+    const command = incrementCommand(this.name, key, by, commandTtlOf(options.ttlMs))
+    const { isDone, count } = await this.#maps.submitTimed('increment', command)
+    if (isDone) return count!
+    const reason = count === undefined ? 'its value is not a safe integer' : `${count} + ${by} is not a safe integer`
+    const error = new ClusterError(
+      CsError.INVALID_PARAM,
+      `the entry '${key}' of the map '${this.name}' cannot be incremented: ${reason}`,
+    )
+    error.applied = 'no'
+    throw error
+  }
+
+  /** Applies all writes in one step if all conditions hold, and otherwise none. */
+  async transaction(transaction: MapTransaction<Value>): Promise<TransactionResult> {
+    const { conditions, writes } = checkedTransaction(transaction, this.#format, this.#maps.strictness)
+    const answer = await this.#maps.submitTimed('transaction', transactCommand(this.name, conditions, writes))
+    return { succeeded: answer.isDone, versions: answer.versions! }
+  }
+
+  /**
    * Changes the entry only if its value is the expected one; undefined stands for no entry, before and after. True if
-   * it was. No other change comes in between.
+   * it was. No other change comes in between. The entry keeps its expiry unless an option changes it.
    */
   async compareAndSet(
     key: string,
@@ -214,83 +187,72 @@ export class SharedMap<Value> {
     value: Value | undefined,
     options: EntryOptions = {},
   ): Promise<boolean> {
+    checkName('key', key)
+    this.#check('map.compareAndSet', options, ENTRY_CHECKS)
     // Compared after a round trip through the value format.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
-    const bytes = this.#bytesOf(value)
-    return this.#change(key, current => (isDeepStrictEqual(current, seen) ? { bytes } : undefined), options)
+    const decision = { value: this.#bytesOf(value) }
+    const isExpected = (entry: SharedEntry | undefined): boolean => isDeepStrictEqual(this.#valueOf(entry), seen)
+    return this.#maps.modify(this.name, key, entry => (isExpected(entry) ? decision : undefined), options)
   }
 
   /**
    * Replaces a value by one that follows from it. `next` gets undefined if there is no entry, and may return that to
-   * have none. It is called again if another change comes in between. Resolves with the new value.
+   * have none. It is called again if another change comes in between. Resolves with the new value. The entry keeps its
+   * expiry unless an option changes it.
    */
   async update(
     key: string,
     next: (value: Value | undefined) => Value | undefined,
     options: EntryOptions = {},
   ): Promise<Value | undefined> {
+    checkName('key', key)
     checkFunction('next', next)
+    this.#check('map.update', options, ENTRY_CHECKS)
     let value: Value | undefined
-    const decide = (current: Value | undefined) => {
-      value = next(current)
-      return { bytes: this.#bytesOf(value) }
+    const decide = (entry: SharedEntry | undefined): { value: Uint8Array | undefined } => {
+      value = next(this.#valueOf(entry))
+      return { value: this.#bytesOf(value) }
     }
-    await this.#change(key, decide, options)
+    await this.#maps.modify(this.name, key, decide, options)
     return value
   }
 
-  /** The entries with that key prefix, and then every change. */
-  async watch(prefix = ''): Promise<MapTracking<Value>> {
+  /**
+   * The entries with that key prefix, and then every change in order. With `afterRevision`, the call or the loop fails
+   * with a RevisionUnavailableError if changes are missing; without it, the changes are marked as a resync.
+   */
+  async watch(prefix = '', options: MapWatchOptions = {}): Promise<MapTracking<Value>> {
     checkName('prefix', prefix)
-    const entries = this.#entriesOf(await this.#maps.table(), prefix)
-    const stream = new EventStream<EntryChange<Value>>(`the map '${this.name}'`, async () =>
-      this.#maps.unwatch(watcher),
-    )
-    const watcher: Watcher = {
-      map: this.name,
-      prefix,
-      notify: (before, after) => {
-        const { key } = (after ?? before)!
-        const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
-        stream.push({ key, value: this.#valueOf(after), before: this.#valueOf(before) }, bytes)
-      },
-      end: error => stream.end(error),
-    }
-    this.#maps.watch(watcher)
-    return Object.assign(stream, { entries })
+    this.#check('map.watch', options, WATCH_CHECKS)
+    const afterRevision = options.afterRevision ?? undefined
+    const table = await this.#maps.settled(table => withPrefix(table, this.name, prefix))
+    if (afterRevision !== undefined) this.#checkLevel('watch with afterRevision')
+    return this.#maps.watchers.open(table, { map: this.name, prefix, afterRevision, format: this.#format })
   }
 
-  /** A compare-and-set loop. `decide` returns undefined to leave the entry unchanged. */
-  async #change(
-    key: string,
-    decide: (current: Value | undefined) => { readonly bytes: Uint8Array | undefined } | undefined,
-    options: EntryOptions,
-  ): Promise<boolean> {
+  async #find(call: string, key: string, options: ReadOptions): Promise<SharedEntry | undefined> {
     checkName('key', key)
-    checkEntryOptions(options)
-    const table = await this.#maps.table()
-    for (;;) {
-      const entry = table.find(this.name, key)
-      const decision = decide(this.#valueOf(entry))
-      if (decision === undefined) return false
-      const { bytes } = decision
-      if (entry === undefined && bytes === undefined) return true
-      // After a conflict, the local copy already has the newer entry.
-      if (await this.#maps.change(this.name, key, bytes, entry?.version ?? 0, options)) return true
-    }
+    this.#check(call, options, READ_CHECKS)
+    const isLocal = options.local === true
+    const table = await this.#maps.settled(table => [table.find(this.name, key)], isLocal)
+    const entry = table.find(this.name, key)
+    return entry && this.#maps.isVisible(table, entry, isLocal) ? entry : undefined
   }
 
-  #read(options: ReadOptions = {}): Promise<MapTable> {
-    checkOptions(options, { local: checkBoolean })
-    return this.#maps.table(options.local === true)
+  #check<Options extends object>(call: string, options: Options, checks: OptionChecks<NoInfer<Options>>): void {
+    checkOptions(options, checks, call, this.#maps.strictness)
   }
 
-  #entriesOf(table: MapTable, prefix: string): ReadonlyMap<string, Value> {
-    const entries = new Map<string, Value>()
-    for (const [key, { value }] of table.entries(this.name)) {
-      if (key.startsWith(prefix)) entries.set(key, this.#format.decode(value))
-    }
-    return entries
+  #checkLevel(operation: string): void {
+    const { replica } = this.#maps
+    if (replica.level < TIMED_LEVEL) throw replica.unsupported(operation)
+  }
+
+  #valuesOf(entries: readonly SharedEntry[]): ReadonlyMap<string, Value> {
+    const values = new Map<string, Value>()
+    for (const { key, value } of entries) values.set(key, this.#format.decode(value))
+    return values
   }
 
   #bytesOf(value: Value | undefined): Uint8Array | undefined {
@@ -300,8 +262,4 @@ export class SharedMap<Value> {
   #valueOf(entry: SharedEntry | undefined): Value | undefined {
     return entry === undefined ? undefined : this.#format.decode(entry.value)
   }
-}
-
-function checkEntryOptions(options: EntryOptions): void {
-  checkOptions(options, { ttlMs: checkTime, ephemeral: checkBoolean })
 }

@@ -1,114 +1,99 @@
-// The replicated state machine of maps from string keys to opaque bytes. Inputs are commands in log order and departed
-// owners; outputs are results and every change of an entry. Each write gets a version above all earlier ones, which
-// clients use for compare-and-set. The state machine reads no local clock.
+// The replicated state machine of maps from string keys to opaque bytes. Inputs are commands in log order, the service
+// time and departed owners; outputs are results and every change of an entry. Each write gets a version above all
+// earlier ones, which clients use for compare-and-set. The state machine reads no local clock.
+//
+// From feature level 3 on, deletes take their numbers from the same counter, so every change has a revision. Entries
+// then expire at a service time, and the latest changes are kept (history.ts).
 //
 // docs/architecture.md explains how to add an operation.
 
-import {
-  type Decoded,
-  decodeWith,
-  encodeWith,
-  listOf,
-  REST,
-  recordOf,
-  TEXT,
-  U32,
-  U53,
-  unknownCommand,
-  variantOf,
-} from '../../codecs/codecs.js'
 import { keptBytes } from '../../codecs/pooled-bytes.js'
-import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
-import { type Owner, TicketBook } from '../state/tickets.js'
-import { decodeMaps, encodeMaps, type SharedEntry } from './snapshot.js'
+import { TIMED_LEVEL } from '../state/connections.js'
+import { ITEM_BYTES, STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
+import { type Owner, type Stake, TicketBook } from '../state/tickets.js'
+import { accountsFor, differencesOf, type EntriesByMap, type EntryDifference, isSameWrite } from './catch-up.js'
+import { decodeMapCommand, isExpireCommand, type MapCommand, MapFlag, type MapWrite } from './commands.js'
+import { COUNTER_BYTES_MAX, decodeCounter, encodeCounter } from './counter.js'
+import { ChangeHistory, HISTORY_CHANGES_MAX, type StoredChange, type VersionedValue } from './history.js'
+import { KeyIndex } from './key-index.js'
+import { LegacyEffects } from './legacy.js'
+import { decodeMaps, encodeMaps, type SavedHistory, type SharedEntry } from './snapshot.js'
 
+export { changeCommand, clearCommand, expireEntriesCommand, type MapChangeRequest } from './commands.js'
 export type { SharedEntry }
 
-/** The precondition of a change: the entry's current version, 0 if it must be absent, or 'any' for none. */
-export type Expected = number | 'any'
-
-export interface MapChangeRequest {
-  readonly map: string
-  readonly key: string
-  /** Undefined deletes the entry. */
-  readonly value: Uint8Array | undefined
-  readonly expected: Expected
-  readonly isEphemeral: boolean
-  readonly ttlMs: number
-  /** The owner's wall-clock time in microseconds. */
-  readonly clock: number
-}
-
-/** `version` is that of the entry after the command; 0 if it is absent. */
 export interface MapAnswer {
   readonly isDone: boolean
+  /** Of a command on one entry: its version afterwards, or 0 if it is absent. */
   readonly version: number
+  /** Of a transaction: the versions afterwards, of every key that it names. */
+  readonly versions?: ReadonlyMap<string, number>
+  /** Of an increment: the value afterwards. Undefined if the entry is not a counter. */
+  readonly count?: number | undefined
 }
 
-/** Called for each change, in order. `after` is undefined for a deleted entry. */
+/** Called when a stored entry is replaced, or gets its deadline. `after` is undefined for a deleted entry. */
 export type MapOutput = (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
 
-const Flag = { DELETE: 1, EXPECTED: 2, EPHEMERAL: 4 } as const
-const CHANGE = recordOf({ flags: U32, map: TEXT, key: TEXT, expected: U53, ttlMs: U53, clock: U53, value: REST })
-const ENTRY_VERSION = recordOf({ map: TEXT, key: TEXT, version: U53 })
-const COMMAND = variantOf(
-  {
-    change: [1, CHANGE],
-    clear: [2, recordOf({ map: TEXT })],
-    expire: [3, recordOf({ entries: listOf(ENTRY_VERSION) })],
-  },
-  unknownCommand,
-)
-
-const NO_VALUE = new Uint8Array()
-
-export function encodeMapCommand(command: Decoded<typeof COMMAND>): Uint8Array {
-  return encodeWith(COMMAND, command)
+export interface MapObserver {
+  /** While it is false, nothing is reported. */
+  readonly isWatching: boolean
+  /** Called for each change, in order. */
+  changed(change: StoredChange): void
+  /** A snapshot has replaced the state, and the changes between the two revisions are unknown. */
+  skipped(differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void
 }
 
-export function changeCommand({ map, key, value, expected, isEphemeral, ttlMs, clock }: MapChangeRequest): Uint8Array {
-  const isExpected = expected !== 'any'
-  return encodeMapCommand({
-    kind: 'change',
-    flags:
-      (value === undefined ? Flag.DELETE : 0) | (isExpected ? Flag.EXPECTED : 0) | (isEphemeral ? Flag.EPHEMERAL : 0),
-    map,
-    key,
-    expected: isExpected ? expected : 0,
-    ttlMs,
-    clock,
-    value: value ?? NO_VALUE,
-  })
+export interface MapTableOptions {
+  readonly restarted?: (replicas: readonly Owner[]) => void
+  readonly observer?: MapObserver
+  /** The number of changes in the history. All replicas of a service must have the same. */
+  readonly historyChanges?: number
 }
 
-export function clearCommand(map: string): Uint8Array {
-  return encodeMapCommand({ kind: 'clear', map })
-}
-
-/** Sent by any replica. Deletes entries whose TTL has elapsed, unless they have been replaced since. */
-export function expireEntriesCommand(entries: readonly SharedEntry[]): Uint8Array {
-  return encodeMapCommand({ kind: 'expire', entries })
-}
+const MICROS_PER_MS = 1000
+/** A departure skips fewer revisions than this; see `left`. */
+const DEPARTURE_SPREAD = 997
 
 export class MapTable {
-  readonly isBookkeeping = COMMAND.hasKind('expire')
+  readonly isBookkeeping = isExpireCommand
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
+  readonly legacy = new LegacyEffects(() => this.#encode(undefined))
   readonly #changed: MapOutput
-  readonly #onRestarted: (replicas: readonly Owner[]) => void
+  readonly #options: MapTableOptions
+  readonly #history: ChangeHistory
   #maps = new Map<string, Map<string, SharedEntry>>()
+  /** Local indexes, for the maps that this process has paged through. */
+  readonly #sorted = new Map<string, KeyIndex>()
   readonly #ephemeral = new TicketBook<SharedEntry>()
   #version = 0
+  #isTimed = false
+  /** The service time of the last command; 0 if there is none. */
+  #time = 0
+  /** The number of entries with a TTL and no deadline. */
+  #undated = 0
 
-  constructor(changed: MapOutput, onRestarted: (replicas: readonly Owner[]) => void = () => {}) {
-    this.#onRestarted = onRestarted
+  constructor(changed: MapOutput, options: MapTableOptions = {}) {
     this.#changed = changed
+    this.#options = options
+    this.#history = new ChangeHistory(options.historyChanges ?? HISTORY_CHANGES_MAX)
   }
 
   get names(): readonly string[] {
     return [...this.#maps.keys()]
   }
 
-  /** In insertion order. */
+  /** The revision of the last change; 0 below feature level 3. */
+  get revision(): number {
+    return this.#isTimed ? this.#version : 0
+  }
+
+  /** True if entries from before feature level 3 wait for a command to give them their deadlines. */
+  get lacksDeadlines(): boolean {
+    return this.#isTimed && this.#undated > 0
+  }
+
+  /** In insertion order. Like `find` and `sorted`, it includes entries that have expired and are not deleted yet. */
   entries(map: string): ReadonlyMap<string, SharedEntry> {
     return this.#maps.get(map) ?? new Map()
   }
@@ -117,23 +102,68 @@ export class MapTable {
     return this.#maps.get(map)?.get(key)
   }
 
+  /** The entries from the key `first` on, in key order. The first call for a map sorts its keys. */
+  *sorted(map: string, first: string): Generator<SharedEntry> {
+    const entries = this.#maps.get(map)
+    if (entries === undefined) return
+    const keys = this.#sorted.get(map) ?? new KeyIndex(entries.keys())
+    this.#sorted.set(map, keys)
+    for (const key of keys.from(first)) yield entries.get(key)!
+  }
+
+  /** True if every later command treats the entry as absent. */
+  hasExpired({ expiresAt }: SharedEntry): boolean {
+    return expiresAt !== 0 && expiresAt <= this.#time
+  }
+
+  /** The changes of all maps after that revision. Undefined if the history does not have the revision. */
+  changesAfter(revision: number): readonly StoredChange[] | undefined {
+    return this.#history.after(revision)
+  }
+
+  featureLevelChanged(level: number): void {
+    const isTimed = level >= TIMED_LEVEL
+    // rule: history-begins-at-switch
+    if (isTimed && this.#history.after(this.#version) === undefined) this.#history.reset(this.#version)
+    this.#isTimed = isTimed
+    if (!isTimed) this.#time = 0
+  }
+
+  advance(timeMicros: number): void {
+    this.#time = timeMicros
+  }
+
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): MapAnswer {
-    const command = decodeWith(COMMAND, bytes)
+    this.legacy.beginSame()
+    const command = decodeMapCommand(bytes, this.#isTimed)
+    if (this.#undated > 0 && this.#time > 0) this.#addDeadlines()
     switch (command.kind) {
       case 'change':
         return this.#change(command, owner)
       case 'clear':
-        return this.#delete([...this.entries(command.map).values()])
+        return this.#deleteAll([...this.entries(command.map).values()])
       case 'expire':
-        return this.#delete(command.entries.flatMap(entry => this.#findVersion(entry) ?? []))
+        return this.#deleteAll(command.entries.flatMap(entry => this.#findVersion(entry) ?? []))
+      case 'transact':
+        return this.#transact(command, owner)
+      case 'increment':
+        return this.#increment(command, owner)
     }
+  }
+
+  stakeOf(owner: Owner): Stake {
+    return this.#ephemeral.stakeOf(owner)
   }
 
   /** Deletes the ephemeral entries of owners that have left. */
   left(owners: readonly Owner[]): void {
+    this.legacy.beginSame()
+    const entries = this.#ephemeral.of(owners)
+    // A departure has no time. Two sides of a partition should still not give the same revisions to different deletes.
+    if (this.#isTimed && entries.length > 0) this.#version += entries[0]!.version % DEPARTURE_SPREAD
     // rule: delete-ephemeral-entries
-    for (const entry of this.#ephemeral.of(owners)) this.#replace(entry, undefined)
+    for (const entry of entries) this.#delete(entry, 0)
   }
 
   prepareRestore(floorMicros: number): void {
@@ -141,60 +171,192 @@ export class MapTable {
     this.left(this.#ephemeral.owners)
     // rule: restore-raises-versions
     this.#version = Math.max(this.#version, floorMicros)
+    // rule: restore-drops-history
+    this.#history.reset(this.#version)
   }
 
   restarted(replicas: readonly Owner[]): boolean {
-    this.#onRestarted(replicas)
+    this.#options.restarted?.(replicas)
     return false
   }
 
-  #growthOf(bytes: Uint8Array): number {
-    const command = decodeWith(COMMAND, bytes)
-    if (command.kind !== 'change' || (command.flags & Flag.DELETE) !== 0) return 0
-    const before = this.find(command.map, command.key)
-    if ((command.flags & Flag.EXPECTED) !== 0 && command.expected !== (before?.version ?? 0)) return 0
-    return sizeOf(command) - (before === undefined ? 0 : sizeOf(before))
-  }
+  // Commands.
 
-  #change(request: Decoded<typeof CHANGE>, owner: Owner): MapAnswer {
-    const { flags, map, key, expected, ttlMs, clock } = request
-    const before = this.find(map, key)
+  #change(request: MapCommand<'change'>, owner: Owner): MapAnswer {
+    const { flags, map, key, expected, clock } = request
+    this.legacy.beginList()
+    const before = this.#current(map, key)
     const version = before?.version ?? 0
     // rule: compare-version
-    if ((flags & Flag.EXPECTED) !== 0 && expected !== version) return { isDone: false, version }
-    if ((flags & Flag.DELETE) !== 0) {
-      if (before !== undefined) this.#replace(before, undefined)
-      return { isDone: before !== undefined, version: 0 }
+    if ((flags & MapFlag.EXPECTED) !== 0 && expected !== version) return this.#unchanged(owner, version)
+    if ((flags & MapFlag.DELETE) === 0) {
+      const value = keptBytes(request.value)
+      // The other flags have no meaning in this command.
+      const write = { flags: flags & MapFlag.EPHEMERAL, key, ttlMs: request.ttlMs, value }
+      return { isDone: true, version: this.#write(map, write, before, owner, this.#time || clock) }
     }
-    // Versions follow the wall clock, so they keep increasing even after all nodes have lost their state.
-    const number = Math.max(this.#version + 1, clock)
-    this.#version = number
-    const value = keptBytes(request.value)
-    const isEphemeral = (flags & Flag.EPHEMERAL) !== 0
-    this.#replace(before, { map, key, value, version: number, number, owner, isEphemeral, ttlMs, renewals: 0 })
-    return { isDone: true, version: number }
+    if (before === undefined) return this.#unchanged(owner, 0)
+    this.#delete(before, this.#time, owner)
+    return { isDone: true, version: 0 }
   }
 
-  #delete(entries: readonly SharedEntry[]): MapAnswer {
-    for (const entry of entries) this.#replace(entry, undefined)
+  #unchanged(sender: Owner, version: number): MapAnswer {
+    this.legacy.refused(sender)
+    return { isDone: false, version }
+  }
+
+  #transact({ map, conditions, writes }: MapCommand<'transact'>, owner: Owner): MapAnswer {
+    this.legacy.beginList()
+    checkDistinctKeys(writes)
+    const versionOf = (key: string): number => this.#current(map, key)?.version ?? 0
+    // rule: transaction-checks-versions
+    const isDone = conditions.every(({ key, version }) => versionOf(key) === version)
+    for (const write of isDone ? writes : []) {
+      const before = this.#current(map, write.key)
+      if ((write.flags & MapFlag.DELETE) === 0) {
+        // A copy, or one value would retain the whole command.
+        this.#write(map, { ...write, value: keptBytes(write.value) }, before, owner, this.#time)
+      } else if (before !== undefined) this.#delete(before, this.#time)
+    }
+    const versions = new Map([...conditions, ...writes].map(({ key }) => [key, versionOf(key)]))
+    return { isDone, version: 0, versions }
+  }
+
+  #increment({ map, key, isNegative, amount, ttlMs }: MapCommand<'increment'>, owner: Owner): MapAnswer {
+    this.legacy.beginList()
+    const before = this.#current(map, key)
+    const previous = before === undefined ? 0 : decodeCounter(before.value)
+    const count = (previous ?? Number.NaN) + (isNegative ? -amount : amount)
+    if (!Number.isSafeInteger(count)) return { isDone: false, version: before?.version ?? 0, count: previous }
+    // rule: increment-sets-expiry-once
+    const keepsTtl = before !== undefined && before.ttlMs !== 0
+    const flags = MapFlag.KEEP_OWNER | (keepsTtl ? MapFlag.KEEP_TTL : 0)
+    const version = this.#write(map, { flags, key, ttlMs, value: encodeCounter(count) }, before, owner, this.#time)
+    return { isDone: true, version, count }
+  }
+
+  #deleteAll(entries: readonly SharedEntry[]): MapAnswer {
+    for (const entry of entries) this.#delete(entry, this.#time)
     return { isDone: entries.length > 0, version: 0 }
   }
 
-  #findVersion({ map, key, version }: Decoded<typeof ENTRY_VERSION>): SharedEntry | undefined {
+  #findVersion({ map, key, version }: MapCommand<'expire'>['entries'][number]): SharedEntry | undefined {
     const entry = this.find(map, key)
     return entry?.version === version ? entry : undefined
   }
 
-  #replace(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
-    if (before !== undefined) this.stored.bytes -= sizeOf(before)
-    if (before?.isEphemeral) this.#ephemeral.delete(before)
-    if (after !== undefined) this.#add(after)
-    else if (before !== undefined) {
-      const entries = this.#maps.get(before.map)
-      entries?.delete(before.key)
-      if (entries?.size === 0) this.#maps.delete(before.map)
+  /** Deletes the entry first if it has expired. */
+  #current(map: string, key: string): SharedEntry | undefined {
+    const entry = this.find(map, key)
+    if (entry === undefined || !(/* rule: commands-see-no-expired-entry */ this.hasExpired(entry))) return entry
+    this.#delete(entry, this.#time)
+    return undefined
+  }
+
+  /** The version of an entry from before the switch is its writer's time of day, which may have been ahead. */
+  #addDeadlines(): void {
+    for (const entries of this.#maps.values()) {
+      for (const entry of entries.values()) {
+        if (!isUndated(entry)) continue
+        // rule: old-entries-get-deadlines
+        entry.expiresAt = deadlineOf(Math.min(entry.version, this.#time), entry.ttlMs)
+        this.#changed(entry, entry)
+      }
     }
+    this.#undated = 0
+  }
+
+  /** It does not depend on the time, which may not have been advanced yet. */
+  #growthOf(bytes: Uint8Array): number {
+    const command = decodeMapCommand(bytes, this.#isTimed)
+    if (command.kind === 'clear' || command.kind === 'expire') return 0
+    const { map } = command
+    const mayHave = (key: string, version: number): boolean => {
+      const entry = this.find(map, key)
+      return version === (entry?.version ?? 0) || (version === 0 && entry?.expiresAt !== 0)
+    }
+    const growthOf = ({ flags, key, value }: MapWrite): number =>
+      ((flags & MapFlag.DELETE) === 0 ? sizeOf(map, key, { value }) : 0) - sizeOf(map, key, this.find(map, key))
+    switch (command.kind) {
+      case 'change':
+        return (command.flags & MapFlag.EXPECTED) === 0 || mayHave(command.key, command.expected)
+          ? growthOf(command)
+          : 0
+      case 'transact':
+        if (!command.conditions.every(({ key, version }) => mayHave(key, version))) return 0
+        return command.writes.reduce((sum, write) => sum + growthOf(write), 0)
+      case 'increment':
+        return growthOf({ ...command, flags: 0, value: new Uint8Array(COUNTER_BYTES_MAX) })
+    }
+  }
+
+  // Changes of one entry.
+
+  /** Takes ownership of the value. Returns the new version. */
+  #write(map: string, write: MapWrite, before: SharedEntry | undefined, sender: Owner, time: number): number {
+    const { flags, key, value } = write
+    // Versions follow the time of day, so they keep increasing even after all nodes have lost their state.
+    const version = Math.max(this.#version + 1, time)
+    this.#version = version
+    let { ttlMs } = write
+    let expiresAt = ttlMs === 0 || this.#time === 0 ? 0 : deadlineOf(this.#time, ttlMs)
+    // rule: write-keeps-expiry
+    if ((flags & MapFlag.KEEP_TTL) !== 0 && before !== undefined) {
+      expiresAt = before.expiresAt
+      ttlMs = expiresAt === 0 ? before.ttlMs : Math.ceil((expiresAt - this.#time) / MICROS_PER_MS)
+    }
+    // rule: write-keeps-owner
+    const keepsOwner = (flags & MapFlag.KEEP_OWNER) !== 0 && before?.isEphemeral === true
+    const owner = keepsOwner ? before!.owner : sender
+    const isEphemeral = keepsOwner || (flags & MapFlag.EPHEMERAL) !== 0
+    const after = {
+      map,
+      key,
+      value,
+      version,
+      number: version,
+      owner,
+      isEphemeral,
+      ttlMs,
+      expiresAt,
+      renewals: 0 as const,
+    }
+    if (before !== undefined) this.#forget(before)
+    else this.#sorted.get(map)?.add(key)
+    this.#add(after)
+    this.legacy.written(after)
+    this.#record(map, key, before, after)
+    return version
+  }
+
+  /** `sender`: the client that awaits the result of this delete. */
+  #delete(entry: SharedEntry, time: number, sender?: Owner): void {
+    const { map, key } = entry
+    const entries = this.#maps.get(map)
+    // An expire command may name an entry twice.
+    if (entries?.get(key) !== entry) return
+    // rule: deletes-have-revisions
+    if (this.#isTimed) this.#version = Math.max(this.#version + 1, time)
+    this.#forget(entry)
+    entries.delete(key)
+    this.#sorted.get(map)?.delete(key)
+    if (entries.size === 0) {
+      this.#maps.delete(map)
+      this.#sorted.delete(map)
+    }
+    this.legacy.deleted(entry, sender)
+    this.#record(map, key, entry, undefined)
+  }
+
+  #record(map: string, key: string, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
+    const bytes = sizeOf(map, key, before) + sizeOf(map, key, after)
+    const change = { revision: this.revision, map, key, before, after, bytes }
+    // The history gives way to data, so that both together stay within the size limit.
+    if (this.#isTimed)
+      this.#history.add(change, /* rule: history-within-size-limit */ STATE_BYTES_MAX - this.stored.bytes)
     this.#changed(before, after)
+    const { observer } = this.#options
+    if (observer?.isWatching) observer.changed(change)
   }
 
   #add(entry: SharedEntry): void {
@@ -202,40 +364,91 @@ export class MapTable {
     if (entries === undefined) this.#maps.set(entry.map, new Map([[entry.key, entry]]))
     else entries.set(entry.key, entry)
     if (entry.isEphemeral) this.#ephemeral.add(entry)
-    this.stored.bytes += sizeOf(entry)
+    if (isUndated(entry)) this.#undated++
+    this.stored.bytes += sizeOf(entry.map, entry.key, entry)
   }
+
+  /** Undoes the accounting of `#add`. The key keeps its place in the insertion order. */
+  #forget(entry: SharedEntry): void {
+    if (entry.isEphemeral) this.#ephemeral.delete(entry)
+    if (isUndated(entry)) this.#undated--
+    this.stored.bytes -= sizeOf(entry.map, entry.key, entry)
+  }
+
+  // Snapshots.
 
   snapshot(): Uint8Array {
-    let count = 0
-    for (const { size } of this.#maps.values()) count += size
-    return encodeMaps(this.#version, this.#maps, count, this.stored.bytes - count * ITEM_BYTES)
+    return this.#encode(this.#isTimed ? this.#history : undefined)
   }
 
-  /** Replaces the whole state and reports every entry that differs. */
+  #encode(history: SavedHistory | undefined): Uint8Array {
+    let count = 0
+    for (const { size } of this.#maps.values()) count += size
+    return encodeMaps(this.#version, this.#maps, count, this.stored.bytes - count * ITEM_BYTES, history)
+  }
+
+  /** Replaces the whole state. It reports every entry that differs, and the changes in between if it can. */
   restore(snapshot: Uint8Array): void {
-    const { lastVersion, entries } = decodeMaps(snapshot)
-    const before = this.#maps
+    const { lastVersion, entries, history } = decodeMaps(snapshot)
+    const [old, oldVersion] = [this.#maps, this.#version]
     this.#version = lastVersion
     this.#maps = new Map()
+    this.#sorted.clear()
     this.#ephemeral.clear()
+    this.#undated = 0
     this.stored.bytes = 0
+    this.#history.reset(history.floor, history.changes.map(withSize))
     const added: SharedEntry[] = []
     for (const entry of entries) {
-      const known = before.get(entry.map)?.get(entry.key)
-      if (known?.version === entry.version) this.#add(known)
+      const known = old.get(entry.map)?.get(entry.key)
+      if (known !== undefined && isSameEntry(known, entry)) this.#add(known)
       else {
         this.#add(entry)
         added.push(entry)
       }
     }
-    for (const map of before.values()) {
+    for (const map of old.values()) {
       for (const entry of map.values())
         if (this.find(entry.map, entry.key) === undefined) this.#changed(entry, undefined)
     }
-    for (const entry of added) this.#changed(before.get(entry.map)?.get(entry.key), entry)
+    for (const entry of added) this.#changed(old.get(entry.map)?.get(entry.key), entry)
+    const { observer } = this.#options
+    if (observer?.isWatching) this.#catchUp(observer, old, oldVersion)
+  }
+
+  #catchUp(observer: MapObserver, old: EntriesByMap, oldVersion: number): void {
+    const differences = differencesOf(old, this.#maps)
+    // rule: watch-replays-history
+    const missed = this.#history.after(oldVersion)
+    if (missed !== undefined && /* rule: history-must-match-state */ accountsFor(missed, old, differences)) {
+      for (const change of missed) observer.changed(change)
+    } else observer.skipped(differences, this.#isTimed && missed === undefined ? oldVersion : 0, this.revision)
   }
 }
 
-function sizeOf({ map, key, value }: Pick<SharedEntry, 'map' | 'key' | 'value'>): number {
-  return ITEM_BYTES + utf8Length(map) + utf8Length(key) + value.length
+/** 0 for an absent entry. */
+function sizeOf(map: string, key: string, entry: Pick<VersionedValue, 'value'> | undefined): number {
+  return entry === undefined ? 0 : ITEM_BYTES + utf8Length(map) + utf8Length(key) + entry.value.length
+}
+
+function withSize({ revision, map, key, before, after }: SavedHistory['changes'][number]): StoredChange {
+  return { revision, map, key, before, after, bytes: sizeOf(map, key, before) + sizeOf(map, key, after) }
+}
+
+/** A snapshot can hold only safe integers. */
+function deadlineOf(start: number, ttlMs: number): number {
+  return Math.min(start + ttlMs * MICROS_PER_MS, Number.MAX_SAFE_INTEGER)
+}
+
+function isUndated({ ttlMs, expiresAt }: SharedEntry): boolean {
+  return ttlMs !== 0 && expiresAt === 0
+}
+
+function isSameEntry(a: SharedEntry, b: SharedEntry): boolean {
+  const hasSameLifetime = a.ttlMs === b.ttlMs && a.expiresAt === b.expiresAt && a.isEphemeral === b.isEphemeral
+  return hasSameLifetime && a.owner.nodeId === b.owner.nodeId && a.owner.pid === b.owner.pid && isSameWrite(a, b)
+}
+
+function checkDistinctKeys(writes: readonly MapWrite[]): void {
+  if (new Set(writes.map(({ key }) => key)).size < writes.length) throw new RangeError('a key is written twice')
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { EntryChange } from '../../../../../src/library/coordination/maps/api.js'
+import type { EntryChange } from '../../../../../src/library/coordination/maps/watchers.js'
 import { threePrograms } from '../../../../support/coordination/fake-programs.js'
 import { quiesce } from '../../../../support/library/fake-cluster.js'
 

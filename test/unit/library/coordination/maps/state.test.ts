@@ -116,7 +116,7 @@ describe('a snapshot of the maps', () => {
     const maps = new Maps()
     maps.change('a', '1')
     const snapshot = maps.table.snapshot()
-    assert.throws(() => maps.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => maps.table.restore(Uint8Array.from([3, ...snapshot.subarray(1)])), /version 3, not 1 or 2/)
     assert.throws(() => maps.table.restore(snapshot.subarray(0, -1)), /contradict/)
     assert.equal(maps.content, 'a=1')
   })

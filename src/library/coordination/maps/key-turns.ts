@@ -1,0 +1,54 @@
+// Lets the read-modify-write calls of one process on one key run one after the other. Otherwise all but one of them
+// would conflict in every round. In: attempts. Out: their results, in the order of the calls.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError, QueueFullError } from '../../core/errors.js'
+import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
+
+export class KeyTurns {
+  /** The calls that wait behind the running one. One that gets no turn starts again. */
+  readonly #lines = new Map<string, ((hasTurn: boolean) => void)[]>()
+
+  /**
+   * `prepare` needs the other nodes, and all calls run it at once. If a call fails because of the cluster, the waiting
+   * ones prepare again, so that they do not time out one after the other.
+   */
+  async run<Result>(id: string, prepare: () => Promise<unknown>, work: () => Promise<Result>): Promise<Result> {
+    do await prepare()
+    while (!(await this.#turn(id)))
+    let isReachable = true
+    try {
+      return await work()
+    } catch (error) {
+      isReachable = !isClusterFailure(error)
+      throw error
+    } finally {
+      this.#pass(id, isReachable)
+    }
+  }
+
+  #turn(id: string): boolean | Promise<boolean> {
+    const line = this.#lines.get(id)
+    if (line === undefined) {
+      this.#lines.set(id, [])
+      return true
+    }
+    if (line.length >= WAITING_COMMANDS_MAX) throw new QueueFullError(`${WAITING_COMMANDS_MAX} updates of one key`)
+    return new Promise(resolve => line.push(resolve))
+  }
+
+  #pass(id: string, isReachable: boolean): void {
+    const line = this.#lines.get(id)!
+    if (isReachable && line.length > 0) {
+      line.shift()!(true)
+      return
+    }
+    this.#lines.delete(id)
+    for (const resolve of line) resolve(false)
+  }
+}
+
+/** False for an error of the application, a limit, and a value that cannot be decoded. */
+function isClusterFailure(error: unknown): boolean {
+  return error instanceof ClusterError && error.limit === undefined && error.number !== CsError.MESSAGE_ERROR
+}

@@ -1,0 +1,65 @@
+// Keeps clients of an older release in step with a coordination server at feature level 3. Their copies of the state
+// know only the first three commands, and count no revision for a delete. In: what the last command has changed. Out:
+// commands in the first format that have the same effect, with the same versions.
+
+import type { Owner } from '../state/tickets.js'
+import { changeCommand, expireEntriesCommand } from './commands.js'
+import type { SharedEntry } from './snapshot.js'
+
+interface Step {
+  readonly owner: Owner
+  /** Undefined if the sender's command was refused. */
+  readonly entry: SharedEntry | undefined
+  readonly isDelete: boolean
+}
+
+export class LegacyEffects {
+  readonly snapshot: () => Uint8Array
+  /** Undefined if the call itself has the same effect on an old copy. */
+  #steps: Step[] | undefined
+
+  constructor(snapshot: () => Uint8Array) {
+    this.snapshot = snapshot
+  }
+
+  beginSame(): void {
+    this.#steps = undefined
+  }
+
+  beginList(): void {
+    this.#steps = []
+  }
+
+  written(entry: SharedEntry): void {
+    this.#steps?.push({ owner: entry.owner, entry, isDelete: false })
+  }
+
+  deleted(entry: SharedEntry, sender: Owner = entry.owner): void {
+    this.#steps?.push({ owner: sender, entry, isDelete: true })
+  }
+
+  refused(sender: Owner): void {
+    this.#steps?.push({ owner: sender, entry: undefined, isDelete: false })
+  }
+
+  effect(): 'same' | readonly { readonly owner: Owner; readonly command: Uint8Array }[] {
+    return this.#steps?.map(step => ({ owner: step.owner, command: commandOf(step) })) ?? 'same'
+  }
+}
+
+function commandOf({ entry, isDelete }: Step): Uint8Array {
+  // It changes nothing, and its result is that of a refused change.
+  if (entry === undefined) return expireEntriesCommand([])
+  if (isDelete) return expireEntriesCommand([entry])
+  const { map, key, value, isEphemeral, ttlMs, version } = entry
+  // The counter of an old copy is never ahead, so the clock becomes the version.
+  return changeCommand({
+    map,
+    key,
+    value,
+    expected: 'any',
+    isEphemeral,
+    ttlMs,
+    clock: /* rule: legacy-versions */ version,
+  })
+}

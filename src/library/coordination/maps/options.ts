@@ -1,0 +1,141 @@
+// The options of the calls of a map, and their checks. In: what the application passes. Out: requests for commands, or
+// a TypeError that names the argument.
+
+import { checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/arguments.js'
+import type { Strictness } from '../../core/ignored-input.js'
+import { checkOptions, type OptionChecks, unchecked } from '../../core/options.js'
+import { checkName, type ValueFormat } from '../../core/values.js'
+import { checkTime } from '../../core/wait-options.js'
+import type { MapWriteRequest, VersionCondition } from './commands.js'
+
+export interface EntryOptions {
+  /**
+   * The entry expires after this time. `Infinity` means no expiry, and is the default of `set` and of transactions.
+   * `'keep'` leaves the expiry as it is, and is the default of `update` and `compareAndSet`.
+   */
+  readonly ttlMs?: number | 'keep'
+  /**
+   * The entry is deleted when this process exits or its node is partitioned. Without this option, `update` and
+   * `compareAndSet` leave an ephemeral entry with the process that has it.
+   */
+  readonly ephemeral?: boolean
+}
+
+export interface IncrementOptions {
+  /** The entry expires after this time, unless it has an expiry already. */
+  readonly ttlMs?: number
+}
+
+export interface ReadOptions {
+  /** Reads the local copy without contacting other nodes. The result may be stale. */
+  readonly local?: boolean
+}
+
+export interface PageOptions extends ReadOptions {
+  readonly prefix?: string
+  /** The page has only greater keys. Pass `next` of the previous page. */
+  readonly after?: string | undefined
+  /** The maximum number of entries; the default is 100. */
+  readonly limit?: number
+}
+
+export interface MapWatchOptions {
+  /** Resumes after the change with this revision. */
+  readonly afterRevision?: number | undefined
+}
+
+export type TransactionWrite<Value> =
+  | ({ readonly key: string; readonly value: Value } & EntryOptions)
+  | { readonly key: string; readonly delete: true }
+
+export interface MapTransaction<Value> {
+  readonly conditions?: readonly VersionCondition[]
+  /** They are applied in this order. No two may have the same key. */
+  readonly writes?: readonly TransactionWrite<Value>[]
+}
+
+/** Of the conditions, and of the writes. Every replica applies a transaction in one step of its event loop. */
+export const TRANSACTION_ITEMS_MAX = 1000
+
+export const ENTRY_CHECKS: OptionChecks<EntryOptions> = {
+  ttlMs: (name, value) => value === 'keep' || checkTtl(name, value),
+  ephemeral: checkBoolean,
+}
+export const INCREMENT_CHECKS: OptionChecks<IncrementOptions> = { ttlMs: checkTtl }
+export const READ_CHECKS: OptionChecks<ReadOptions> = { local: checkBoolean }
+export const PAGE_CHECKS: OptionChecks<PageOptions> = {
+  ...READ_CHECKS,
+  prefix: checkName,
+  after: checkName,
+  limit: (name, value) => checkWhole(name, value, 1, Number.MAX_SAFE_INTEGER),
+}
+export const WATCH_CHECKS: OptionChecks<MapWatchOptions> = { afterRevision: checkRevision }
+
+const TRANSACTION_CHECKS = { conditions: checkItems, writes: checkItems }
+const CONDITION_CHECKS = { key: unchecked, version: unchecked }
+const WRITE_CHECKS = { ...ENTRY_CHECKS, key: unchecked, value: unchecked, delete: checkBoolean }
+const DELETE_CHECKS = { key: unchecked, delete: unchecked }
+
+/** The TTL as commands have it: 0 for none. */
+export function commandTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined): Ttl | 0 {
+  return ttlMs === Number.POSITIVE_INFINITY ? 0 : (ttlMs ?? 0)
+}
+
+/** Copies and encodes everything, so the application may change its objects afterwards. */
+export function checkedTransaction<Value>(
+  transaction: MapTransaction<Value>,
+  format: ValueFormat<Value>,
+  strictness: Strictness,
+): { readonly conditions: readonly VersionCondition[]; readonly writes: readonly MapWriteRequest[] } {
+  checkObject('transaction', transaction)
+  // A misspelled `conditions` must not make the writes unconditional.
+  checkOptions(transaction, TRANSACTION_CHECKS, 'map.transaction', { isStrict: true })
+  const conditions = Array.from(transaction.conditions ?? [], (condition, index) => {
+    checkObject(`conditions[${index}]`, condition)
+    checkOptions(condition, CONDITION_CHECKS, 'a condition of map.transaction', { isStrict: true })
+    const { key, version } = condition
+    checkName(`conditions[${index}].key`, key)
+    checkRevision(`conditions[${index}].version`, version)
+    return { key, version }
+  })
+  const keys = new Set<string>()
+  const writes = Array.from(transaction.writes ?? [], (write, index) => {
+    const request = checkedWrite(`writes[${index}]`, write, format, strictness)
+    if (keys.has(request.key)) throw wrongArgument(`writes[${index}].key`, 'a key that no other write has', request.key)
+    keys.add(request.key)
+    return request
+  })
+  return { conditions, writes }
+}
+
+function checkedWrite<Value>(
+  name: string,
+  write: EntryOptions & { readonly key: string; readonly value?: Value; readonly delete?: boolean },
+  format: ValueFormat<Value>,
+  strictness: Strictness,
+): MapWriteRequest {
+  checkObject(name, write)
+  const { key, value, ttlMs, ephemeral } = write
+  checkName(`${name}.key`, key)
+  if (write.delete === true) {
+    if (value !== undefined) throw wrongArgument(`${name}.value`, 'absent in a delete', value)
+    checkOptions<{ key: string }>(write, DELETE_CHECKS, 'a delete of map.transaction', strictness)
+    return { key, value: undefined, isEphemeral: false, ttlMs: 0 }
+  }
+  checkOptions(write, WRITE_CHECKS, 'a write of map.transaction', strictness)
+  if (value === undefined) throw wrongArgument(`${name}.value`, 'given unless the write has delete: true', value)
+  return { key, value: format.encode(value), isEphemeral: ephemeral === true, ttlMs: commandTtlOf(ttlMs) }
+}
+
+function checkTtl(name: string, value: unknown): void {
+  if (value !== Number.POSITIVE_INFINITY) checkTime(name, value)
+}
+
+function checkRevision(name: string, value: unknown): void {
+  checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
+}
+
+function checkItems(name: string, value: unknown): void {
+  if (!Array.isArray(value)) throw wrongArgument(name, 'an array', value)
+  checkWhole(`the number of ${name}`, value.length, 0, TRANSACTION_ITEMS_MAX)
+}

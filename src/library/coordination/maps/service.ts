@@ -1,0 +1,227 @@
+// The maps of one process: its copy of the state, the expiry of entries, and its watches. Retained events use another
+// instance. In: keys and bytes. Out: commands for the replica, and reads that see no expired entry.
+
+import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { Strictness } from '../../core/ignored-input.js'
+import { includesMember } from '../../core/members.js'
+import { clock } from '../backend/clock.js'
+import { ExpiryWatch } from '../backend/expiry.js'
+import { ServiceReplica } from '../backend/service-replica.js'
+import { TIMED_LEVEL } from '../state/connections.js'
+import type { Owner } from '../state/tickets.js'
+import { entryIdOf } from './catch-up.js'
+import {
+  changeCommand,
+  clearCommand,
+  type Expected,
+  expireEntriesCommand,
+  type MapWriteRequest,
+  transactCommand,
+} from './commands.js'
+import { KeyTurns } from './key-turns.js'
+import { commandTtlOf, type EntryOptions } from './options.js'
+import { type MapAnswer, MapTable, type SharedEntry } from './state.js'
+import { MapWatchers } from './watchers.js'
+
+/** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
+const OWNER_FIRST_MS = 1000
+/** A read deletes at most this many expired entries. The time of its command hides the others. */
+const READ_EXPIRES_MAX = 10_000
+
+type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
+/** The new value of an entry, or undefined to leave it unchanged. */
+type Decide = (entry: SharedEntry | undefined) => { readonly value: Uint8Array | undefined } | undefined
+
+export class MapService {
+  readonly replica: ServiceReplica<MapTable, MapAnswer>
+  readonly watchers = new MapWatchers()
+  readonly #expiry: ExpiryWatch<SharedEntry>
+  readonly #turns = new KeyTurns()
+  /** Pending while the entries that expired during a stop of all nodes are deleted. */
+  #purging: Promise<void> | undefined
+
+  constructor(cluster: ClusterHandle, kind: string) {
+    this.#expiry = new ExpiryWatch(
+      entries => this.#expireInBackground(entries),
+      () => this.replica.now(),
+      cluster.context.timers,
+    )
+    const options = {
+      restarted: (replicas: readonly Owner[]) => this.#restarted(replicas),
+      observer: this.watchers,
+      // Retained events have no watches.
+      ...(kind === 'events' && { historyChanges: 0 }),
+    }
+    const create = (): MapTable => new MapTable((before, after) => this.#changed(before, after), options)
+    this.replica = new ServiceReplica(cluster, kind, create, {
+      replaced: () => {},
+      activeChanged: isActive => {
+        // Any command gives deadlines to the entries from before the switch.
+        if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
+      },
+      closed: error => {
+        this.#expiry.clear()
+        this.watchers.end(error)
+      },
+    })
+  }
+
+  get strictness(): Strictness {
+    return this.replica.cluster.context
+  }
+
+  /** With `isLocal`, the result may be stale. */
+  async table(isLocal = false): Promise<MapTable> {
+    if (isLocal) return this.replica.open()
+    const table = await this.replica.sync()
+    if (this.#purging !== undefined) await this.#purging
+    return table
+  }
+
+  /**
+   * Like `table`, for a read of the selected entries. If one of them is past its time, the expiry is committed first:
+   * otherwise a node whose clock is a little behind could still renew an entry that this read has reported as absent.
+   */
+  async settled(select: EntrySelector, isLocal = false): Promise<MapTable> {
+    const table = await this.table(isLocal)
+    const expiring = isLocal ? undefined : this.#commitExpiry(table, select)
+    if (expiring === undefined) return table
+    await expiring
+    return table === this.replica.machine ? table : this.settled(select)
+  }
+
+  /** False for an entry that a read must not return. */
+  isVisible(table: MapTable, entry: SharedEntry, isLocal = false): boolean {
+    // rule: reads-hide-expired-entries
+    if (table.hasExpired(entry)) return false
+    return !isLocal || entry.expiresAt === 0 || entry.expiresAt > (this.replica.now() ?? 0)
+  }
+
+  /** The entries with that key prefix that have not expired, in insertion order. */
+  async entries(map: string, prefix = '', isLocal = false): Promise<readonly SharedEntry[]> {
+    const table = await this.settled(table => withPrefix(table, map, prefix), isLocal)
+    return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
+  }
+
+  /** Replaces the entry with its expiry. False if it is not the expected one. */
+  async change(
+    map: string,
+    key: string,
+    value: Uint8Array | undefined,
+    expected: Expected,
+    { ttlMs, ephemeral }: { readonly ttlMs?: number | undefined; readonly ephemeral?: boolean } = {},
+  ): Promise<boolean> {
+    const isEphemeral = ephemeral === true
+    const request = { map, key, value, expected, isEphemeral, ttlMs: commandTtlOf(ttlMs), clock: this.#clock() }
+    return (await this.replica.submit(changeCommand(request))).isDone
+  }
+
+  async clear(map: string): Promise<void> {
+    await this.replica.submit(clearCommand(map))
+  }
+
+  /** Submits a command of feature level 3. `operation` names it in the error below that level. */
+  submitTimed(operation: string, command: Uint8Array): Promise<MapAnswer> {
+    return this.replica.submit(level => {
+      if (level < TIMED_LEVEL) throw this.replica.unsupported(operation)
+      return command
+    })
+  }
+
+  /** A compare-and-set loop, which keeps what `options` does not set. False if `decide` has declined. */
+  modify(map: string, key: string, decide: Decide, { ttlMs, ephemeral }: EntryOptions): Promise<boolean> {
+    const select: EntrySelector = table => [table.find(map, key)]
+    let table: MapTable
+    const prepare = async (): Promise<void> => {
+      table = await this.table()
+    }
+    return this.#turns.run(entryIdOf(map, key), prepare, async () => {
+      for (;;) {
+        await this.#commitExpiry(table, select)
+        // The service has restarted in this process.
+        while (table !== this.replica.machine) await prepare()
+        const stored = table.find(map, key)
+        const entry = stored && this.isVisible(table, stored) ? stored : undefined
+        const decision = decide(entry)
+        if (decision === undefined) return false
+        const { value } = decision
+        if (entry === undefined && value === undefined) return true
+        const write = { key, value, isEphemeral: ephemeral ?? 'keep', ttlMs: commandTtlOf(ttlMs ?? 'keep') } as const
+        const answer = await this.replica.submit(level => this.#swapCommand(level, map, entry, write, ttlMs === 'keep'))
+        // After a conflict, the local copy already has the newer entry.
+        if (answer.isDone) return true
+      }
+    })
+  }
+
+  /** Below feature level 3, a write cannot keep anything. That is an error only if the caller has asked for it. */
+  #swapCommand(
+    level: number,
+    map: string,
+    entry: SharedEntry | undefined,
+    write: MapWriteRequest,
+    mustKeep: boolean,
+  ): Uint8Array {
+    const { key, value, isEphemeral, ttlMs } = write
+    const version = entry?.version ?? 0
+    if (level >= TIMED_LEVEL) return transactCommand(map, [{ key, version }], [write])
+    if (mustKeep) throw this.replica.unsupported("ttlMs: 'keep'")
+    const lifetime = { isEphemeral: isEphemeral === true, ttlMs: ttlMs === 'keep' ? 0 : ttlMs }
+    return changeCommand({ map, key, value, expected: version, ...lifetime, clock: this.#clock() })
+  }
+
+  #clock(): number {
+    return clock(this.replica.timers)
+  }
+
+  /** Undefined if no selected entry needs it. */
+  #commitExpiry(table: MapTable, select: EntrySelector): Promise<unknown> | undefined {
+    const now = this.replica.now() ?? 0
+    const overdue: SharedEntry[] = []
+    for (const entry of select(table)) {
+      if (entry === undefined || entry.expiresAt === 0 || entry.expiresAt > now) continue
+      if (overdue.push(entry) === READ_EXPIRES_MAX) break
+    }
+    // rule: read-commits-expiry
+    if (overdue.length > 0 || table.lacksDeadlines) return this.#expireForRead(overdue)
+    return undefined
+  }
+
+  /** The command is idempotent, so a membership change does not fail the read. */
+  async #expireForRead(entries: readonly SharedEntry[]): Promise<void> {
+    for (;;) {
+      try {
+        await this.replica.submit(expireEntriesCommand(entries))
+        return
+      } catch (error) {
+        if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
+      }
+    }
+  }
+
+  #expireInBackground(entries: readonly SharedEntry[]): Promise<void> {
+    return this.replica.submitIfOpen(expireEntriesCommand(entries)).catch(() => {})
+  }
+
+  async #restarted(replicas: readonly Owner[]): Promise<void> {
+    // Otherwise the log on disk replays an earlier restart.
+    if (!includesMember(replicas, this.replica.self)) return
+    // rule: maps-count-downtime
+    const purging = this.#expiry.countDowntime(({ version }) => version)
+    this.#purging = purging
+    await purging
+    if (this.#purging === purging) this.#purging = undefined
+  }
+
+  #changed(before: SharedEntry | undefined, after: SharedEntry | undefined): void {
+    if (before !== undefined) this.#expiry.delete(before)
+    if (after !== undefined) this.#expiry.add(after, this.replica.isOwn(after) ? 0 : OWNER_FIRST_MS)
+  }
+}
+
+export function withPrefix(table: MapTable, map: string, prefix: string): readonly SharedEntry[] {
+  const entries: SharedEntry[] = []
+  for (const entry of table.entries(map).values()) if (entry.key.startsWith(prefix)) entries.push(entry)
+  return entries
+}

@@ -1,0 +1,147 @@
+// The watches of this process. In: changes and gaps from the state machine. Out: a stream of decoded changes for each
+// watch. A gap is never silent: it marks changes as a resync, or ends a watch that began at an explicit revision.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { ClusterError } from '../../core/errors.js'
+import { EventStream, type Tracking } from '../../core/event-stream.js'
+import type { ValueFormat } from '../../core/values.js'
+import type { EntryDifference } from './catch-up.js'
+import type { StoredChange, VersionedValue } from './history.js'
+import type { MapObserver, MapTable } from './state.js'
+
+export interface EntryChange<Value> {
+  readonly key: string
+  /** Undefined for a deleted entry. */
+  readonly value: Value | undefined
+  /** Undefined for a new entry. */
+  readonly before: Value | undefined
+  /** Pass it as `afterRevision` to resume after this change. 0 until all nodes are upgraded. */
+  readonly revision: number
+  /** True if earlier changes may be missing. The changes with this mark lead to the current entries. */
+  readonly isResync: boolean
+}
+
+/** A stream of changes, and the entries before the first of them. */
+export interface MapTracking<Value> extends Tracking<EntryChange<Value>> {
+  readonly entries: ReadonlyMap<string, Value>
+  /** The revision at which the map had these entries. */
+  readonly revision: number
+}
+
+/** A revision is older than the history, or belongs to a state that was replaced. */
+export class RevisionUnavailableError extends ClusterError {
+  readonly revision: number
+
+  constructor(map: string, revision: number) {
+    super(
+      CsError.NOT_EXIST,
+      `the changes of the map '${map}' after revision ${revision} are not available: the revision is older than the ` +
+        'history, or belongs to a state that was replaced; watch without afterRevision to get the current entries',
+    )
+    this.revision = revision
+  }
+}
+
+export interface WatchRequest<Value> {
+  readonly map: string
+  readonly prefix: string
+  readonly afterRevision: number | undefined
+  readonly format: ValueFormat<Value>
+}
+
+export class MapWatchers implements MapObserver {
+  readonly #watchers = new Set<Watcher<unknown>>()
+
+  get isWatching(): boolean {
+    return this.#watchers.size > 0
+  }
+
+  /** Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
+  open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
+    const { map, prefix, afterRevision, format } = request
+    const revision = afterRevision ?? table.revision
+    const missed = afterRevision === undefined ? [] : table.changesAfter(afterRevision)
+    if (missed === undefined) throw new RevisionUnavailableError(map, revision)
+    const watcher: Watcher<Value> = new Watcher(request, () => this.#watchers.delete(watcher))
+    const changes = missed.filter(change => watcher.covers(change))
+    const stored = new Map<string, VersionedValue>()
+    for (const [key, entry] of table.entries(map)) if (key.startsWith(prefix)) stored.set(key, entry)
+    for (const { key, before } of changes.toReversed()) {
+      if (before === undefined) stored.delete(key)
+      else stored.set(key, before)
+    }
+    const entries = new Map<string, Value>()
+    for (const [key, { value }] of stored) entries.set(key, format.decode(value))
+    this.#watchers.add(watcher)
+    // rule: resume-replays-history
+    for (const change of changes) watcher.changed(change)
+    return Object.assign(watcher.stream, { entries, revision })
+  }
+
+  changed(change: StoredChange): void {
+    for (const watcher of this.#watchers) if (watcher.covers(change)) watcher.changed(change)
+  }
+
+  skipped(differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
+    for (const watcher of this.#watchers) watcher.skipped(differences, fromRevision, toRevision)
+  }
+
+  end(error: Error): void {
+    for (const watcher of this.#watchers) watcher.end(error)
+  }
+}
+
+class Watcher<Value> {
+  readonly stream: EventStream<EntryChange<Value>>
+  readonly #request: WatchRequest<Value>
+  readonly #remove: () => void
+  /** A gap has left no difference that could carry the mark, so the next change does. */
+  #isAfterGap = false
+
+  constructor(request: WatchRequest<Value>, remove: () => void) {
+    this.stream = new EventStream(`the map '${request.map}'`, async () => remove())
+    this.#request = request
+    this.#remove = remove
+  }
+
+  covers({ map, key }: EntryDifference): boolean {
+    return map === this.#request.map && key.startsWith(this.#request.prefix)
+  }
+
+  changed(change: StoredChange): void {
+    this.#push(change, change.revision, this.#isAfterGap)
+    this.#isAfterGap = false
+  }
+
+  skipped(all: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
+    const { map, afterRevision } = this.#request
+    // rule: gap-ends-resumed-watch
+    if (afterRevision !== undefined) this.end(new RevisionUnavailableError(map, fromRevision))
+    const differences = all.filter(difference => this.covers(difference))
+    // rule: gap-marks-next-change
+    this.#isAfterGap = differences.length === 0
+    for (const difference of differences) {
+      // A consumer that stops halfway must not resume after the differences that it has not seen.
+      // rule: resync-ends-with-revision
+      const revision = difference === differences.at(-1) ? toRevision : fromRevision
+      this.#push(difference, revision, /* rule: gap-marks-differences */ true)
+    }
+  }
+
+  end(error: Error): void {
+    this.#remove()
+    this.stream.end(error)
+  }
+
+  /** An exception must not reach the state machine, or the replicas would diverge. */
+  #push({ key, before, after }: EntryDifference, revision: number, isResync: boolean): void {
+    const { format } = this.#request
+    try {
+      const [value, previous] = [after && format.decode(after.value), before && format.decode(before.value)]
+      const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)
+      this.stream.push({ key, value, before: previous, revision, isResync }, bytes)
+    } catch (error) {
+      this.end(error as Error)
+    }
+  }
+}

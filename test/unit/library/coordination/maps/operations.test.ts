@@ -1,0 +1,188 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  changeCommand,
+  clearCommand,
+  expireEntriesCommand,
+  incrementCommand,
+  transactCommand,
+} from '../../../../../src/library/coordination/maps/commands.js'
+import { KeyIndex } from '../../../../../src/library/coordination/maps/key-index.js'
+import { MAPS_START, ownerOn, TimedMaps, writeOf } from '../../../../support/coordination/timed-maps.js'
+
+const KEEP = { ttlMs: 'keep', isEphemeral: 'keep' } as const
+
+/** The same sequence in every run. */
+function randomBelow(): (bound: number) => number {
+  let state = 1
+  return bound => {
+    state = (state * 48_271) % 2_147_483_647
+    return state % bound
+  }
+}
+
+describe('the deadline of an entry', () => {
+  it('travels with a snapshot, and hides the entry from commands', () => {
+    const first = new TimedMaps()
+    const { version } = first.set('a', 1, { ttlMs: 100 })
+    first.set('b', 1, { ttlMs: 100 })
+    first.pass(50)
+    first.transact({}, [writeOf('b', 2, KEEP)])
+    const maps = new TimedMaps().copyFrom(first)
+    assert.deepEqual([maps.entry('a').expiresAt, maps.entry('b').expiresAt], Array(2).fill(MAPS_START + 100_000))
+    maps.time += 49_999
+    assert.equal(maps.transact({ a: version }, []).isDone, true)
+    maps.time += 1
+    assert.equal(maps.set('a', 2, { expected: version }).isDone, false)
+    assert.equal(maps.set('b', undefined).isDone, false)
+    assert.deepEqual(maps.content, {})
+  })
+
+  it('and its owner stay or change as a write says', () => {
+    const maps = new TimedMaps()
+    const lifetime = () => [maps.entry('a').expiresAt, maps.entry('a').isEphemeral, maps.entry('a').owner.nodeId]
+    maps.set('a', 1, { ttlMs: 100, isEphemeral: true })
+    maps.pass(10)
+    maps.transact({}, [writeOf('a', 2, KEEP)], 2)
+    assert.deepEqual(lifetime(), [MAPS_START + 100_000, true, 1])
+    maps.transact({}, [writeOf('a', 3, { ttlMs: 5, isEphemeral: true })], 2)
+    assert.deepEqual(lifetime(), [MAPS_START + 15_000, true, 2])
+    maps.transact({}, [writeOf('a', 4)], 3)
+    assert.deepEqual(lifetime(), [0, false, 3])
+  })
+
+  it('from before the switch counts from its write, or from now if the clock of the writer was ahead', () => {
+    const old = new TimedMaps(2)
+    old.set('a', 1, { ttlMs: 100 })
+    old.set('b', 1, { ttlMs: 100, clock: 2 * MAPS_START })
+    const restored = new TimedMaps().copyFrom(old)
+    old.upgrade()
+    for (const maps of [old, restored]) {
+      assert.equal(maps.table.lacksDeadlines, true)
+      maps.pass(30)
+      maps.apply(expireEntriesCommand([]))
+      assert.deepEqual(
+        [maps.entry('a').expiresAt, maps.entry('b').expiresAt, maps.table.lacksDeadlines],
+        [MAPS_START + 100_000, MAPS_START + 130_000, false],
+      )
+    }
+    assert.deepEqual(restored.table.snapshot(), old.table.snapshot())
+  })
+})
+
+describe('an increment', () => {
+  it('sets the expiry once, and starts again after it', () => {
+    const maps = new TimedMaps()
+    const counts = [0, 60, 39, 1, 99].map(ms => {
+      maps.pass(ms)
+      return maps.increment('a', 1, 100).count
+    })
+    assert.deepEqual(counts, [1, 2, 3, 1, 2])
+    maps.set('b', 5)
+    assert.equal(maps.increment('b', -7, 100).count, -2)
+    assert.equal(maps.entry('b').expiresAt, maps.time + 100_000)
+  })
+
+  it('changes nothing unless the value and the sum are safe integers', () => {
+    const maps = new TimedMaps()
+    for (const value of ['1', 1.5, null, [1], 2 ** 53, 1e21, Number.MAX_SAFE_INTEGER]) {
+      maps.set('a', value)
+      assert.equal(maps.increment('a').isDone, false)
+      assert.deepEqual(maps.content, { a: value })
+    }
+    maps.set('a', 0, { value: new Uint8Array() })
+    assert.equal(maps.increment('a').isDone, false)
+    assert.equal(maps.increment('b', Number.MIN_SAFE_INTEGER).count, Number.MIN_SAFE_INTEGER)
+    assert.equal(maps.increment('b').count, Number.MIN_SAFE_INTEGER + 1)
+  })
+})
+
+describe('a transaction', () => {
+  it('writes everything if all versions match, and otherwise nothing', () => {
+    const maps = new TimedMaps()
+    const { version } = maps.set('a', 1)
+    const writes = [writeOf('a', undefined), writeOf('b', 1), writeOf('c', undefined)]
+    for (const versions of [{ a: version + 1 }, { a: 0 }, { a: version, b: version }]) {
+      const answer = maps.transact(versions, writes)
+      assert.deepEqual([answer.isDone, answer.versions?.get('a'), maps.content], [false, version, { a: 1 }])
+    }
+    const { isDone, versions } = maps.transact({ a: version, b: 0 }, writes)
+    assert.deepEqual([isDone, maps.content], [true, { b: 1 }])
+    assert.deepEqual(Object.fromEntries(versions!), { a: 0, b: maps.entry('b').version, c: 0 })
+    assert.throws(() => maps.transact({}, [writeOf('b', 2), writeOf('b', 3)]), /written twice/)
+    assert.deepEqual(maps.content, { b: 1 })
+  })
+})
+
+describe('below feature level 3', () => {
+  it('new commands are unknown, deletes take no version, and snapshots have the first format', () => {
+    const maps = new TimedMaps(2)
+    assert.throws(() => maps.increment('a'), /unknown command: 5/)
+    assert.throws(() => maps.transact({}, []), /unknown command: 4/)
+    const { version } = maps.set('a', 1, { isEphemeral: true })
+    maps.table.left([ownerOn(1)])
+    assert.equal(maps.set('a', 1, { ttlMs: 1 }).version, version + 1)
+    maps.pass(5)
+    assert.equal(maps.set('a', undefined).isDone, true)
+    assert.deepEqual([maps.table.snapshot()[0], maps.table.snapshot().length], [1, 16])
+  })
+})
+
+describe('random commands', () => {
+  it('keep the copy of an older client in step, and add no more than they announce', () => {
+    const random = randomBelow()
+    const [maps, old] = [new TimedMaps(), new TimedMaps(1)]
+    const keyOf = () => 'abcd'[random(4)]!
+    const versionOf = (key: string) => (random(3) === 0 ? 0 : (maps.table.find('m', key)?.version ?? 1))
+    const stateOf = ({ table }: TimedMaps) => table.legacy.snapshot().subarray(12)
+    for (let step = 0; step < 2000; step++) {
+      const [key, node, ttlMs, kind] = [keyOf(), 1 + random(2), random(2) * 5, random(11)]
+      const write = writeOf(key, random(4) === 0 ? undefined : step)
+      const change = { ...write, map: 'm', ttlMs, isEphemeral: random(2) === 0, clock: maps.time + random(9000) }
+      const command =
+        [
+          clearCommand('m'),
+          expireEntriesCommand([{ map: 'm', key, version: versionOf(key) }]),
+          changeCommand({ ...change, expected: 'any' }),
+          changeCommand({ ...change, expected: 'any' }),
+          changeCommand({ ...change, expected: versionOf(key) }),
+          changeCommand({ ...change, expected: versionOf(key) }),
+          incrementCommand('m', key, 999, ttlMs),
+          transactCommand('m', [{ key, version: versionOf(key) }], [{ ...write, ...KEEP }, writeOf('e', step)]),
+          transactCommand('m', [], [writeOf('e', undefined), write]),
+        ][kind] ?? undefined
+      maps.pass(random(2))
+      if (command === undefined) {
+        for (const { table } of [maps, old]) table.left([ownerOn(node)])
+        assert.equal(maps.table.legacy.effect(), 'same')
+      } else {
+        const bytesMax = maps.table.stored.bytes + Math.max(0, maps.table.stored.growthOf(command))
+        const { isDone } = maps.apply(command, node)
+        assert.ok(maps.table.stored.bytes <= bytesMax)
+        const effect = maps.table.legacy.effect()
+        const steps = effect === 'same' ? [{ owner: ownerOn(node), command }] : effect
+        const answers = steps.map(each => old.table.apply(each.command, each.owner))
+        if (kind < 6) assert.deepEqual([answers.at(-1)?.isDone, steps.at(-1)?.owner], [isDone, ownerOn(node)])
+      }
+      assert.deepEqual(stateOf(old), stateOf(maps))
+      if (step % 500 === 250) old.table.restore(maps.table.legacy.snapshot())
+    }
+  })
+})
+
+describe('the sorted keys', () => {
+  it('follow additions and deletes, across chunks', () => {
+    const random = randomBelow()
+    const keys = new Set(Array.from({ length: 300 }, () => String(random(5000))))
+    const sorted = new KeyIndex(keys)
+    for (let step = 0; step <= 6000; step++) {
+      const key = String(random(5000))
+      if (keys.delete(key)) sorted.delete(key)
+      else if (keys.add(key)) sorted.add(key)
+      if (step % 500 === 0) assert.deepEqual([...sorted.from(key)], [...keys].filter(each => each >= key).sort())
+    }
+    for (const key of keys) sorted.delete(key)
+    sorted.add('only')
+    assert.deepEqual([[...sorted.from('')], [...sorted.from('p')]], [['only'], []])
+  })
+})

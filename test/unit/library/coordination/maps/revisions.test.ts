@@ -1,0 +1,182 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { clearCommand, expireEntriesCommand } from '../../../../../src/library/coordination/maps/commands.js'
+import { HISTORY_BYTES_MAX, HISTORY_CHANGES_MAX } from '../../../../../src/library/coordination/maps/history.js'
+import {
+  type EntryChange,
+  type MapTracking,
+  RevisionUnavailableError,
+} from '../../../../../src/library/coordination/maps/watchers.js'
+import { STATE_BYTES_MAX } from '../../../../../src/library/coordination/state/size-limit.js'
+import { ownerOn, TimedMaps, writeOf } from '../../../../support/coordination/timed-maps.js'
+
+async function changesOf(watch: MapTracking<unknown>): Promise<EntryChange<unknown>[]> {
+  await watch.stop()
+  const changes: EntryChange<unknown>[] = []
+  for await (const change of watch) changes.push(change)
+  return changes
+}
+
+function textOf(changes: readonly EntryChange<unknown>[]): string {
+  return changes
+    .map(({ key, before, value, isResync }) => `${isResync ? '!' : ''}${key}:${before ?? ''}>${value ?? ''}`)
+    .join(' ')
+}
+
+/** Every kind of change, all at the same time. */
+function changeEverything(maps: TimedMaps): string {
+  maps.set('a', 1)
+  maps.set('a', undefined)
+  maps.set('b', 1, { ttlMs: 5 })
+  maps.apply(expireEntriesCommand([maps.entry('b'), maps.entry('b')]))
+  maps.set('c', 1, { isEphemeral: true }, 2)
+  maps.table.left([ownerOn(2)])
+  maps.increment('d')
+  maps.transact({}, [writeOf('d', undefined), writeOf('e', 1), writeOf('f', 1)])
+  maps.apply(clearCommand('m'))
+  return 'a:>1 a:1> b:>1 b:1> c:>1 c:1> d:>1 d:1> e:>1 f:>1 e:1> f:1>'
+}
+
+describe('a watch', () => {
+  it('gets every kind of change with a revision of its own', async () => {
+    const maps = new TimedMaps()
+    const watch = maps.watch()
+    const expected = changeEverything(maps)
+    const changes = await changesOf(watch)
+    assert.equal(textOf(changes), expected)
+    for (const [i, { revision }] of changes.entries()) assert.ok(revision > (changes[i - 1] ?? watch).revision)
+  })
+
+  it('gets the same changes from a snapshot', async () => {
+    const [maps, behind] = [new TimedMaps(), new TimedMaps()]
+    maps.set('first', 1)
+    maps.set('first', undefined)
+    const [direct, late] = [maps.watch(), behind.copyFrom(maps).watch()]
+    changeEverything(maps)
+    behind.copyFrom(maps).copyFrom(maps)
+    assert.deepEqual(await changesOf(late), await changesOf(direct))
+    for (const each of [maps, behind]) each.set('last', 1)
+    assert.deepEqual(behind.table.snapshot(), maps.table.snapshot())
+  })
+
+  it('resumes after each revision on another replica, with the entries of that time', async () => {
+    const maps = new TimedMaps()
+    const watch = maps.watch()
+    changeEverything(maps)
+    const changes = await changesOf(watch)
+    const other = new TimedMaps().copyFrom(maps)
+    const entries = new Map<string, unknown>()
+    assert.deepEqual(await changesOf(other.watch(watch.revision)), changes)
+    for (const [i, { key, value, revision }] of changes.entries()) {
+      if (value === undefined) entries.delete(key)
+      else entries.set(key, value)
+      const resumed = other.watch(revision)
+      assert.deepEqual([resumed.revision, resumed.entries], [revision, entries])
+      assert.deepEqual(await changesOf(resumed), changes.slice(i + 1))
+    }
+    assert.equal(textOf(await changesOf(other.watch(watch.revision, 'c'))), 'c:>1 c:1>')
+  })
+
+  it('beyond the history gets a resync, or fails if it has named a revision', async () => {
+    const [maps, behind] = [new TimedMaps(3, 2), new TimedMaps(3, 2)]
+    const { version } = maps.set('gone', 1)
+    behind.copyFrom(maps)
+    const [plain, quiet, resumed] = [behind.watch(), behind.watch(undefined, 'q'), behind.watch(version)]
+    for (const [key, value] of [['marker', 0], ['q', 1], ['q'], ['gone'], ['data', 1], ['marker', 1]] as const) {
+      maps.set(key, value)
+    }
+    const { revision } = behind.copyFrom(maps).table
+    behind.set('q', 2)
+    behind.set('q', 3)
+    const changes = await changesOf(plain)
+    assert.equal(textOf(changes), '!gone:1> !data:>1 !marker:>1 q:>2 q:2>3')
+    assert.deepEqual(
+      changes.slice(0, 3).map(change => change.revision),
+      [version, version, revision],
+    )
+    assert.equal(textOf(await changesOf(quiet)), '!q:>2 q:2>3')
+    await assert.rejects(changesOf(resumed), { name: 'RevisionUnavailableError', revision: version })
+    assert.throws(() => behind.watch(version), RevisionUnavailableError)
+  })
+
+  it('does not continue in a state that has discarded its changes', async () => {
+    const [loser, winner] = [new TimedMaps(), new TimedMaps()]
+    winner.set('common', 1)
+    loser.copyFrom(winner).pass(1)
+    const { version } = loser.set('lost', 1)
+    const plain = loser.watch()
+    winner.pass(2)
+    winner.set('won', 1)
+    loser.copyFrom(winner)
+    assert.equal(textOf(await changesOf(plain)), '!lost:1> !won:>1')
+    for (const revision of [version, winner.table.revision + 1]) {
+      assert.throws(() => winner.watch(revision), RevisionUnavailableError)
+    }
+  })
+
+  it('notices another state that has the same revision', async () => {
+    const [loser, winner] = [new TimedMaps(), new TimedMaps()]
+    assert.equal(loser.set('a', 1).version, winner.set('a', 2).version)
+    const plain = loser.watch()
+    loser.copyFrom(winner)
+    assert.deepEqual(loser.content, { a: 2 })
+    assert.equal(textOf(await changesOf(plain)), '!a:1>2')
+  })
+
+  it('does not resume across the restore of a backup', () => {
+    const maps = new TimedMaps()
+    const { version } = maps.set('a', 1)
+    maps.table.prepareRestore(maps.time + 1000)
+    assert.throws(() => new TimedMaps().copyFrom(maps).watch(version), RevisionUnavailableError)
+  })
+
+  it('before the switch gets a resync from a snapshot, and revisions after it', async () => {
+    const [maps, behind] = [new TimedMaps(2), new TimedMaps(2)]
+    const watch = behind.watch()
+    for (const each of [maps, behind]) each.set('a', 1)
+    behind.copyFrom(maps)
+    for (const each of [maps, behind]) each.set('b', 1)
+    maps.set('a', undefined)
+    behind.copyFrom(maps)
+    for (const each of [maps, behind]) {
+      each.set('c', 1)
+      each.upgrade()
+    }
+    const { version } = maps.set('d', 1)
+    behind.copyFrom(maps)
+    const changes = await changesOf(watch)
+    assert.equal(textOf(changes), 'a:>1 b:>1 !a:1> c:>1 d:>1')
+    assert.deepEqual(
+      changes.map(change => change.revision),
+      [0, 0, 0, 0, version],
+    )
+    assert.throws(() => maps.watch(0), RevisionUnavailableError)
+  })
+})
+
+describe('the history', () => {
+  it('keeps a bounded number of changes', () => {
+    const maps = new TimedMaps()
+    const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)
+    assert.equal(maps.table.changesAfter(versions.at(-HISTORY_CHANGES_MAX - 1)!)?.length, HISTORY_CHANGES_MAX)
+    assert.equal(maps.table.changesAfter(versions.at(-HISTORY_CHANGES_MAX - 2)!), undefined)
+  })
+
+  it('keeps a bounded number of bytes', () => {
+    const maps = new TimedMaps()
+    const value = new Uint8Array(HISTORY_BYTES_MAX / 2 - 130)
+    const { version } = maps.set('a', 0, { value })
+    maps.set('b', 0, { value })
+    assert.equal(maps.table.changesAfter(0)?.length, 2)
+    maps.set('c', 0)
+    assert.deepEqual([maps.table.changesAfter(0), maps.table.changesAfter(version)?.length], [undefined, 2])
+  })
+
+  it('gives way to data at the size limit', () => {
+    const maps = new TimedMaps()
+    maps.set('a', 1)
+    maps.table.stored.bytes = STATE_BYTES_MAX
+    const { version } = maps.set('a', 2)
+    assert.deepEqual([maps.table.changesAfter(0), maps.table.changesAfter(version)], [undefined, []])
+  })
+})
