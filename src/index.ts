@@ -43,7 +43,21 @@ export type {
   TransactionWrite,
 } from './library/coordination/maps/options.js'
 export { type EntryChange, type MapTracking, RevisionUnavailableError } from './library/coordination/maps/watchers.js'
-export type { Job, JobInfo, JobQueue, QueueInfo, TakeOptions } from './library/coordination/queues/api.js'
+export type {
+  DeadLetter,
+  DeadLetterInfo,
+  Job,
+  JobInfo,
+  JobQueue,
+  QueueInfo,
+} from './library/coordination/queues/api.js'
+export type {
+  DeadLetterOptions,
+  DeadLetterSelection,
+  FailOptions,
+  PutOptions,
+  TakeOptions,
+} from './library/coordination/queues/options.js'
 export type { Bytes } from './library/core/arguments.js'
 export type { ClusterConfiguration, ShutdownKind, ShutdownQuestion } from './library/core/cfg.js'
 export type { ConfigurationMap, MapChange, MapInput, TrackOptions } from './library/core/cmap.js'

@@ -77,6 +77,7 @@ const PURE = [
   /^library\/coordination\/(state\/|maps\/(catch-up|commands|counter|history|legacy|snapshot|key-index)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
+  /^library\/coordination\/queues\/(commands|content|heap|records|snapshot)$/,
   /^library\/saforum\/msg\/(commands|flow|groups|queues|requests)$/,
   /^library\/availability\/manager\//,
   /^sim\//,

@@ -100,16 +100,7 @@ function* kindsOf(
 ): Generator<readonly [kind: string, things: readonly Thing[]]> {
   yield ['lock', overview.locks.map(lock => lockThing('held by', lock, excerpt))]
   yield ['election', overview.elections.map(election => lockThing('led by', election, excerpt))]
-  yield [
-    'queue',
-    overview.queues.map(({ name, jobs, taken, waiting }) => ({
-      line: `${name}: ${counted(jobs.length, 'job')} left, ${taken.length} in work`,
-      details: [
-        ...taken.map(job => `${describe(job)} has job ${job.id}, attempt ${job.attempts}`),
-        ...waiting.map(program => `${describe(program)} waits`),
-      ],
-    })),
-  ]
+  yield ['queue', overview.queues.map(queueThing)]
   yield ['map', overview.maps.map(({ name, entries }) => plain(`${name}: ${counted(entries, 'entry', 'entries')}`))]
   yield [
     'channel',
@@ -147,6 +138,20 @@ function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: E
   return {
     line: `${name}: ${how} ${excerpt.join(holders.map(describe))}`,
     details: waiting.map(program => `${describe(program)} waits`),
+  }
+}
+
+function queueThing({ name, jobs, delayed, taken, dead, waiting }: SharedOverview['queues'][number]): Thing {
+  const counts = [`${counted(jobs.length, 'job')} left`, `${taken.length} in work`]
+  if (delayed[0] !== undefined) counts.push(`${delayed.length} delayed (next due ${delayed[0].dueAt.toISOString()})`)
+  if (dead.length > 0) counts.push(counted(dead.length, 'dead letter'))
+  return {
+    line: `${name}: ${counts.join(', ')}`,
+    details: [
+      ...taken.map(job => `${describe(job)} has job ${job.id}, attempt ${job.attempts}`),
+      ...waiting.map(program => `${describe(program)} waits`),
+      ...dead.map(job => `job ${job.id} failed after ${counted(job.attempts, 'attempt')}: ${job.lastError}`),
+    ],
   }
 }
 

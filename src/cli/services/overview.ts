@@ -6,7 +6,7 @@ import type { Cluster } from '../../library/cluster.js'
 import { type LockInfo, lockInfosOf } from '../../library/coordination/locks/api.js'
 import { LockKind, type LockTable } from '../../library/coordination/locks/state.js'
 import type { MapTable } from '../../library/coordination/maps/state.js'
-import { type QueueInfo, queueInfoOf } from '../../library/coordination/queues/api.js'
+import { jobsOf, type QueueInfo, queueInfoOf } from '../../library/coordination/queues/api.js'
 import type { QueueTable } from '../../library/coordination/queues/state.js'
 import { NoQuorumError } from '../../library/core/errors.js'
 import type { CheckpointTable } from '../../library/saforum/ckpt/state.js'
@@ -81,7 +81,9 @@ export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
   return {
     locks: listOf(locks, table => lockInfosOf(table, LockKind.LOCK)),
     elections: listOf(locks, table => lockInfosOf(table, LockKind.ELECTION)),
-    queues: listOf(queues, table => table.names.map(name => ({ name, ...queueInfoOf(table, name) }))),
+    queues: listOf(queues, table =>
+      table.names.map(name => ({ name, ...queueInfoOf(table, name, jobsOf(cluster).serviceClock()) })),
+    ),
     maps: listOf(maps, sizesOf),
     channels: channelsOf(groups, listOf(events, sizesOf)),
     checkpoints: listOf(checkpoints, table => [...table.named()]),

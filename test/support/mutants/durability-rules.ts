@@ -210,6 +210,31 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['restored job ids ignore the backup', set('restore-raises-job-ids', '$2')],
     ],
   }),
+  ...caughtIn('coordination/queues/retries', {
+    'is not delivered before its time': [['a delayed job is due at once', force('delayed-job-waits', true)]],
+    'however its attempts end': [
+      ['a job is retried after its last attempt', skip('last-attempt-ends-job')],
+      ['a job is dropped after its last attempt', skip('keep-dead-letter')],
+    ],
+    'the application never saw': [['every grant is an attempt', set('unseen-grant-is-no-attempt', '$1')]],
+    'past its limit': [['errors of jobs pass the size limit', set('job-errors-obey-size-limit', 'true')]],
+    'is known while its job exists': [
+      ['a duplicate put adds a job', force('duplicate-put-adds-nothing', true)],
+      ['the id of a finished job is forgotten at once', set('remember-id-of-finished-job', '$1')],
+    ],
+    'which only a renewal moves': [['a renewed job keeps its deadline', skip('renewal-moves-job-deadline')]],
+    'refuse the new commands': [['job options apply before the switch', force('job-options-begin-at-switch', true)]],
+    'the copy of an older client': [['older clients miss retries', skip('old-queue-copy-gets-snapshot')]],
+  }),
+  ...caughtIn('coordination/queues/dead-letters', {
+    'a cancelled take': [
+      [
+        'a cancelled take uses an attempt',
+        rewrite('cancelled-take-is-unseen', "if ($1) return { outcome: 'returned' }"),
+      ],
+    ],
+    'undecodable jobs': [['an undecodable job stays in its queue', skip('undecodable-job-leaves-queue')]],
+  }),
   ...caughtIn('coordination/backend/backup-pause', {
     'delays the next command': [['commands do not pause behind a marker', skip('marker-pauses-commands')]],
   }),

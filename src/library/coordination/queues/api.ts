@@ -1,34 +1,29 @@
 // The API of job queues. Delivery is at-least-once, to one worker at a time. state.ts is the state machine that holds
-// the jobs, and ../backend/claims.ts tracks the jobs that this process has taken.
+// the jobs, and service.ts tracks the jobs that this process has taken.
 
-import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError, OwnershipLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
-import type { ValueFormat } from '../../core/values.js'
-import { type ValueOptions, valueFormatOf } from '../../core/values.js'
-import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
-import type { Claim, ClaimRequest } from '../backend/claim.js'
-import { clock, dateOf } from '../backend/clock.js'
-import { ExpiringClaims } from '../backend/expiring-claims.js'
-import { ServiceReplica } from '../backend/service-replica.js'
-import {
-  clearQueueCommand,
-  doneCommand,
-  expireJobsCommand,
-  type JobTicket,
-  putCommand,
-  type QueueAnswer,
-  QueueTable,
-  renewJobCommand,
-  returnCommand,
-  takeCommand,
-} from './state.js'
+import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
+import { dateOf } from '../backend/clock.js'
+import { TIMED_LEVEL } from '../state/connections.js'
 
-export interface TakeOptions extends WaitOptions {
-  /** The job is redelivered after this time, even if this worker hangs. `renew` restarts the time. */
-  readonly ttlMs?: number
-}
+import {
+  DEAD_LETTER_CHECKS,
+  type DeadLetterOptions,
+  type DeadLetterSelection,
+  type FailOptions,
+  failureOf,
+  jobSettingsOf,
+  type PutOptions,
+  selectedIds,
+  TAKE_CHECKS,
+  type TakeOptions,
+} from './options.js'
+import { attemptsOf, deliveryEnd, type JobTicket, PUT_BACK, type QueuedJob } from './records.js'
+import { type JobClaim, Jobs, type ServiceClockReading } from './service.js'
+import type { QueueTable } from './state.js'
+
+const LEFT_UNFINISHED = deliveryEnd('abandoned', 'the worker left its loop or block without finishing the job')
 
 export interface JobInfo {
   readonly id: number
@@ -36,64 +31,27 @@ export interface JobInfo {
   readonly attempts: number
 }
 
+export interface DeadLetterInfo extends JobInfo {
+  /** Why the last attempt failed. */
+  readonly lastError: string
+  readonly failedAt: Date
+}
+
+export interface DeadLetter<Value> extends DeadLetterInfo {
+  /** Undefined if the job is not JSON. A queue that is opened with `{ bytes: true }` lists its bytes. */
+  readonly value: Value | undefined
+}
+
 export interface QueueInfo {
   /** Jobs that wait, in their order. */
   readonly jobs: readonly JobInfo[]
+  /** Jobs whose delay or backoff has not passed, the earliest first. */
+  readonly delayed: readonly (JobInfo & { readonly dueAt: Date })[]
   /** Jobs that workers have taken. */
   readonly taken: readonly (JobInfo & { readonly nodeId: number; readonly pid: number; readonly since: Date })[]
+  readonly dead: readonly DeadLetterInfo[]
   /** Workers that wait for a job. */
   readonly waiting: readonly { readonly nodeId: number; readonly pid: number; readonly since: Date }[]
-}
-
-interface Request extends ClaimRequest {
-  readonly queue: string
-}
-
-type JobClaim = Claim<Request, JobTicket>
-
-export class Jobs extends ExpiringClaims<Request, JobTicket> {
-  readonly replica: ServiceReplica<QueueTable, QueueAnswer>
-
-  constructor(cluster: ClusterHandle) {
-    super()
-    this.replica = new ServiceReplica(cluster, 'queues', () => new QueueTable(this), this)
-  }
-
-  /** Rejects if the job was lost before. */
-  async acknowledge(claim: JobClaim): Promise<void> {
-    this.checkHeld(claim)
-    const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
-    if (state === 'gone') throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before`)
-  }
-
-  protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
-    const command = takeCommand({ ...request, number, mayWait, pid: process.pid, clock: clock() })
-    return (await this.replica.submit(command)).state !== 'empty'
-  }
-
-  protected free(numbers: readonly number[], placed: () => void): Promise<void> {
-    return this.replica.submitIfOpen(returnCommand(numbers, clock()), placed)
-  }
-
-  protected renewCommand(number: number): Uint8Array {
-    return renewJobCommand(number)
-  }
-
-  protected expireCommand(tickets: readonly JobTicket[]): Uint8Array {
-    return expireJobsCommand(tickets, clock())
-  }
-
-  protected isGranted({ job }: JobTicket): boolean {
-    return job !== undefined
-  }
-
-  protected nameOf({ queue }: Request): string {
-    return `a job of '${queue}'`
-  }
-
-  protected unavailable({ queue }: Request): readonly [string] {
-    return [`there was no job in '${queue}'`]
-  }
 }
 
 export function jobsOf(cluster: ClusterHandle): Jobs {
@@ -101,7 +59,7 @@ export function jobsOf(cluster: ClusterHandle): Jobs {
 }
 
 export function openQueue<Value>(cluster: ClusterHandle, name: string, options?: ValueOptions): JobQueue<Value> {
-  return new JobQueue(jobsOf(cluster), name, valueFormatOf<Value>(name, options))
+  return new JobQueue(jobsOf(cluster), name, valueFormatOf<Value>(name, options, 'queue', cluster.context))
 }
 
 export class Job<Value> {
@@ -110,15 +68,18 @@ export class Job<Value> {
   readonly value: Value
   /** 1 at the first delivery. */
   readonly attempts: number
+  /** Why the previous attempt failed. */
+  readonly lastError: string | undefined
   readonly #jobs: Jobs
   readonly #claim: JobClaim
 
   /** Created by `take`. */
-  constructor(jobs: Jobs, claim: JobClaim, format: ValueFormat<Value>) {
-    const { id, value, attempts } = claim.ticket!.job!
-    this.id = id
-    this.value = format.decode(value)
-    this.attempts = attempts
+  constructor(jobs: Jobs, claim: JobClaim, value: Value) {
+    const job = claim.ticket!.job!
+    this.id = job.id
+    this.value = value
+    this.attempts = attemptsOf(job)
+    this.lastError = job.lastError
     this.#jobs = jobs
     this.#claim = claim
   }
@@ -133,9 +94,17 @@ export class Job<Value> {
     return this.#jobs.acknowledge(this.#claim)
   }
 
-  /** Returns the job to the queue, ahead of all newer jobs. */
+  /**
+   * Ends this attempt. The job is retried after its backoff, or becomes a dead letter if this was its last attempt.
+   * Does nothing if the job is already done or lost.
+   */
+  async fail(error?: unknown, options: FailOptions = {}): Promise<void> {
+    await this.#jobs.end(this.#claim, failureOf(error, options, this.#jobs.context))
+  }
+
+  /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
   putBack(): Promise<void> {
-    return this.#jobs.release(this.#claim)
+    return this.#jobs.end(this.#claim, PUT_BACK)
   }
 
   /** Restarts its `ttlMs`. Rejects with OwnershipLostError if the job may have been redelivered. */
@@ -143,9 +112,9 @@ export class Job<Value> {
     return this.#jobs.renew(this.#claim)
   }
 
-  /** Puts the job back, unless it is done. */
+  /** Ends the attempt as a crash would, unless the job is done. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.putBack()
+    return this.#jobs.end(this.#claim, LEFT_UNFINISHED)
   }
 }
 
@@ -161,30 +130,22 @@ export class JobQueue<Value> {
     this.#format = format
   }
 
-  /** Resolves with the job's id when the job is committed. */
-  async put(value: Value): Promise<number> {
-    const answer = await this.#jobs.replica.submit(putCommand(this.name, this.#format.encode(value), clock()))
-    if (answer.state !== 'added')
-      throw new ClusterError(CsError.MESSAGE_ERROR, `the queue '${this.name}' did not answer`)
-    return answer.id
+  /** Resolves with the job's id when the job is committed. For a duplicate, that is the id of the first job. */
+  async put(value: Value, options: PutOptions = {}): Promise<number> {
+    const settings = jobSettingsOf(options, this.#jobs.context)
+    return this.#jobs.put(this.name, this.#format.encode(value), settings)
   }
 
   /**
    * Resolves with the next job, which no other worker has. Call `done` when it is finished. If this process exits
-   * before that, the job is redelivered.
+   * before that, the job is redelivered. A job that cannot be decoded becomes a dead letter, and the call continues.
    */
   async take(options: TakeOptions = {}): Promise<Job<Value>> {
-    checkOptions(options, { ...WAIT_CHECKS, ttlMs: checkTime })
-    const claim = await this.#jobs.claim({ queue: this.name, ttlMs: options.ttlMs ?? 0 }, options)
-    try {
-      return new Job(this.#jobs, claim, this.#format)
-    } catch (error) {
-      await this.#jobs.release(claim)
-      throw error
-    }
+    checkOptions(options, TAKE_CHECKS, 'queue.take', this.#jobs.context)
+    return this.#jobs.take(this.name, options, (claim, bytes) => new Job(this.#jobs, claim, this.#format.decode(bytes)))
   }
 
-  /** One job after the other, without end. A loop that is left by an error or `break` puts its job back. */
+  /** One job after the other, without end. A loop that is left by an error or `break` ends its last attempt. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Value>, void, undefined> {
     for (;;) {
       const job = await this.take()
@@ -193,28 +154,73 @@ export class JobQueue<Value> {
         yield job
         isLeft = false
       } finally {
-        if (isLeft) await job.putBack()
+        if (isLeft) await job[Symbol.asyncDispose]()
       }
     }
   }
 
   async info(): Promise<QueueInfo> {
-    return queueInfoOf(await this.#jobs.replica.sync(), this.name)
+    const { replica } = this.#jobs
+    return queueInfoOf(await replica.sync(), this.name, this.#jobs.serviceClock())
   }
 
-  /** Deletes the waiting jobs. Jobs that workers have taken remain. */
-  async clear(): Promise<void> {
-    await this.#jobs.replica.submit(clearQueueCommand(this.name))
+  /** Deletes the waiting and the delayed jobs. Dead letters and jobs that workers have taken remain. */
+  clear(): Promise<void> {
+    return this.#jobs.clear(this.name)
+  }
+
+  /** The jobs that are no longer retried, ordered by id. */
+  async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<Value>[]> {
+    const { replica, context } = this.#jobs
+    checkOptions(options, DEAD_LETTER_CHECKS, 'queue.deadLetters', context)
+    const table = await replica.sync()
+    if (replica.level < TIMED_LEVEL) throw replica.unsupported('deadLetters')
+    const clock = this.#jobs.serviceClock()
+    const jobs = table.deadLetters(this.name).filter(({ id }) => id > (options.after ?? 0))
+    const page = jobs.slice(0, options.limit ?? undefined)
+    return page.map(job => ({ ...deadLetterInfoOf(job, clock), value: this.#tryDecode(job) }))
+  }
+
+  /** Appends dead letters to the queue, each with all its attempts again. Resolves with the number that it found. */
+  async requeueDeadLetters(ids: DeadLetterSelection): Promise<number> {
+    return this.#jobs.changeDead('requeueDead', this.name, selectedIds(ids))
+  }
+
+  /** Deletes dead letters. Resolves with the number that it found. */
+  async removeDeadLetters(ids: DeadLetterSelection): Promise<number> {
+    return this.#jobs.changeDead('removeDead', this.name, selectedIds(ids))
+  }
+
+  #tryDecode({ value }: QueuedJob): Value | undefined {
+    try {
+      return this.#format.decode(value)
+    } catch {
+      return undefined
+    }
   }
 }
 
-export function queueInfoOf(table: QueueTable, name: string): QueueInfo {
-  const { jobs, taken, waiting } = table.state(name)
+export function queueInfoOf(table: QueueTable, name: string, clock: ServiceClockReading): QueueInfo {
+  const { jobs, delayed, dead, taken, waiting } = table.state(name)
   const takerOf = ({ owner: { nodeId }, pid, since }: JobTicket) => ({ nodeId, pid, since: dateOf(since) })
-  const infoOf = ({ id, attempts }: JobInfo) => ({ id, attempts })
+  const due = delayed.filter(({ at }) => at <= clock.now)
+  const pending = [...jobs, ...due]
+  // The order in which the state machine will deliver them: see `addPending` in content.ts.
+  const returned = pending.filter(({ grants }) => grants > 0).sort((a, b) => a.id - b.id)
   return {
-    jobs: jobs.map(infoOf),
+    jobs: [...returned, ...pending.filter(({ grants }) => grants === 0)].map(infoOf),
+    delayed: delayed.slice(due.length).map(job => ({ ...infoOf(job), dueAt: dateOf(job.at + clock.offset) })),
     taken: taken.map(ticket => ({ ...infoOf(ticket.job!), ...takerOf(ticket) })),
+    dead: dead.map(job => deadLetterInfoOf(job, clock)),
     waiting: waiting.map(takerOf),
   }
+}
+
+function infoOf(job: QueuedJob): JobInfo {
+  return { id: job.id, attempts: attemptsOf(job) }
+}
+
+function deadLetterInfoOf(job: QueuedJob, { offset }: ServiceClockReading): DeadLetterInfo {
+  const lastError = job.lastError ?? 'not stored, because the queues were at their size limit'
+  return { ...infoOf(job), lastError, failedAt: dateOf(job.at + offset) }
 }

@@ -1,176 +1,122 @@
-// The replicated state machine of job queues: pending jobs, waiting workers and jobs in progress. Inputs are commands
-// in log order and departed owners; outputs are results, deliveries and ended deliveries. Delivery is at-least-once: a
-// job stays until its worker acknowledges it, and is otherwise requeued ahead of all newer jobs. Jobs are opaque bytes,
-// and the state machine reads no local clock.
+// The replicated state machine of job queues. Inputs are commands in log order, the service time and departed owners;
+// outputs are results, deliveries, ended deliveries and the times at which a queue needs a `wake` command. Delivery is
+// at-least-once: a job stays until its worker acknowledges it. Otherwise it is requeued ahead of all newer jobs, at once
+// or after a backoff, or becomes a dead letter. Jobs are opaque bytes, and the state machine reads no local clock.
 
+import { decodeWith } from '../../codecs/codecs.js'
+import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
+import { STATE_BYTES_MAX, utf8Length } from '../state/size-limit.js'
+import { findExpired, type Owner, type Stake, TicketBook } from '../state/tickets.js'
 import {
-  BYTES,
-  type Decoded,
-  decodeWith,
-  encodeWith,
-  FLAG,
-  listOf,
-  optional,
-  REST,
-  recordOf,
-  TEXT,
-  U32,
-  U53,
-  unknownCommand,
-  variantOf,
-  versioned,
-} from '../../codecs/codecs.js'
-import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
+  type AddJobRequest,
+  type JobCommand,
+  putCommand,
+  QUEUE_COMMAND,
+  returnCommand,
+  type TakeRequest,
+  UNTIMED_QUEUE_COMMAND,
+} from './commands.js'
+import { QueueContent } from './content.js'
 import {
-  EXPIRED_TICKETS,
-  findExpired,
-  ONE_TICKET,
-  type Owner,
-  RELEASED_TICKETS,
-  TIMED_TICKET_FIELDS,
-  TicketBook,
-  type TimedTicket,
-} from '../state/tickets.js'
-import { WaitQueue } from '../state/wait-queue.js'
-
-export interface QueuedJob {
-  /** Strictly increasing. */
-  readonly id: number
-  readonly queue: string
-  readonly value: Uint8Array
-  /** The number of deliveries so far. */
-  attempts: number
-}
-
-export interface TakeRequest {
-  readonly number: number
-  readonly queue: string
-  /** True to wait if the queue is empty. */
-  readonly mayWait: boolean
-  /** The requesting process. */
-  readonly pid: number
-  /** How long the worker may hold the job before it is redelivered; 0 means no limit. */
-  readonly ttlMs: number
-  /** The owner's wall-clock time in microseconds. */
-  readonly clock: number
-}
-
-/** A worker's request for a job. `job` is undefined while it waits. */
-export interface JobTicket extends TimedTicket {
-  readonly queue: string
-  job: QueuedJob | undefined
-}
+  type DeliveryEnd,
+  deliveryEnd,
+  type JobTicket,
+  jobBytes,
+  MICROS_PER_MS,
+  newJob,
+  PUT_BACK,
+  type QueuedJob,
+  rememberedIdBytes,
+  retryDelayMs,
+} from './records.js'
+import { decodeQueues, encodeQueues } from './snapshot.js'
 
 export type QueueAnswer =
-  | { readonly state: 'added'; readonly id: number }
+  | { readonly state: 'added' | 'duplicate'; readonly id: number }
+  | { readonly state: 'changed'; readonly count: number }
   | { readonly state: 'given' | 'waiting' | 'empty' | 'done' | 'gone' }
 
 export interface QueueOutput {
   given(ticket: JobTicket): void
-  /** The job was acknowledged or requeued, or the request was cancelled. */
+  /** The delivery has ended in any way, or the request was cancelled. */
   ended(ticket: JobTicket): void
+  /** The queue's `wakeAt` or its waiting workers may have changed. */
+  settled?(queue: QueueContent): void
 }
 
 export interface QueueState {
   readonly name: string
   /** Pending jobs in delivery order. */
   readonly jobs: readonly QueuedJob[]
+  /** The earliest first. Some may be due. */
+  readonly delayed: readonly QueuedJob[]
+  readonly dead: readonly QueuedJob[]
   readonly taken: readonly JobTicket[]
   /** Workers that wait for a job. */
   readonly waiting: readonly JobTicket[]
 }
 
-interface Queue {
-  readonly name: string
-  /** Requeued jobs, oldest last. All are older than the jobs in `fresh`, which have never been delivered. */
-  readonly returned: QueuedJob[]
-  fresh: WaitQueue<QueuedJob>
-  readonly taken: Set<JobTicket>
-  readonly waiting: WaitQueue<JobTicket>
-}
-
-const PUT = recordOf({ clock: U53, queue: TEXT, value: REST })
-const COMMAND = variantOf(
-  {
-    put: [1, PUT],
-    take: [2, recordOf({ number: U53, queue: TEXT, mayWait: FLAG, pid: U32, ttlMs: U53, clock: U53 })],
-    done: [3, ONE_TICKET],
-    return: [4, RELEASED_TICKETS],
-    renew: [5, ONE_TICKET],
-    expire: [6, EXPIRED_TICKETS],
-    clear: [7, recordOf({ queue: TEXT })],
-  },
-  unknownCommand,
-)
-
-const JOB = recordOf({ id: U53, queue: TEXT, value: BYTES, attempts: U32 })
-const TICKET = recordOf({ ...TIMED_TICKET_FIELDS, queue: TEXT, job: optional(JOB) })
-const SNAPSHOT = versioned(
-  1,
-  'the queues',
-  recordOf({ lastId: U53, clock: U53, jobs: listOf(JOB), tickets: listOf(TICKET) }),
-)
-
-export function putCommand(queue: string, value: Uint8Array, clock: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'put', clock, queue, value })
-}
-
-export function takeCommand({ number, queue, mayWait, pid, ttlMs, clock }: TakeRequest): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'take', number, queue, mayWait, pid, ttlMs, clock })
-}
-
-/** Sent by the owner. Acknowledges the job. */
-export function doneCommand(number: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'done', number })
-}
-
-/** Sent by the owner. Restarts the TTL. */
-export function renewJobCommand(number: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'renew', number })
-}
-
-/** Sent by the owner. Requeues jobs and cancels waiting requests. */
-export function returnCommand(numbers: readonly number[], clock: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'return', clock, numbers })
-}
-
-/** Sent by any replica. Requeues jobs whose TTL has elapsed, unless they have been renewed since. */
-export function expireJobsCommand(tickets: readonly JobTicket[], clock: number): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'expire', clock, tickets })
-}
-
-/** Deletes the pending jobs. Jobs in progress are not affected. */
-export function clearQueueCommand(queue: string): Uint8Array {
-  return encodeWith(COMMAND, { kind: 'clear', queue })
-}
+const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer than its ttlMs')
+const DEPARTED = deliveryEnd('abandoned', 'the worker exited or lost its connection to the cluster')
 
 export class QueueTable {
-  readonly isBookkeeping = COMMAND.hasKind('take', 'return', 'renew', 'expire')
-  readonly stored = { bytes: 0, growthOf }
+  readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
+  readonly stored = { bytes: 0, growthOf: (bytes: Uint8Array): number => this.#growthOf(this.#decode(bytes)) }
+  /** The copies of older clients have only the pending jobs and the tickets, and count every grant as an attempt. */
+  readonly legacy: LegacyView = { snapshot: () => this.#encode(false), effect: () => this.#oldEffect() }
   readonly #output: QueueOutput
-  readonly #queues = new Map<string, Queue>()
+  readonly #queues = new Map<string, QueueContent>()
   readonly #tickets = new TicketBook<JobTicket>()
   #lastId = 0
   /** The wall-clock time of the last command that carried one. */
   #clock = 0
+  #isTimed = false
+  /** A state that was restored from the newer format keeps it, whatever the level. */
+  #wasTimed = false
+  /** The service time; 0 while it is unknown. */
+  #time = 0
+  /** The service time of the last command. It stands in for `#time` when owners leave at an unknown time. */
+  #lastTime = 0
+  /** For `legacy`: the last command, unless owners have left since. */
+  #last: { readonly command: JobCommand; readonly owner: Owner } | undefined
+  /** For `legacy`: what the last call did to the pending jobs. `other` is beyond the commands of older clients. */
+  #change: 'none' | 'appended' | 'other' = 'none'
 
   constructor(output: QueueOutput) {
     this.#output = output
   }
 
+  featureLevelChanged(level: number): void {
+    this.#isTimed = level >= TIMED_LEVEL
+  }
+
+  advance(timeMicros: number): void {
+    this.#time = timeMicros
+  }
+
   get names(): readonly string[] {
-    return [...this.#queues.keys()]
+    return [...this.queues()].filter(queue => !queue.isIdle).map(({ name }) => name)
+  }
+
+  queues(): Iterable<QueueContent> {
+    return this.#queues.values()
   }
 
   state(name: string): QueueState {
-    const { returned, fresh, taken, waiting } = this.#queues.get(name) ?? emptyQueue(name)
-    return { name, jobs: [...returned.toReversed(), ...fresh], taken: [...taken], waiting: [...waiting] }
+    const queue = this.#queues.get(name) ?? new QueueContent(name)
+    const [jobs, delayed, dead] = [queue.pending(), queue.delayed.sorted(), queue.deadLetters()]
+    return { name, jobs, delayed, dead, taken: [...queue.taken], waiting: [...queue.waiting] }
   }
 
-  /** The number of jobs in all queues, including those in progress. */
+  /** Ordered by id. */
+  deadLetters(name: string): readonly QueuedJob[] {
+    return this.#queues.get(name)?.deadLetters() ?? []
+  }
+
+  /** The number of jobs in all queues, including those that are delayed or in progress, but no dead letters. */
   get jobs(): number {
     let jobs = 0
-    for (const { returned, fresh, taken } of this.#queues.values()) jobs += returned.length + fresh.size + taken.size
+    for (const { unfinished } of this.queues()) jobs += unfinished
     return jobs
   }
 
@@ -179,38 +125,60 @@ export class QueueTable {
   }
 
   *held(): Generator<JobTicket> {
-    for (const { taken } of this.#queues.values()) yield* taken
+    for (const { taken } of this.queues()) yield* taken
+  }
+
+  stakeOf(owner: Owner): Stake {
+    return this.#tickets.stakeOf(owner, ({ job }) => job !== undefined)
   }
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
   apply(bytes: Uint8Array, owner: Owner): QueueAnswer {
-    const command = decodeWith(COMMAND, bytes)
+    this.#last = undefined
+    this.#change = 'none'
+    const command = this.#decode(bytes)
+    this.#last = { command, owner }
+    this.#lastTime = this.#time
+    if ('clock' in command) this.#clock = command.clock
     switch (command.kind) {
       case 'put':
-        return this.#put(command)
+        return this.#put(this.#getOrCreate(command.queue), command)
+      case 'add':
+        return this.#add(command)
       case 'take':
         return this.#take(command, owner)
       case 'done':
         return this.#acknowledge(this.find(owner, command.number))
-      case 'return':
-        this.#clock = command.clock
-        this.#giveBack(this.#tickets.findAll(owner, command.numbers))
-        return { state: 'done' }
       case 'renew':
-        return renew(this.find(owner, command.number))
-      case 'expire':
-        this.#clock = command.clock
-        this.#giveBack(findExpired(this.#tickets, command).filter(({ job }) => job !== undefined))
+        return this.#renew(this.find(owner, command.number))
+      case 'return':
+        return this.#endAll(this.#tickets.findAll(owner, command.numbers), () => PUT_BACK)
+      case 'end': {
+        const ends = new Map(command.ends.map(end => [end.number, end]))
+        return this.#endAll(this.#tickets.findAll(owner, [...ends.keys()]), ({ number }) => ends.get(number)!)
+      }
+      case 'expire': {
+        const granted = findExpired(this.#tickets, command).filter(({ job }) => job !== undefined)
+        return this.#endAll(granted, () => TIMED_OUT)
+      }
+      case 'wake':
+        for (const name of command.queues) this.#settle(this.#upToDate(name))
         return { state: 'done' }
       case 'clear':
-        return this.#clear(command.queue)
+        return this.#clear(this.#getOrCreate(command.queue))
+      case 'requeueDead':
+        return this.#changeDead(command, (queue, job) => this.#revive(queue, job))
+      case 'removeDead':
+        return this.#changeDead(command, (queue, job) => this.#remove(queue, job))
     }
   }
 
-  /** Requeues the jobs, and cancels the requests, of owners that have left. */
+  /** Ends the deliveries, and cancels the requests, of owners that have left. */
   left(owners: readonly Owner[]): void {
+    this.#last = undefined
+    this.#change = 'none'
     // rule: requeue-jobs-of-departed
-    this.#giveBack(this.#tickets.of(owners))
+    this.#endAll(this.#tickets.of(owners), () => DEPARTED)
   }
 
   prepareRestore(floorMicros: number): void {
@@ -220,177 +188,287 @@ export class QueueTable {
     this.#lastId = Math.max(this.#lastId, floorMicros)
   }
 
-  #put({ clock, queue: name, value }: Decoded<typeof PUT>): QueueAnswer {
-    this.#clock = clock
+  #decode(bytes: Uint8Array): JobCommand {
+    // rule: job-options-begin-at-switch
+    if (this.#isTimed) return decodeWith(QUEUE_COMMAND, bytes)
+    return decodeWith(UNTIMED_QUEUE_COMMAND, bytes)
+  }
+
+  #growthOf(command: JobCommand): number {
+    if (command.kind === 'put') return jobBytes(command)
+    if (command.kind !== 'add') return 0
+    const { queue, deduplication } = command
+    const content = this.#queues.get(queue)
+    // If the id has expired, the command will add a job after all.
+    const mayHaveExpired = (content?.remembered.first?.until ?? Number.POSITIVE_INFINITY) <= this.#time
+    const isDuplicate = deduplication !== undefined && content?.jobIds.has(deduplication.id) && !mayHaveExpired
+    return isDuplicate ? 0 : jobBytes(command)
+  }
+
+  #add(request: AddJobRequest): QueueAnswer {
+    const queue = this.#upToDate(request.queue)
+    const id = request.deduplication && queue.jobIds.get(request.deduplication.id)
+    // rule: duplicate-put-adds-nothing
+    if (id === undefined) return this.#put(queue, request)
+    this.#settle(queue)
+    return { state: 'duplicate', id }
+  }
+
+  #put(queue: QueueContent, request: Pick<AddJobRequest, 'clock' | 'value'> & Partial<AddJobRequest>): QueueAnswer {
+    const { clock, value, delayMs = 0, retry, deduplication } = request
     // Ids follow the wall clock, so they keep increasing even after all nodes have lost their state.
     // rule: increasing-job-id
     const id = Math.max(this.#lastId + 1, clock)
     this.#lastId = id
-    const queue = this.#getOrCreate(name)
     // Copy the value: the command may be a view of a larger buffer.
-    const job = { id, queue: name, value: value.slice(), attempts: 0 }
-    queue.fresh.add(job)
-    this.stored.bytes += sizeOf(job)
+    const job = newJob(id, queue.name, value.slice(), retry, deduplication)
+    this.#register(queue, job)
+    if (this.#change === 'none') this.#change = 'appended'
+    this.#enqueue(queue, job, delayMs)
     this.#settle(queue)
     return { state: 'added', id }
   }
 
   #take({ number, queue: name, mayWait, pid, ttlMs, clock }: TakeRequest, owner: Owner): QueueAnswer {
-    this.#clock = clock
     const known = this.find(owner, number)
     if (known !== undefined) return answerOf(known)
-    const queue = this.#queues.get(name)
-    const isEmpty = queue === undefined || queue.returned.length + queue.fresh.size === 0
-    if (isEmpty && !mayWait) return { state: 'empty' }
-    const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0 }
+    const queue = this.#upToDate(name)
+    // Workers that already wait get the jobs that have become due.
+    this.#deliver(queue)
+    if (!queue.hasPending && !mayWait) {
+      this.#settle(queue)
+      return { state: 'empty' }
+    }
+    const ticket = { owner, number, queue: name, pid, ttlMs, job: undefined, since: clock, renewals: 0, expiresAt: 0 }
     this.#tickets.add(ticket)
-    const target = this.#getOrCreate(name)
-    target.waiting.add(ticket)
-    this.#settle(target)
+    queue.waiting.add(ticket)
+    this.#settle(queue)
     return answerOf(ticket)
   }
 
   #acknowledge(ticket: JobTicket | undefined): QueueAnswer {
     if (ticket?.job === undefined) return { state: 'gone' }
     const queue = this.#queues.get(ticket.queue)!
-    this.stored.bytes -= sizeOf(ticket.job)
+    this.#remove(queue, ticket.job)
     // rule: remove-acknowledged-job
     this.#end(queue, ticket)
     this.#settle(queue)
     return { state: 'done' }
   }
 
-  #clear(name: string): QueueAnswer {
-    const queue = this.#queues.get(name)
-    if (queue === undefined) return { state: 'done' }
-    for (const job of [...queue.returned, ...queue.fresh]) this.stored.bytes -= sizeOf(job)
-    queue.returned.length = 0
-    queue.fresh = new WaitQueue()
+  #renew(ticket: JobTicket | undefined): QueueAnswer {
+    if (ticket?.job === undefined) return { state: 'gone' }
+    ticket.renewals++
+    // rule: renewal-moves-job-deadline
+    this.#startTtl(ticket)
+    return { state: 'given' }
+  }
+
+  #startTtl(ticket: JobTicket): void {
+    ticket.expiresAt = ticket.ttlMs === 0 || this.#time === 0 ? 0 : this.#time + ticket.ttlMs * MICROS_PER_MS
+  }
+
+  #clear(queue: QueueContent): QueueAnswer {
+    for (const job of queue.drain()) this.#remove(queue, job)
     this.#settle(queue)
     return { state: 'done' }
   }
 
+  #changeDead(
+    { queue: name, ids }: JobCommand & { kind: 'requeueDead' | 'removeDead' },
+    change: (queue: QueueContent, job: QueuedJob) => void,
+  ): QueueAnswer {
+    const queue = this.#upToDate(name)
+    const jobs = ids === undefined ? queue.deadLetters() : [...new Set(ids)].flatMap(id => queue.dead.get(id) ?? [])
+    for (const job of jobs) {
+      queue.dead.delete(job.id)
+      change(queue, job)
+    }
+    this.#settle(queue)
+    return { state: 'changed', count: jobs.length }
+  }
+
+  #revive(queue: QueueContent, job: QueuedJob): void {
+    job.grants = 0
+    job.unseen = 0
+    queue.addPending(job)
+    this.#change = 'other'
+  }
+
   /** Requeues all jobs before delivering any, so that a departing worker receives no new job. */
-  #giveBack(tickets: readonly JobTicket[]): void {
-    const queues = new Set<Queue>()
+  #endAll(tickets: readonly JobTicket[], endOf: (ticket: JobTicket) => DeliveryEnd): QueueAnswer {
+    const queues = new Set<QueueContent>()
     for (const ticket of tickets) {
       const queue = this.#queues.get(ticket.queue)!
       this.#end(queue, ticket)
+      if (ticket.job !== undefined) this.#retry(queue, ticket.job, endOf(ticket))
       queues.add(queue)
     }
-    const jobs = tickets.flatMap(({ job }) => job ?? [])
-    for (const job of jobs.sort((a, b) => b.id - a.id)) insertByAge(this.#queues.get(job.queue)!.returned, job)
     for (const queue of queues) this.#settle(queue)
+    return { state: 'done' }
   }
 
-  #end(queue: Queue, ticket: JobTicket): void {
+  #end(queue: QueueContent, ticket: JobTicket): void {
     queue.waiting.delete(ticket)
     queue.taken.delete(ticket)
     this.#tickets.delete(ticket)
     this.#output.ended(ticket)
   }
 
-  /** Delivers pending jobs to waiting workers, both in FIFO order, and deletes the queue if it is unused. */
-  #settle(queue: Queue): void {
+  #retry(queue: QueueContent, job: QueuedJob, end: DeliveryEnd): void {
+    if (end.outcome === 'unseen') job.unseen++
+    else if (this.#isTimed || this.#wasTimed) this.#recordError(job, end.error)
+    const delayMs = retryDelayMs(job, end)
+    if (delayMs !== undefined) {
+      this.#enqueue(queue, job, delayMs)
+      return
+    }
+    job.at = this.#time || this.#lastTime
+    // rule: keep-dead-letter
+    queue.dead.set(job.id, job)
+    this.#change = 'other'
+  }
+
+  /** A delivery must be able to end in a full state, so there the text is dropped. */
+  #recordError(job: QueuedJob, error: string | undefined): void {
+    this.stored.bytes -= utf8Length(job.lastError ?? '')
+    const bytes = this.stored.bytes + utf8Length(error ?? '')
+    // rule: job-errors-obey-size-limit
+    const fits = bytes <= STATE_BYTES_MAX
+    job.lastError = fits ? error : undefined
+    if (fits) this.stored.bytes = bytes
+  }
+
+  #enqueue(queue: QueueContent, job: QueuedJob, delayMs: number): void {
+    if (delayMs === 0) {
+      queue.addPending(job)
+      return
+    }
+    job.at = (this.#time || this.#lastTime) + delayMs * MICROS_PER_MS
+    queue.delayed.add(job)
+    this.#change = 'other'
+  }
+
+  #register(queue: QueueContent, job: QueuedJob): void {
+    this.stored.bytes += jobBytes(job)
+    if (job.deduplication !== undefined) queue.jobIds.set(job.deduplication.id, job.id)
+  }
+
+  /** The job is gone for good, and the window of its deduplication id begins. */
+  #remove(queue: QueueContent, job: QueuedJob): void {
+    this.stored.bytes -= jobBytes(job)
+    if (job.deduplication === undefined) return
+    const { id, windowMs } = job.deduplication
+    // rule: remember-id-of-finished-job
+    const until = this.#time + windowMs * MICROS_PER_MS
+    queue.remembered.add({ id, jobId: job.id, until })
+    this.stored.bytes += rememberedIdBytes(queue.name, id)
+  }
+
+  /**
+   * The queue, with its due jobs pending and its expired ids forgotten. Of the commands of older clients, only `take`
+   * may call this: they apply a command again after a snapshot, which would repeat a `put`.
+   */
+  #upToDate(name: string): QueueContent {
+    const queue = this.#getOrCreate(name)
+    const { delayed, remembered } = queue
+    while (delayed.first !== undefined && /* rule: delayed-job-waits */ delayed.first.at <= this.#time) {
+      queue.addPending(delayed.shift()!)
+      this.#change = 'other'
+    }
+    while (remembered.first !== undefined && remembered.first.until <= this.#time) {
+      const { id } = remembered.shift()!
+      queue.jobIds.delete(id)
+      this.stored.bytes -= rememberedIdBytes(name, id)
+    }
+    return queue
+  }
+
+  /** Delivers pending jobs to waiting workers, both in FIFO order. */
+  #deliver(queue: QueueContent): void {
+    if (!queue.hasPending) return
     for (const ticket of queue.waiting) {
-      const job = takeFirst(queue)
+      const job = queue.shiftPending()
       if (job === undefined) break
-      job.attempts++
+      job.grants++
       ticket.job = job
       ticket.since = this.#clock
+      this.#startTtl(ticket)
       queue.waiting.delete(ticket)
       queue.taken.add(ticket)
       this.#output.given(ticket)
     }
-    const { name, returned, fresh, taken, waiting } = queue
-    if (returned.length + fresh.size + taken.size + waiting.size === 0) this.#queues.delete(name)
   }
 
-  #getOrCreate(name: string): Queue {
+  /** Ends every change of a queue. Deletes the queue if it is unused. */
+  #settle(queue: QueueContent): void {
+    this.#deliver(queue)
+    if (queue.isIdle && queue.remembered.size === 0) this.#queues.delete(queue.name)
+    this.#output.settled?.(queue)
+  }
+
+  #getOrCreate(name: string): QueueContent {
     const known = this.#queues.get(name)
     if (known !== undefined) return known
-    const queue = emptyQueue(name)
+    const queue = new QueueContent(name)
     this.#queues.set(name, queue)
     return queue
   }
 
-  snapshot(): Uint8Array {
-    const queues = [...this.#queues.values()]
-    return encodeWith(SNAPSHOT, {
-      lastId: this.#lastId,
-      clock: this.#clock,
-      jobs: queues.flatMap(({ returned, fresh }) => [...returned, ...fresh]),
-      tickets: queues.flatMap(({ taken, waiting }) => [...taken, ...waiting]),
-    })
+  #oldEffect(): ReturnType<LegacyView['effect']> {
+    // rule: old-queue-copy-gets-snapshot
+    if (this.#change === 'other') return 'snapshot'
+    if (this.#last === undefined) return 'same'
+    const { command, owner } = this.#last
+    if (command.kind === 'add' && this.#change === 'appended') {
+      return [{ owner, command: putCommand(command.queue, command.value, command.clock) }]
+    }
+    if (!['add', 'end', 'wake', 'requeueDead', 'removeDead'].includes(command.kind)) return 'same'
+    // Without numbers, this only sets the clock.
+    const numbers = command.kind === 'end' ? [...new Set(command.ends.map(({ number }) => number))] : []
+    return [{ owner, command: returnCommand(numbers, this.#clock) }]
   }
 
-  /** Replaces the whole state without reporting deliveries: the caller must look up its own tickets afterwards. */
+  snapshot(): Uint8Array {
+    return this.#encode(this.#isTimed || this.#wasTimed)
+  }
+
+  #encode(isTimed: boolean): Uint8Array {
+    return encodeQueues([...this.queues()], { isTimed, lastId: this.#lastId, clock: this.#clock, time: this.#lastTime })
+  }
+
+  /** Replaces the whole state without any output: the caller must look up its own tickets afterwards. */
   restore(snapshot: Uint8Array): void {
-    const { lastId, clock, jobs, tickets } = decodeWith(SNAPSHOT, snapshot)
+    const { isTimed, lastId, clock, time, pending, tickets, delayed, dead, remembered } = decodeQueues(snapshot)
+    this.#wasTimed = isTimed
     this.#lastId = lastId
     this.#clock = clock
+    this.#lastTime = time
     this.#queues.clear()
     this.#tickets.clear()
     this.stored.bytes = 0
-    for (const job of jobs) {
-      this.stored.bytes += sizeOf(job)
+    const register = (job: QueuedJob): QueueContent => {
       const queue = this.#getOrCreate(job.queue)
-      if (job.attempts === 0) queue.fresh.add(job)
-      else queue.returned.push(job)
+      this.#register(queue, job)
+      return queue
     }
+    for (const job of pending) register(job).addPending(job)
     for (const ticket of tickets) {
-      const { taken, waiting } = this.#getOrCreate(ticket.queue)
       this.#tickets.add(ticket)
-      if (ticket.job === undefined) waiting.add(ticket)
-      else {
-        taken.add(ticket)
-        this.stored.bytes += sizeOf(ticket.job)
-      }
+      if (ticket.job === undefined) this.#getOrCreate(ticket.queue).waiting.add(ticket)
+      else register(ticket.job).taken.add(ticket)
+    }
+    for (const job of delayed) register(job).delayed.add(job)
+    for (const job of dead) register(job).dead.set(job.id, job)
+    for (const { queue: name, ...id } of remembered) {
+      const queue = this.#getOrCreate(name)
+      queue.jobIds.set(id.id, id.jobId)
+      queue.remembered.add(id)
+      this.stored.bytes += rememberedIdBytes(name, id.id)
     }
   }
-}
-
-function sizeOf({ queue, value }: Pick<QueuedJob, 'queue' | 'value'>): number {
-  return ITEM_BYTES + utf8Length(queue) + value.length
-}
-
-function growthOf(bytes: Uint8Array): number {
-  const command = decodeWith(COMMAND, bytes)
-  return command.kind === 'put' ? sizeOf(command) : 0
-}
-
-function emptyQueue(name: string): Queue {
-  return { name, returned: [], fresh: new WaitQueue(), taken: new Set(), waiting: new WaitQueue() }
-}
-
-/** Keeps `jobs` sorted with the oldest last. */
-function insertByAge(jobs: QueuedJob[], job: QueuedJob): void {
-  let low = 0
-  let high = jobs.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (jobs[middle]!.id > job.id) low = middle + 1
-    else high = middle
-  }
-  jobs.splice(low, 0, job)
-}
-
-function takeFirst(queue: Queue): QueuedJob | undefined {
-  const returned = queue.returned.pop()
-  if (returned !== undefined) return returned
-  for (const job of queue.fresh) {
-    queue.fresh.delete(job)
-    return job
-  }
-  return undefined
 }
 
 function answerOf({ job }: JobTicket): QueueAnswer {
   return { state: job === undefined ? 'waiting' : 'given' }
-}
-
-function renew(ticket: JobTicket | undefined): QueueAnswer {
-  if (ticket?.job === undefined) return { state: 'gone' }
-  ticket.renewals++
-  return { state: 'given' }
 }

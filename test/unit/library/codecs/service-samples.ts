@@ -6,7 +6,8 @@ import { decodeFrame, encodeFrame } from '../../../../src/library/coordination/b
 import { decodePublished, encodePublished } from '../../../../src/library/coordination/channels/message.js'
 import * as locks from '../../../../src/library/coordination/locks/state.js'
 import * as maps from '../../../../src/library/coordination/maps/state.js'
-import * as queues from '../../../../src/library/coordination/queues/state.js'
+import * as queues from '../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../src/library/coordination/queues/state.js'
 import type { OwnedMachine } from '../../../../src/library/coordination/state/connections.js'
 import { NoQuorumError } from '../../../../src/library/core/errors.js'
 import { decodeEvsMessage, encodeEvsMessage } from '../../../../src/library/evs/state.js'
@@ -125,7 +126,7 @@ export const SERVICES: Readonly<Record<string, ServiceSample>> = {
     },
   },
   queues: {
-    create: () => new queues.QueueTable({ given: ignore, ended: ignore }),
+    create: () => new QueueTable({ given: ignore, ended: ignore }),
     commands: {
       put: queues.putCommand(name, value, clock),
       putPending: queues.putCommand('pending', value, clock),
@@ -134,7 +135,7 @@ export const SERVICES: Readonly<Record<string, ServiceSample>> = {
       done: queues.doneCommand(40),
       return: queues.returnCommand([40, 41], clock + 2),
       renew: queues.renewJobCommand(1),
-      expire: queues.expireJobsCommand([{ ...ticket, queue: name, job: undefined }], clock + 3),
+      expire: queues.expireJobsCommand([ticket], clock + 3),
       clear: queues.clearQueueCommand('other'),
     },
   },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { createTestCluster } from '../../../../../src/testing.js'
 import { threePrograms } from '../../../../support/coordination/fake-programs.js'
-import { quiesce } from '../../../../support/library/fake-cluster.js'
 
 const programs = () => threePrograms(cluster => cluster.queue('jobs').info())
 
@@ -37,20 +37,19 @@ describe('a queue', () => {
     assert.equal((await run(b.queue('jobs').take({ waitMs: 0 }))).value, 1)
   })
 
-  it('gives the jobs of a node that is cut off to others, before younger ones', async () => {
-    const { a, b, cpg, run } = await programs()
-    const jobs = b.queue<string>('jobs')
-    for (const job of ['x', 'y', 'z']) await run(jobs.put(job))
-    const lost = [await run(a.queue('jobs').take()), await run(a.queue('jobs').take())]
-    cpg.reconfigure([[1], [2, 3]])
-    await quiesce(cpg)
-    assert.match(lost[0]!.signal.reason.message, /^a job of 'jobs' was lost: this node is cut off/)
+  it('gives the jobs of a node that is cut off to others, before younger ones', async t => {
+    const cluster = await createTestCluster({ nodes: 3 })
+    t.after(() => cluster.close())
+    const [cutOff, jobs] = [cluster.node(1).queue('jobs'), cluster.node(2).queue<string>('jobs')]
+    for (const job of ['x', 'y', 'z']) await jobs.put(job)
+    const lost = [await cutOff.take(), await cutOff.take()]
+    await cluster.partition([1])
+    assert.match(lost[0]!.signal.reason.message, /^a job of 'jobs' was lost: /)
     await assert.rejects(lost[0]!.done(), { code: 'CS_ERR_INTERRUPT' })
-    const again = await run(jobs.take())
+    const again = await jobs.take()
     assert.deepEqual([again.value, again.attempts], ['x', 2])
-    cpg.reconfigure([[1, 2, 3]])
-    await quiesce(cpg)
-    const info = await run(jobs.info())
+    await cluster.heal()
+    const info = await jobs.info()
     assert.deepEqual([info.jobs.length, info.taken.length, info.waiting.length], [2, 1, 0])
   })
 

@@ -5,11 +5,11 @@ import {
   doneCommand,
   expireJobsCommand,
   putCommand,
-  QueueTable,
   renewJobCommand,
   returnCommand,
   takeCommand,
-} from '../../../../../src/library/coordination/queues/state.js'
+} from '../../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 
 const owner = (nodeId: number) => ({ nodeId, pid: 7 })
 
@@ -72,7 +72,7 @@ describe('a queue', () => {
     queues.table.apply(returnCommand([2], 0), owner(1))
     assert.equal(queues.content, '1 2 3 5 | 1:4 | ')
     queues.take(2, 1)
-    assert.deepEqual(queues.table.find(owner(2), 1)?.job?.attempts, 2)
+    assert.deepEqual(queues.table.find(owner(2), 1)?.job?.grants, 2)
     queues.table.apply(clearQueueCommand('q'), owner(1))
     assert.equal(queues.content, ' | 1:4 2:1 | ')
   })
@@ -116,7 +116,7 @@ describe('a snapshot of the queues', () => {
     copy.table.restore(snapshot)
     assert.deepEqual(copy.table.snapshot(), snapshot)
     assert.equal(copy.content, '1 2 4 | 2:3 | ')
-    assert.throws(() => copy.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
+    assert.throws(() => copy.table.restore(Uint8Array.from([3, ...snapshot.subarray(1)])), /version 3, not 2/)
     assert.throws(() => copy.table.restore(snapshot.subarray(0, -1)), /contradict/)
     for (const bytes of [returnCommand([1], 0).subarray(0, -1), Uint8Array.of(99, 0, 0, 0)]) {
       assert.throws(() => copy.table.apply(bytes, owner(2)), RangeError)

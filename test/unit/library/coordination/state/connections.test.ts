@@ -13,9 +13,9 @@ import {
   clearQueueCommand,
   doneCommand,
   putCommand,
-  QueueTable,
   takeCommand,
-} from '../../../../../src/library/coordination/queues/state.js'
+} from '../../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
 import { restoredSnapshot } from '../../../../../src/library/coordination/state/connections.js'
 import { ITEM_BYTES, utf8Length } from '../../../../../src/library/coordination/state/size-limit.js'
 import { type CheckpointCommand, encodeCheckpointCommand } from '../../../../../src/library/saforum/ckpt/layout.js'
@@ -132,7 +132,7 @@ describe('queues', () => {
     for (const { table } of [queues, restored]) {
       const { jobs, taken, waiting } = table.state('q')
       assert.deepEqual(
-        [jobs.map(({ id, attempts }) => [id - NOW, attempts]), taken, waiting],
+        [jobs.map(({ id, grants }) => [id - NOW, grants]), taken, waiting],
         [
           [
             [0, 1],

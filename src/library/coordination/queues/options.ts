@@ -1,0 +1,143 @@
+// The options and arguments of job queues, and their checks. In: what the application passes. Out: the fields of
+// commands, or a TypeError that names the argument.
+
+import { inspect } from 'node:util'
+import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/arguments.js'
+import type { Strictness } from '../../core/ignored-input.js'
+import { checkOptions } from '../../core/options.js'
+import { checkName } from '../../core/values.js'
+import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
+import type { AddJobRequest } from './commands.js'
+import { type DeliveryEnd, deliveryEnd } from './records.js'
+
+/** Ten years. Service times in microseconds stay safe integers. */
+export const JOB_DELAY_MAX_MS = 3650 * 86_400_000
+/** A longer error is truncated, because every replica stores it with the job. */
+export const JOB_ERROR_LENGTH_MAX = 1000
+const DEFAULT_DEDUPLICATION_MS = 600_000
+
+export interface PutOptions {
+  /** The job is not delivered before this time has passed. */
+  readonly delayMs?: number
+  /** After this many deliveries without `done`, the job becomes a dead letter. By default there is no limit. */
+  readonly maxAttempts?: number
+  /**
+   * The delay before the second attempt; it doubles with each further one. Without this option, it is 1 s after `fail`,
+   * and there is none after a crash or a timeout.
+   */
+  readonly backoffMs?: number
+  /** The longest backoff. The default is one hour, or `backoffMs` if that is longer. */
+  readonly maxBackoffMs?: number
+  /** Makes `put` idempotent: while the queue knows this id, another `put` with it adds nothing. */
+  readonly deduplicationId?: string
+  /** How long the queue remembers `deduplicationId` after the job is done or deleted. The default is 10 minutes. */
+  readonly deduplicationMs?: number
+}
+
+export interface TakeOptions extends WaitOptions {
+  /** The job is redelivered after this time, even if this worker hangs. `renew` restarts the time. */
+  readonly ttlMs?: number
+}
+
+export interface FailOptions {
+  /** False makes the job a dead letter at once. */
+  readonly retry?: boolean
+  /** The delay before the next attempt, instead of the backoff. */
+  readonly delayMs?: number
+}
+
+export interface DeadLetterOptions {
+  /** Lists only jobs with a higher id. Pass the last id of the previous page. */
+  readonly after?: number
+  /** Lists at most this many. By default there is no limit. */
+  readonly limit?: number
+}
+
+/** The id of one dead letter, the ids of several, or all of a queue. */
+export type DeadLetterSelection = number | readonly number[] | 'all'
+
+export type JobSettings = Pick<AddJobRequest, 'delayMs' | 'retry' | 'deduplication'>
+
+const PUT_CHECKS = {
+  delayMs: checkDelay,
+  maxAttempts: checkCount,
+  backoffMs: checkDelay,
+  maxBackoffMs: checkDelay,
+  deduplicationId: checkDeduplicationId,
+  deduplicationMs: checkDelay,
+}
+const FAIL_CHECKS = { retry: checkBoolean, delayMs: checkDelay }
+export const TAKE_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
+export const DEAD_LETTER_CHECKS = { after: checkId, limit: checkCount }
+
+export function jobSettingsOf(options: PutOptions, strictness: Strictness): JobSettings {
+  checkOptions(options, PUT_CHECKS, 'queue.put', strictness)
+  const maxAttempts = options.maxAttempts ?? undefined
+  const backoffMs = wholeMs(options.backoffMs)
+  const maxBackoffMs = wholeMs(options.maxBackoffMs)
+  const id = options.deduplicationId ?? undefined
+  const windowMs = wholeMs(options.deduplicationMs)
+  if (id === undefined && windowMs !== undefined) {
+    throw wrongArgument('deduplicationId', 'given with deduplicationMs', id)
+  }
+  if (backoffMs !== undefined && maxBackoffMs !== undefined && maxBackoffMs < backoffMs) {
+    throw wrongArgument('maxBackoffMs', `at least backoffMs (${backoffMs})`, maxBackoffMs)
+  }
+  const hasPolicy = (maxAttempts ?? backoffMs ?? maxBackoffMs) !== undefined
+  return {
+    delayMs: wholeMs(options.delayMs) ?? 0,
+    retry: hasPolicy ? { maxAttempts, backoffMs, maxBackoffMs } : undefined,
+    deduplication: id === undefined ? undefined : { id, windowMs: windowMs ?? DEFAULT_DEDUPLICATION_MS },
+  }
+}
+
+/** `error` may be anything that can be thrown. */
+export function failureOf(error: unknown, options: FailOptions, strictness: Strictness): DeliveryEnd {
+  checkOptions(options, FAIL_CHECKS, 'job.fail', strictness)
+  const delayMs = wholeMs(options.delayMs)
+  if (options.retry === false && delayMs !== undefined) {
+    throw wrongArgument('delayMs', 'absent if retry is false', delayMs)
+  }
+  return deliveryEnd(options.retry === false ? 'rejected' : 'failed', jobErrorText(error), delayMs)
+}
+
+export function jobErrorText(error: unknown = 'the worker gave no reason'): string {
+  const text = error instanceof Error || typeof error === 'string' ? String(error) : inspect(error)
+  // The cut may split a surrogate pair.
+  return text.slice(0, JOB_ERROR_LENGTH_MAX).replace(/\p{Surrogate}/gu, '\ufffd')
+}
+
+/** Undefined for all. */
+export function selectedIds(selection: DeadLetterSelection): readonly number[] | undefined {
+  if (selection === 'all') return undefined
+  if (typeof selection !== 'number' && !Array.isArray(selection)) {
+    throw wrongArgument('ids', "a job id, an array of job ids or 'all'", selection)
+  }
+  const ids: readonly number[] = typeof selection === 'number' ? [selection] : [...selection]
+  for (const id of ids) checkId('a job id', id)
+  return ids
+}
+
+function wholeMs(ms: number | null | undefined): number | undefined {
+  return ms === undefined || ms === null ? undefined : Math.ceil(ms)
+}
+
+/** Fractions are allowed, because applications compute delays with random jitter. */
+function checkDelay(name: string, value: unknown): void {
+  if (typeof value === 'number' && value >= 0 && value <= JOB_DELAY_MAX_MS) return
+  throw wrongArgument(name, `a number from 0 to ${JOB_DELAY_MAX_MS} (ten years)`, value)
+}
+
+function checkCount(name: string, value: unknown): void {
+  checkWhole(name, value, 1, U32_MAX)
+}
+
+function checkId(name: string, value: unknown): void {
+  checkWhole(name, value, 0, Number.MAX_SAFE_INTEGER)
+}
+
+/** An empty id is usually a missing one, and would make all such jobs duplicates. */
+function checkDeduplicationId(name: string, value: unknown): void {
+  checkName(name, value)
+  if (value === '') throw wrongArgument(name, 'at least one character', value)
+}

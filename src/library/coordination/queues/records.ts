@@ -1,0 +1,113 @@
+// The records that the state machine of job queues stores, their sizes, and the rules that need only one job: its
+// number of attempts and its backoff. Times are service times in microseconds (../state/connections.ts).
+
+import { ITEM_BYTES, utf8Length } from '../state/size-limit.js'
+import type { TimedTicket } from '../state/tickets.js'
+
+export const MICROS_PER_MS = 1000
+/** The first backoff after `fail`, if the producer has set none. */
+const DEFAULT_BACKOFF_MS = 1000
+const DEFAULT_MAX_BACKOFF_MS = 3_600_000
+/** After this many doublings, any backoff has reached its maximum. */
+const DOUBLINGS_MAX = 53
+
+export interface RetryPolicy {
+  readonly maxAttempts: number | undefined
+  readonly backoffMs: number | undefined
+  readonly maxBackoffMs: number | undefined
+}
+
+export interface Deduplication {
+  readonly id: string
+  /** How long the id is remembered after its job has gone. */
+  readonly windowMs: number
+}
+
+export interface QueuedJob {
+  /** Strictly increasing. */
+  readonly id: number
+  readonly queue: string
+  readonly value: Uint8Array
+  /** The number of grants so far. See `attemptsOf`. */
+  grants: number
+  /** Grants that never reached the application, because `take` was cancelled. */
+  unseen: number
+  readonly retry: RetryPolicy | undefined
+  readonly deduplication: Deduplication | undefined
+  lastError: string | undefined
+  /** When a delayed job is due, or when a dead letter failed. */
+  at: number
+}
+
+/** A worker's request for a job. `job` is undefined while it waits. */
+export interface JobTicket extends TimedTicket {
+  readonly queue: string
+  job: QueuedJob | undefined
+  /** When the TTL of the grant ends. 0 without a TTL, or if the service time of the grant is unknown. */
+  expiresAt: number
+}
+
+/** The deduplication id of a job that has gone. */
+export interface RememberedId {
+  readonly id: string
+  readonly jobId: number
+  readonly until: number
+}
+
+/**
+ * How a delivery ended without an acknowledgement. `unseen`: the application never got the job. `returned`: it called
+ * `putBack`. `abandoned`: it crashed, timed out or left the job. `failed`: it called `fail`. `rejected`: the job must
+ * not be retried.
+ */
+export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected'] as const
+
+export interface DeliveryEnd {
+  readonly outcome: (typeof DELIVERY_OUTCOMES)[number]
+  readonly error: string | undefined
+  /** Replaces the backoff. */
+  readonly delayMs: number | undefined
+}
+
+export function deliveryEnd(outcome: DeliveryEnd['outcome'], error?: string, delayMs?: number): DeliveryEnd {
+  return { outcome, error, delayMs }
+}
+
+export const PUT_BACK = deliveryEnd('returned', 'the worker put the job back')
+
+export function newJob(
+  id: number,
+  queue: string,
+  value: Uint8Array,
+  retry?: RetryPolicy,
+  deduplication?: Deduplication,
+): QueuedJob {
+  return { id, queue, value, grants: 0, unseen: 0, retry, deduplication, lastError: undefined, at: 0 }
+}
+
+export function attemptsOf({ grants, unseen }: QueuedJob): number {
+  // rule: unseen-grant-is-no-attempt
+  return grants - unseen
+}
+
+/** How long the job waits for its next attempt. Undefined if it has none, and becomes a dead letter. */
+export function retryDelayMs(job: QueuedJob, { outcome, delayMs }: DeliveryEnd): number | undefined {
+  const attempts = attemptsOf(job)
+  // rule: last-attempt-ends-job
+  if (outcome === 'rejected' || attempts >= (job.retry?.maxAttempts ?? Number.POSITIVE_INFINITY)) return undefined
+  if (outcome === 'unseen' || outcome === 'returned') return 0
+  if (delayMs !== undefined) return delayMs
+  const firstMs = job.retry?.backoffMs ?? (outcome === 'failed' ? DEFAULT_BACKOFF_MS : 0)
+  const maxMs = job.retry?.maxBackoffMs ?? Math.max(firstMs, DEFAULT_MAX_BACKOFF_MS)
+  return Math.min(firstMs * 2 ** Math.min(attempts - 1, DOUBLINGS_MAX), maxMs)
+}
+
+/** Includes the deduplication id, so that finishing a job never makes the state grow. */
+export function jobBytes(job: Pick<QueuedJob, 'queue' | 'value'> & Partial<QueuedJob>): number {
+  const { queue, value, deduplication, lastError = '' } = job
+  const idBytes = deduplication === undefined ? 0 : rememberedIdBytes(queue, deduplication.id)
+  return ITEM_BYTES + utf8Length(queue) + value.length + utf8Length(lastError) + idBytes
+}
+
+export function rememberedIdBytes(queue: string, id: string): number {
+  return ITEM_BYTES + utf8Length(queue) + utf8Length(id)
+}

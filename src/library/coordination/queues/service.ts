@@ -1,0 +1,250 @@
+// The client side of job queues in one process. In: the calls of api.ts, whose arguments are checked. Out: commands.
+// It knows which grants have reached the application and how each delivery ended, and skips undecodable jobs.
+
+import { CsError } from '../../../base/cs-errors.js'
+import { escapeControls } from '../../../base/printable.js'
+import type { ClusterContext } from '../../core/context.js'
+import { ClusterError, OwnershipLostError } from '../../core/errors.js'
+import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer } from '../../core/timers.js'
+import type { Claim, ClaimRequest } from '../backend/claim.js'
+import { clock } from '../backend/clock.js'
+import { ExpiringClaims } from '../backend/expiring-claims.js'
+import { ServiceReplica } from '../backend/service-replica.js'
+import { TIMED_LEVEL } from '../state/connections.js'
+import {
+  addJobCommand,
+  clearQueueCommand,
+  deadLettersCommand,
+  doneCommand,
+  endDeliveriesCommand,
+  expireJobsCommand,
+  putCommand,
+  renewJobCommand,
+  returnCommand,
+  takeCommand,
+  wakeQueuesCommand,
+} from './commands.js'
+import type { QueueContent } from './content.js'
+import { type JobSettings, jobErrorText, type TakeOptions } from './options.js'
+import { type DeliveryEnd, deliveryEnd, type JobTicket } from './records.js'
+import { type QueueAnswer, QueueTable } from './state.js'
+import { WakeTimers } from './wake-timers.js'
+
+/** Below feature level 3, a worker keeps undecodable jobs until it has met none for this long. */
+const SET_ASIDE_MS = 5000
+/** At most one warning about undecodable jobs in this time. */
+const WARNING_INTERVAL_MS = 60_000
+
+const UNSEEN = deliveryEnd('unseen')
+
+interface Request extends ClaimRequest {
+  readonly queue: string
+}
+
+export type JobClaim = Claim<Request, JobTicket>
+
+/** In microseconds. */
+export interface ServiceClockReading {
+  /** The service time; 0 if it is unknown. */
+  readonly now: number
+  /** What turns a service time into the time of day on this host. */
+  readonly offset: number
+}
+
+interface Delivery {
+  readonly claim: JobClaim
+  end: DeliveryEnd | undefined
+}
+
+export class Jobs extends ExpiringClaims<Request, JobTicket> {
+  readonly replica: ServiceReplica<QueueTable, QueueAnswer>
+  readonly context: ClusterContext
+  /** Grants that have reached the application, by claim number, until the replicated state knows how they ended. */
+  readonly #deliveries = new Map<number, Delivery>()
+  readonly #wakeTimers: WakeTimers
+  readonly #setAside: JobClaim[] = []
+  #setAsideTimer: Timer | undefined
+  #warnedAt = Number.NEGATIVE_INFINITY
+
+  constructor(cluster: ClusterHandle) {
+    super()
+    this.context = cluster.context
+    this.replica = new ServiceReplica(cluster, 'queues', () => new QueueTable(this), this)
+    this.#wakeTimers = new WakeTimers(this.replica, queues =>
+      this.replica.submitIfOpen(wakeQueuesCommand(queues, this.#clock())),
+    )
+  }
+
+  async put(queue: string, value: Uint8Array, settings: JobSettings): Promise<number> {
+    const { delayMs, retry, deduplication } = settings
+    const answer = await this.replica.submit(level => {
+      if (level >= TIMED_LEVEL) return addJobCommand({ clock: this.#clock(), queue, value, ...settings })
+      if (delayMs > 0 || retry || deduplication) throw this.replica.unsupported('put with options')
+      return putCommand(queue, value, this.#clock())
+    })
+    if (!('id' in answer)) throw noAnswer(queue)
+    return answer.id
+  }
+
+  /** The next job for which `decode` does not throw. */
+  async take<Taken>(
+    queue: string,
+    options: TakeOptions,
+    decode: (claim: JobClaim, value: Uint8Array) => Taken,
+  ): Promise<Taken> {
+    const { timers } = this.context
+    const start = timers.now()
+    const skipped = new Set<number>()
+    for (let wait = options; ; ) {
+      const claim = await this.claim({ queue, ttlMs: options.ttlMs ?? 0 }, wait)
+      // The grant may have been lost again before this call continued.
+      if (claim.state === 'held') {
+        const { id, value } = claim.ticket!.job!
+        this.#deliveries.set(claim.number, { claim, end: undefined })
+        try {
+          return decode(claim, value)
+        } catch (error) {
+          await this.#skip(claim, error as Error)
+          // A job with a short TTL can come back before every timeout, which would keep the call busy for ever.
+          if (skipped.has(id) && timers.now() >= start + (options.waitMs ?? Number.POSITIVE_INFINITY)) throw error
+          skipped.add(id)
+        }
+      }
+      if (options.waitMs) wait = { ...options, waitMs: Math.max(1, Math.ceil(start + options.waitMs - timers.now())) }
+    }
+  }
+
+  async #skip(claim: JobClaim, error: Error): Promise<void> {
+    const hasDeadLetters = this.replica.level >= TIMED_LEVEL
+    this.#warn(claim, error, hasDeadLetters)
+    // rule: undecodable-job-leaves-queue
+    if (hasDeadLetters) return this.end(claim, deliveryEnd('rejected', error.message))
+    // Releasing it now would put it back at the head of the queue.
+    this.#setAside.push(claim)
+    this.#setAsideTimer?.cancel()
+    const release = (): void => {
+      for (const held of this.#setAside.splice(0)) this.end(held, UNSEEN)
+    }
+    this.#setAsideTimer = this.context.timers.after(SET_ASIDE_MS, release).unref()
+  }
+
+  #warn({ request, ticket }: JobClaim, error: Error, isDead: boolean): void {
+    const now = this.context.timers.now()
+    if (now < this.#warnedAt + WARNING_INTERVAL_MS) return
+    this.#warnedAt = now
+    const fate = isDead ? 'is now a dead letter' : 'is skipped and stays in the queue'
+    const message = `Job ${ticket!.job!.id} of the queue '${request.queue}' cannot be decoded, and ${fate}`
+    this.context.alert('warning', escapeControls(`${message}: ${error.message}.`))
+  }
+
+  /** Rejects if the job was lost before. */
+  async acknowledge(claim: JobClaim): Promise<void> {
+    this.checkHeld(claim)
+    const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
+    this.#deliveries.delete(claim.number)
+    if (state === 'gone') throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before`)
+  }
+
+  /** Releases the job without acknowledging it. Does nothing if the delivery has already ended. */
+  async end(claim: JobClaim, end: DeliveryEnd): Promise<void> {
+    if (claim.state !== 'held') return
+    const needsSwitch = end.outcome === 'failed' || end.outcome === 'rejected'
+    if (needsSwitch && this.replica.level < TIMED_LEVEL) throw this.replica.unsupported('job.fail')
+    this.#deliveries.set(claim.number, { claim, end })
+    await this.release(claim)
+  }
+
+  async clear(queue: string): Promise<void> {
+    await this.replica.submit(clearQueueCommand(queue))
+  }
+
+  /** Without `ids`, all dead letters of the queue. Resolves with the number of those that existed. */
+  async changeDead(
+    kind: 'requeueDead' | 'removeDead',
+    queue: string,
+    ids: readonly number[] | undefined,
+  ): Promise<number> {
+    const answer = await this.replica.submit(level => {
+      if (level < TIMED_LEVEL) throw this.replica.unsupported(`${kind}Letters`)
+      return deadLettersCommand(kind, { clock: this.#clock(), queue, ids })
+    })
+    if (answer.state !== 'changed') throw noAnswer(queue)
+    return answer.count
+  }
+
+  serviceClock(): ServiceClockReading {
+    const now = this.replica.now()
+    return now === undefined ? { now: 0, offset: 0 } : { now, offset: this.#clock() - now }
+  }
+
+  settled(queue: QueueContent): void {
+    this.#wakeTimers.update(queue)
+  }
+
+  override replaced(): void {
+    super.replaced()
+    this.#wakeTimers.reset(this.replica.machine.queues())
+  }
+
+  override closed(error: Error): void {
+    this.#wakeTimers.reset([])
+    super.closed(error)
+    this.#deliveries.clear()
+  }
+
+  protected async ask({ request, number, mayWait }: JobClaim): Promise<boolean> {
+    const command = takeCommand({ ...request, number, mayWait, pid: process.pid, clock: this.#clock() })
+    return (await this.replica.submit(command)).state !== 'empty'
+  }
+
+  protected async free(numbers: readonly number[], placed: () => void): Promise<void> {
+    const ends = numbers.map(number => ({ number, ...this.#endOf(number) }))
+    const command =
+      this.replica.level < TIMED_LEVEL
+        ? returnCommand(numbers, this.#clock())
+        : endDeliveriesCommand(ends, this.#clock())
+    await this.replica.submitIfOpen(command, placed)
+    for (const number of numbers) this.#deliveries.delete(number)
+  }
+
+  #endOf(number: number): DeliveryEnd {
+    const delivery = this.#deliveries.get(number)
+    // rule: cancelled-take-is-unseen
+    if (delivery === undefined) return UNSEEN
+    if (delivery.end !== undefined) return delivery.end
+    const loss: Error | undefined = delivery.claim.signal.reason
+    return deliveryEnd(
+      'abandoned',
+      jobErrorText(loss?.message ?? 'the acknowledgement of the worker was not committed'),
+    )
+  }
+
+  #clock(): number {
+    return clock(this.context.timers)
+  }
+
+  protected renewCommand(number: number): Uint8Array {
+    return renewJobCommand(number)
+  }
+
+  protected expireCommand(tickets: readonly JobTicket[]): Uint8Array {
+    return expireJobsCommand(tickets, this.#clock())
+  }
+
+  protected isGranted({ job }: JobTicket): boolean {
+    return job !== undefined
+  }
+
+  protected nameOf({ queue }: Request): string {
+    return `a job of '${queue}'`
+  }
+
+  protected unavailable({ queue }: Request): readonly [string] {
+    return [`there was no job in '${queue}'`]
+  }
+}
+
+function noAnswer(queue: string): ClusterError {
+  return new ClusterError(CsError.MESSAGE_ERROR, `the queue '${queue}' returned no result`)
+}

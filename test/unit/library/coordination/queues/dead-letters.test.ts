@@ -1,0 +1,175 @@
+// Delays, retries and dead letters through the API, on a test cluster with a virtual clock.
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { jobsOf } from '../../../../../src/library/coordination/queues/api.js'
+import { JOB_DELAY_MAX_MS, JOB_ERROR_LENGTH_MAX } from '../../../../../src/library/coordination/queues/options.js'
+import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
+
+const NO_JOB = { code: 'CS_ERR_TIMEOUT' }
+
+describe('job queues', () => {
+  let cluster: TestCluster
+  const warnings: string[] = []
+  const queueOn = (nodeId: number, name: string) => cluster.node(nodeId).queue<string>(name)
+  before(async () => {
+    cluster = await createTestCluster({ nodes: 3, log: ({ message }) => warnings.push(message) })
+  })
+  after(() => cluster.close())
+
+  it('deliver a delayed job to a waiting worker at its time', async () => {
+    const start = cluster.now()
+    const id = await queueOn(1, 'delay').put('x', { delayMs: 3000 })
+    const { jobs, delayed } = await queueOn(3, 'delay').info()
+    assert.deepEqual([jobs, delayed.map(job => job.id)], [[], [id]])
+    const job = await cluster.advanceUntil(queueOn(2, 'delay').take())
+    assert.deepEqual([job.id, Math.floor((cluster.now() - start) / 100)], [id, 30])
+    await job.done()
+  })
+
+  it('list a job that is due as waiting, and deliver it without a wait', async () => {
+    const queue = queueOn(1, 'due')
+    const id = await queue.put('x', { delayMs: 0.5 })
+    await cluster.advance(5)
+    assert.deepEqual(await queue.info(), { jobs: [{ id, attempts: 0 }], delayed: [], taken: [], dead: [], waiting: [] })
+    await (await queue.take({ waitMs: 0 })).done()
+  })
+
+  it('retry a failed job, keep it as a dead letter, and requeue it', async () => {
+    const queue = queueOn(2, 'retry')
+    const id = await queueOn(1, 'retry').put('x', { maxAttempts: 2, backoffMs: 200 })
+    await (await queue.take()).fail(new RangeError('first'))
+    await assert.rejects(queue.take({ waitMs: 0 }), NO_JOB)
+    const second = await cluster.advanceUntil(queue.take())
+    assert.deepEqual([second.attempts, second.lastError], [2, 'RangeError: first'])
+    await second.fail({ status: 503 })
+    await second.fail('ignored')
+    const [{ failedAt, ...letter } = assert.fail()] = await queueOn(3, 'retry').deadLetters()
+    assert.deepEqual(letter, { id, value: 'x', attempts: 2, lastError: '{ status: 503 }' })
+    assert.ok(Math.abs(failedAt.getTime() - cluster.node(3).context.timers.timeOfDay()) < 100)
+    assert.equal(await queue.requeueDeadLetters(id), 1)
+    const third = await queue.take()
+    assert.deepEqual([third.id, third.attempts], [id, 1])
+    await third.done()
+  })
+
+  it('page through dead letters, truncate their errors, and remove them', async () => {
+    const queue = queueOn(1, 'pages')
+    const ids = await Promise.all(['a', 'b', 'c'].map(value => queue.put(value)))
+    const kept = 'e'.repeat(JOB_ERROR_LENGTH_MAX - 1)
+    for (const _ of ids) await (await queue.take()).fail(`${kept}😀`, { retry: false })
+    const page = await queue.deadLetters({ after: ids[0]!, limit: 1 })
+    assert.deepEqual(
+      page.map(({ value, lastError }) => [value, lastError]),
+      [['b', `${kept}\ufffd`]],
+    )
+    const removed = [[], ids.slice(1), 'all'] as const
+    assert.deepEqual(await Promise.all(removed.map(selection => queue.removeDeadLetters(selection))), [0, 2, 1])
+  })
+
+  it('count a timeout and a loop that throws as attempts', async () => {
+    const queue = queueOn(1, 'count')
+    await queue.put('x', { maxAttempts: 2 })
+    await queue.take({ ttlMs: 50 })
+    await cluster.advance(60)
+    await assert.rejects(async () => {
+      for await (const job of queue) throw new Error(job.lastError)
+    }, /longer than 50 ms/)
+    assert.match((await queue.deadLetters())[0]!.lastError, /left its loop/)
+  })
+
+  it('do not count a grant to a cancelled take', async () => {
+    const queue = queueOn(1, 'cancel')
+    await queue.put('x', { maxAttempts: 1 })
+    const controller = new AbortController()
+    const taking = queue.take({ signal: controller.signal })
+    controller.abort()
+    await assert.rejects(taking, { name: 'AbortError' })
+    await queue.info()
+    assert.deepEqual(await queue.deadLetters(), [])
+    assert.equal((await queue.take()).attempts, 1)
+  })
+
+  it('add one job for concurrent and late puts with the same id', async () => {
+    const put = (nodeId: number) => queueOn(nodeId, 'once').put('x', { deduplicationId: 'a', deduplicationMs: 500 })
+    const [id, ...others] = await Promise.all([1, 2, 3].map(put))
+    await (await queueOn(1, 'once').take()).done()
+    assert.deepEqual([...others, await put(2)], [id, id, id])
+    await assert.rejects(queueOn(1, 'once').take({ waitMs: 0 }), NO_JOB)
+    assert.notEqual(await queueOn(1, 'elsewhere').put('x', { deduplicationId: 'a' }), id)
+    await cluster.advance(510)
+    assert.notEqual(await put(3), id)
+  })
+
+  it('make undecodable jobs dead letters, and deliver the next one', async () => {
+    const [queue, raw] = [queueOn(1, 'bad'), cluster.node(2).queue('bad', { bytes: true })]
+    for (const byte of [0x7b, 0xff]) await raw.put(Uint8Array.of(byte))
+    await queue.put('good')
+    assert.equal((await queue.take({ waitMs: 0 })).value, 'good')
+    const valuesOf = (letters: { value: unknown }[]) => letters.map(({ value }) => value)
+    assert.deepEqual(valuesOf(await queue.deadLetters()), [undefined, undefined])
+    assert.deepEqual(valuesOf(await raw.deadLetters()), [Uint8Array.of(0x7b), Uint8Array.of(0xff)])
+    assert.equal(warnings.filter(text => /'bad' cannot be decoded, and is now a dead letter/.test(text)).length, 1)
+  })
+
+  it('skip an undecodable job without losing it, and refuse new operations, before the switch', async t => {
+    const { replica } = jobsOf(cluster.node(1))
+    const submit = replica.submit.bind(replica)
+    t.mock.getter(replica, 'level', () => 2)
+    t.mock.method(replica, 'submit', async (command: Parameters<typeof submit>[0]) =>
+      submit(typeof command === 'function' ? command(2) : command),
+    )
+    const [queue, raw] = [queueOn(1, 'early'), cluster.node(2).queue('early', { bytes: true })]
+    await raw.put(Uint8Array.of(0x7b))
+    await queue.put('good')
+    const job = await queue.take({ waitMs: 0 })
+    const calls = [
+      () => job.fail('x'),
+      () => queue.put('y', { delayMs: 1 }),
+      () => queue.deadLetters(),
+      () => queue.removeDeadLetters('all'),
+    ]
+    for (const call of calls) await assert.rejects(call, { code: 'CS_ERR_NOT_SUPPORTED', applied: 'no' })
+    await job.done()
+    await assert.rejects(cluster.advanceUntil(queue.take({ waitMs: 1000 })), NO_JOB)
+    const bad = await cluster.advanceUntil(raw.take())
+    assert.deepEqual([bad.value, bad.attempts], [Uint8Array.of(0x7b), 2])
+    await bad.done()
+  })
+
+  it('reject bad arguments, and change nothing', async () => {
+    const queue = queueOn(1, 'arguments')
+    await queue.put('x')
+    const job = await queue.take()
+    const calls: [() => Promise<unknown>, RegExp][] = [
+      [() => queue.put('y', { delayMs: JOB_DELAY_MAX_MS + 1 }), /^delayMs must be a number from 0/],
+      [() => queue.put('y', { backoffMs: Number.NaN }), /^backoffMs must/],
+      [() => queue.put('y', { maxAttempts: 0 }), /^maxAttempts must/],
+      [() => queue.put('y', { backoffMs: 5, maxBackoffMs: 4 }), /^maxBackoffMs must be at least backoffMs/],
+      [() => queue.put('y', { deduplicationId: '' }), /^deduplicationId must/],
+      [() => queue.put('y', { deduplicationMs: 5 }), /^deduplicationId must be given/],
+      [() => queue.put('y', { delay: 5 } as never), /'delayMs'/],
+      [() => job.fail('x', { retry: false, delayMs: 5 }), /^delayMs must be absent/],
+      [() => queue.removeDeadLetters(undefined as never), /^ids must/],
+      [() => queue.requeueDeadLetters([1.5]), /^a job id must/],
+      [() => queue.deadLetters({ limit: 0 }), /^limit must/],
+    ]
+    for (const [call, message] of calls) await assert.rejects(call, { code: 'CS_ERR_INVALID_PARAM', message })
+    await job.done()
+    await queue.put('late', { delayMs: JOB_DELAY_MAX_MS })
+    const { jobs, delayed } = await queue.info()
+    assert.deepEqual([jobs.length, delayed.length], [0, 1])
+  })
+
+  it('keep a delay through restarts, and count a crash as an attempt', async () => {
+    const start = cluster.now()
+    await queueOn(1, 'crash').put('late', { delayMs: 40_000 })
+    await queueOn(1, 'crash').put('poison', { maxAttempts: 1 })
+    await queueOn(2, 'crash').take()
+    await cluster.kill(2)
+    await cluster.restart(2)
+    const job = await cluster.advanceUntil(queueOn(2, 'crash').take())
+    assert.deepEqual([job.value, Math.round((cluster.now() - start) / 1000)], ['late', 40])
+    assert.match((await queueOn(3, 'crash').deadLetters())[0]!.lastError, /the worker exited/)
+  })
+})

@@ -1,0 +1,350 @@
+// The state machine of job queues at feature level 3, on a service time that the tests set.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import {
+  addJobCommand,
+  clearQueueCommand,
+  deadLettersCommand,
+  doneCommand,
+  endDeliveriesCommand,
+  expireJobsCommand,
+  putCommand,
+  renewJobCommand,
+  returnCommand,
+  takeCommand,
+  wakeQueuesCommand,
+} from '../../../../../src/library/coordination/queues/commands.js'
+import { jobSettingsOf, type PutOptions } from '../../../../../src/library/coordination/queues/options.js'
+import {
+  attemptsOf,
+  DELIVERY_OUTCOMES,
+  type DeliveryEnd,
+  deliveryEnd,
+} from '../../../../../src/library/coordination/queues/records.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
+import { STATE_BYTES_MAX } from '../../../../../src/library/coordination/state/size-limit.js'
+import { Prng } from '../../../../../src/sim/prng.js'
+import { IGNORED } from '../../../../support/coordination/served-machine.js'
+
+const START = 1_800_000_000_000_000
+const WORKER = { nodeId: 1, pid: 7 }
+const TAKE = { queue: 'q', mayWait: false, pid: 7, ttlMs: 0, clock: 0 }
+
+function tableAt(level: number, snapshot?: Uint8Array): QueueTable {
+  const table = new QueueTable(IGNORED)
+  table.featureLevelChanged(level)
+  if (snapshot !== undefined) table.restore(snapshot)
+  return table
+}
+
+function addCommand(value: number, options: PutOptions, clock = 0): Uint8Array {
+  const settings = jobSettingsOf(options, { isStrict: true })
+  return addJobCommand({ clock, queue: 'q', value: Uint8Array.of(value), ...settings })
+}
+
+/** One worker with one ticket at a time. Every command is applied to a table that was just restored. */
+class Timed {
+  table = tableAt(3)
+  ms = 0
+  #number = 0
+
+  apply(command: Uint8Array) {
+    this.table = tableAt(3, this.table.snapshot())
+    this.table.advance(START + this.ms * 1000)
+    return this.table.apply(command, WORKER)
+  }
+
+  put(value: number, options: PutOptions = {}) {
+    return this.apply(addCommand(value, options))
+  }
+
+  /** The value, or undefined if no job is available. */
+  take(request: Partial<typeof TAKE> = {}): number | undefined {
+    this.apply(takeCommand({ ...TAKE, ...request, number: ++this.#number }))
+    return this.ticket?.job?.value[0]
+  }
+
+  get ticket() {
+    return this.table.find(WORKER, this.#number)
+  }
+
+  end(outcome: DeliveryEnd['outcome'], error?: string, delayMs?: number): void {
+    this.apply(endDeliveriesCommand([{ number: this.#number, ...deliveryEnd(outcome, error, delayMs) }], 0))
+  }
+
+  done(): void {
+    this.apply(doneCommand(this.#number))
+  }
+
+  /** Ends that many attempts, and returns the delay after each. */
+  backoffs(outcome: DeliveryEnd['outcome'], count: number): number[] {
+    return Array.from({ length: count }, () => {
+      assert.notEqual(this.take(), undefined)
+      this.end(outcome)
+      const [job] = this.table.state('q').delayed
+      const delayMs = job === undefined ? 0 : (job.at - START) / 1000 - this.ms
+      this.ms += delayMs
+      return delayMs
+    })
+  }
+
+  get dead(): string[] {
+    return this.table.deadLetters('q').map(job => `${job.value[0]} after ${attemptsOf(job)}: ${job.lastError}`)
+  }
+}
+
+describe('a delayed job', () => {
+  it('is not delivered before its time, and then joins the end of the queue', () => {
+    const queue = new Timed()
+    queue.put(1, { delayMs: 100 })
+    queue.put(2, { delayMs: 50 })
+    queue.ms = 49
+    assert.equal(queue.take(), undefined)
+    queue.put(3)
+    queue.ms = 100
+    queue.put(4)
+    assert.deepEqual([queue.take(), queue.take(), queue.take(), queue.take()], [3, 2, 1, 4])
+  })
+
+  it('asks for a wake command only while a worker waits, and goes to that worker', () => {
+    const queue = new Timed()
+    const wakeTimes = () => Array.from(queue.table.queues(), ({ wakeAt }) => wakeAt)
+    queue.put(1, { delayMs: 100 })
+    assert.deepEqual(wakeTimes(), [0])
+    queue.take({ mayWait: true })
+    assert.deepEqual(wakeTimes(), [START + 100_000])
+    queue.ms = 100
+    assert.equal(queue.take(), undefined)
+    assert.equal(queue.table.find(WORKER, 1)?.job?.value[0], 1)
+  })
+
+  it('is deleted by clear', () => {
+    const queue = new Timed()
+    queue.put(1, { delayMs: 100 })
+    queue.apply(clearQueueCommand('q'))
+    assert.deepEqual([queue.table.names, queue.table.stored.bytes], [[], 0])
+  })
+})
+
+describe('the backoff of a job', () => {
+  const cases: [string, PutOptions, DeliveryEnd['outcome'], number[]][] = [
+    ['doubles up to its maximum', { backoffMs: 10, maxBackoffMs: 50 }, 'failed', [10, 20, 40, 50]],
+    ['starts at one second after a failure', {}, 'failed', [1000, 2000]],
+    ['is at most one hour by default', { backoffMs: 3_000_000 }, 'failed', [3_000_000, 3_600_000]],
+    ['may start above one hour', { backoffMs: 9_000_000 }, 'failed', [9_000_000, 9_000_000]],
+    ['can be turned off', { backoffMs: 0 }, 'failed', [0, 0]],
+    ['applies to a crash if it is set', { backoffMs: 10 }, 'abandoned', [10, 20]],
+    ['does not apply to a crash by default', {}, 'abandoned', [0, 0]],
+    ['does not apply to putBack', { backoffMs: 10 }, 'returned', [0, 0]],
+  ]
+  for (const [name, options, outcome, delays] of cases) {
+    it(name, () => {
+      const queue = new Timed()
+      queue.put(1, options)
+      assert.deepEqual(queue.backoffs(outcome, delays.length), delays)
+    })
+  }
+
+  it('counts from the last command if the worker leaves at an unknown time', () => {
+    const queue = new Timed()
+    queue.put(1, { backoffMs: 10 })
+    queue.take()
+    const table = tableAt(3, queue.table.snapshot())
+    table.advance(0)
+    table.left([WORKER])
+    assert.equal(table.state('q').delayed[0]?.at, START + 10_000)
+  })
+
+  it('lets newer jobs pass, and then puts the job ahead of them', () => {
+    const queue = new Timed()
+    for (const value of [1, 2, 3]) queue.put(value)
+    queue.take()
+    queue.end('failed', 'busy', 5)
+    assert.equal(queue.take(), 2)
+    queue.ms = 5
+    assert.deepEqual([queue.take(), queue.ticket?.job?.lastError, queue.take()], [1, 'busy', 3])
+  })
+})
+
+describe('a job with a maximum of attempts', () => {
+  it('becomes a dead letter, however its attempts end', () => {
+    const queue = new Timed()
+    queue.put(1, { maxAttempts: 4, backoffMs: 0 })
+    queue.backoffs('failed', 1)
+    queue.backoffs('returned', 1)
+    queue.take({ ttlMs: 5 })
+    queue.apply(expireJobsCommand([queue.ticket!], 0))
+    queue.take()
+    assert.match(queue.ticket!.job!.lastError!, /ttlMs/)
+    queue.table.left([WORKER])
+    assert.equal(queue.take(), undefined)
+    assert.deepEqual(queue.dead, ['1 after 4: the worker exited or lost its connection to the cluster'])
+  })
+
+  it('uses no attempt for a grant that the application never saw', () => {
+    const queue = new Timed()
+    queue.put(1, { maxAttempts: 1, backoffMs: 10 })
+    queue.put(2)
+    assert.deepEqual(queue.backoffs('unseen', 3), [0, 0, 0])
+    assert.deepEqual([queue.take(), attemptsOf(queue.ticket!.job!)], [1, 1])
+  })
+})
+
+describe('dead letters', () => {
+  it('survive clear, and are requeued with all their attempts or removed', () => {
+    const queue = new Timed()
+    for (const value of [1, 2, 3]) queue.put(value)
+    for (const error of ['a', 'b', 'c']) {
+      queue.take()
+      queue.end('rejected', error)
+    }
+    queue.apply(clearQueueCommand('q'))
+    assert.deepEqual(queue.dead, ['1 after 1: a', '2 after 1: b', '3 after 1: c'])
+    queue.put(4)
+    const requeue = deadLettersCommand('requeueDead', { clock: 0, queue: 'q', ids: [2, 2, 4, 99] })
+    assert.deepEqual(queue.apply(requeue), { state: 'changed', count: 1 })
+    const remove = deadLettersCommand('removeDead', { clock: 0, queue: 'q', ids: undefined })
+    assert.deepEqual(queue.apply(remove), { state: 'changed', count: 2 })
+    for (const value of [4, 2]) {
+      assert.deepEqual([queue.take(), attemptsOf(queue.ticket!.job!)], [value, 1])
+      queue.done()
+    }
+    assert.deepEqual([queue.table.names, queue.table.stored.bytes], [[], 0])
+  })
+
+  it('do not take a full state past its limit', () => {
+    const queue = new Timed()
+    queue.put(1)
+    queue.take()
+    queue.table.stored.bytes = STATE_BYTES_MAX - 3
+    queue.table.apply(endDeliveriesCommand([{ number: 1, ...deliveryEnd('rejected', 'four') }], 0), WORKER)
+    assert.deepEqual([queue.dead, queue.table.stored.bytes], [['1 after 1: undefined'], STATE_BYTES_MAX - 3])
+  })
+})
+
+describe('a deduplication id', () => {
+  const options = { deduplicationId: 'a', deduplicationMs: 100 }
+  const duplicate = { state: 'duplicate', id: 1 }
+
+  it('is known while its job exists, and for its window afterwards', () => {
+    const queue = new Timed()
+    assert.deepEqual(queue.put(1, options), { state: 'added', id: 1 })
+    queue.ms = 1000
+    assert.deepEqual(queue.put(2, options), duplicate)
+    queue.take()
+    assert.deepEqual(queue.put(2, options), duplicate)
+    queue.done()
+    queue.ms = 1099
+    assert.deepEqual([queue.put(2, options), queue.take(), queue.table.names], [duplicate, undefined, []])
+    queue.ms = 1100
+    assert.deepEqual(queue.put(2, options), { state: 'added', id: 2 })
+  })
+
+  it('counts toward the size limit until an idle queue forgets it', () => {
+    const queue = new Timed()
+    const growth = () => queue.table.stored.growthOf(addCommand(1, options))
+    const expected = growth()
+    queue.put(1, options)
+    assert.deepEqual([queue.table.stored.bytes, growth()], [expected, 0])
+    queue.apply(clearQueueCommand('q'))
+    const [{ wakeAt } = assert.fail()] = queue.table.queues()
+    queue.table.advance(wakeAt)
+    assert.deepEqual([queue.table.stored.bytes, growth()], [130, expected])
+    queue.table.apply(wakeQueuesCommand(['q'], 0), WORKER)
+    assert.deepEqual([queue.table.stored.bytes, [...queue.table.queues()]], [0, []])
+  })
+})
+
+describe('the TTL of a taken job', () => {
+  it('ends at a service time, which only a renewal moves', () => {
+    const queue = new Timed()
+    queue.put(1)
+    queue.take({ ttlMs: 100 })
+    queue.ms = 60
+    queue.put(2)
+    assert.equal(queue.ticket?.expiresAt, START + 100_000)
+    queue.apply(renewJobCommand(1))
+    assert.equal(queue.ticket?.expiresAt, START + 160_000)
+  })
+})
+
+describe('queues below feature level 3', () => {
+  it('refuse the new commands as an older replica does', () => {
+    assert.throws(() => tableAt(2).apply(addCommand(1, {}), WORKER), { message: 'unknown command: 8' })
+  })
+
+  it('lose nothing of a newer backup while they prepare its restore', () => {
+    const queue = new Timed()
+    queue.put(1, { maxAttempts: 1 })
+    queue.put(2, { delayMs: 5 })
+    queue.take()
+    const offline = tableAt(2, queue.table.snapshot())
+    offline.prepareRestore(0)
+    const { dead, delayed } = tableAt(3, offline.snapshot()).state('q')
+    assert.deepEqual([dead.length, delayed.length], [1, 1])
+  })
+})
+
+describe('random commands', () => {
+  /** `isOld`: an older client can send it. */
+  function randomCommand(prng: Prng, table: QueueTable, clock: number): { bytes: Uint8Array; isOld: boolean } {
+    const number = prng.int(4)
+    const options = {
+      ...(prng.chance(0.3) && { delayMs: prng.int(20) }),
+      ...(prng.chance(0.5) && { maxAttempts: 1 + prng.int(2) }),
+      ...(prng.chance(0.5) && { backoffMs: prng.int(9) }),
+      ...(prng.chance(0.5) && { deduplicationId: `${prng.int(4)}`, deduplicationMs: prng.int(30) }),
+    }
+    const take = takeCommand({ ...TAKE, number, mayWait: prng.chance(0.5), ttlMs: prng.int(3), clock })
+    const old = [
+      putCommand('q', Uint8Array.of(1), clock),
+      take,
+      take,
+      take,
+      doneCommand(number),
+      renewJobCommand(number),
+      returnCommand([number], clock),
+      expireJobsCommand([...table.held()].slice(0, 1), clock),
+      ...(prng.chance(0.1) ? [clearQueueCommand('q')] : []),
+    ]
+    const end = { number, ...deliveryEnd(prng.pick(DELIVERY_OUTCOMES), 'é'.repeat(prng.int(4))) }
+    const all = [
+      ...old,
+      addCommand(2, options, clock),
+      addCommand(2, options, clock),
+      endDeliveriesCommand([end], clock),
+      endDeliveriesCommand([end], clock),
+      wakeQueuesCommand(['q'], clock),
+      deadLettersCommand(prng.pick(['requeueDead', 'removeDead'] as const), { clock, queue: 'q', ids: undefined }),
+    ]
+    const bytes = prng.pick(all)
+    return { bytes, isOld: old.includes(bytes) }
+  }
+
+  it('keep a restored replica and the copy of an older client in step', () => {
+    for (let seed = 1; seed <= 20; seed++) {
+      const prng = new Prng(seed, 'queues')
+      const [table, old] = [tableAt(3), tableAt(1)]
+      for (let step = 0; step < 150; step++) {
+        const late = tableAt(3, table.snapshot())
+        for (const replica of [table, late]) replica.advance(START + step * 1000)
+        const owner = { nodeId: 1 + prng.int(2), pid: 7 }
+        const { bytes, isOld } = randomCommand(prng, table, step)
+        const isLeaving = prng.chance(0.05)
+        const call = (target: QueueTable) => (isLeaving ? target.left([owner]) : target.apply(bytes, owner))
+        const result = call(table)
+        assert.deepEqual(
+          [call(late), late.snapshot(), late.stored.bytes],
+          [result, table.snapshot(), table.stored.bytes],
+        )
+        assert.ok(table.stored.bytes + 60 + 80 * table.state('q').waiting.length >= table.snapshot().length)
+        const effect = table.legacy.effect()
+        if (effect === 'snapshot') old.restore(table.legacy.snapshot())
+        else if (effect !== 'same') for (const sent of effect) old.apply(sent.command, sent.owner)
+        if (effect === 'same' || (effect === 'snapshot' && isOld)) assert.deepEqual(call(old), result)
+        assert.deepEqual(old.snapshot(), table.legacy.snapshot(), `seed ${seed}, step ${step}`)
+      }
+    }
+  })
+})
