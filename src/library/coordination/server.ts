@@ -40,6 +40,8 @@ export interface CoordinationServerOptions {
   readonly mode: number
   readonly replicaOf: OpenService
   readonly status?: () => Promise<ServerStatus>
+  /** A client with more unread bytes is skipped until it has read them. */
+  readonly unreadBytesMax?: number
   readonly log: (line: string) => void
 }
 
@@ -218,7 +220,15 @@ class ServedClient {
       if (this.#socket.destroyed) return
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
-      this.#feed = new ClientFeed({ socket: this.#socket, replica, self, isLegacy, onBehind: () => this.#count(0, 0) })
+      const { unreadBytesMax } = this.#options
+      this.#feed = new ClientFeed({
+        socket: this.#socket,
+        replica,
+        self,
+        isLegacy,
+        unreadBytesMax,
+        onBehind: () => this.#count(0, 0),
+      })
       replica.clients.add(this.#feed)
     } catch (error) {
       this.#fail(0, error as Error)

@@ -18,6 +18,8 @@ const links = new Map<FakeNode, InlineConnection>()
 interface FakeClusterOptions {
   readonly maxQueuedBytes?: number
   readonly configured?: readonly number[]
+  /** Runs the process's reaction to events of its groups, now or later. */
+  readonly whenRunning?: (act: () => void) => void
 }
 
 export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOptions = {}): FakeCluster {
@@ -37,6 +39,9 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
       },
     })
     links.set(node, link)
+    const { whenRunning } = options
+    if (whenRunning !== undefined)
+      link.open = rung => InlineConnection.prototype.open.call(link, () => whenRunning(rung))
     return link
   })
   return { cluster, node, listener: engine! }

@@ -21,6 +21,7 @@ export interface ClientFeedOptions {
   /** The client as an owner. */
   readonly self: Owner
   readonly isLegacy: boolean
+  readonly unreadBytesMax?: number | undefined
   /** Called when `isBehind` has changed. */
   readonly onBehind: () => void
 }
@@ -149,7 +150,8 @@ export class ClientFeed implements StateFollower {
 
   #mustSkip(): boolean {
     if (this.isBehind) return true
-    if (this.#options.socket.writableLength <= this.#stateBytes + UNREAD_BYTES_MAX) return false
+    const { socket, unreadBytesMax = UNREAD_BYTES_MAX } = this.#options
+    if (socket.writableLength <= this.#stateBytes + unreadBytesMax) return false
     this.#delayed = []
     this.#options.onBehind()
     return true

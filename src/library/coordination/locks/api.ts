@@ -24,6 +24,9 @@ import {
   renewCommand,
 } from './state.js'
 
+const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
+const LOCK_CHECKS = { ...ELECTION_CHECKS, shared: checkBoolean }
+
 export interface LockOptions extends WaitOptions {
   /** Acquires the lock in shared mode, together with other shared holders. */
   readonly shared?: boolean
@@ -150,14 +153,14 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
 
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkName('name', name)
-    checkOptions(options, { ...WAIT_CHECKS, shared: checkBoolean, ttlMs: checkTime })
+    checkOptions(options, LOCK_CHECKS, 'lock', this.replica.cluster.context)
     const request = { kind: LockKind.LOCK, name, ttlMs: options.ttlMs ?? 0, isShared: options.shared === true }
     return new Lock(this, await this.claim(request, options))
   }
 
   async elect(name: string, options: ElectionOptions = {}): Promise<Lead> {
     checkName('name', name)
-    checkOptions(options, { ...WAIT_CHECKS, ttlMs: checkTime })
+    checkOptions(options, ELECTION_CHECKS, 'elect', this.replica.cluster.context)
     const request = { kind: LockKind.ELECTION, name, ttlMs: options.ttlMs ?? 0, isShared: false }
     return new Lead(this, await this.claim(request, options))
   }

@@ -256,6 +256,10 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     const stalled = {
       self: { nodeId: 1, pid: 1 },
       machine: new MapTable(() => {}),
+      cluster: fakeCluster(new FakeCpg(), 1).cluster,
+      level: 1,
+      stateTime: 0,
+      now: () => undefined,
       open: async () => {},
       clients: {
         add: () => {},
