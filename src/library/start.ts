@@ -113,6 +113,7 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   const { context } = cluster
   if (typeof options.log !== 'function') context.logger = undefined
   context.isStrict = options.strict === true
+  context.isMemoryOnly = options.memoryOnly === true
   context.unlistedGroups = () => unusedGroups(cluster)
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   cluster.once(

@@ -40,6 +40,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     stopped.abort()
   })
   const folder = await nodeFolderOf(cluster, options.stateDir)
+  cluster.context.isMemoryOnly = folder === undefined
   if (folder === undefined) storageOf(cluster).useMemory()
   else storageOf(cluster).useFolder(folder, (await hasDaemonAgent(cluster)) ? ['amf'] : [])
   const server = new CoordinationServer({

@@ -12,6 +12,8 @@ export class ClusterContext {
   logger: ((record: LogRecord) => void) | undefined
   /** The `strict` option of `startNode` or `connect`. */
   isStrict = false
+  /** The user has chosen to keep the built-in services in memory only, so that is no reason for a warning. */
+  isMemoryOnly = false
   /** False for a client of a daemon without a nodelist, which knows only its own node. */
   hasNodelist = true
   /**

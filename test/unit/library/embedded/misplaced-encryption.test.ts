@@ -166,7 +166,7 @@ describe('fields that have nothing to do with the encryption of the ring', () =>
     }
   })
 
-  it('are ignored', async () => {
+  it('cause no warning about encryption', async () => {
     const cycle: Record<string, unknown> = { https: { key, keyFile: 'server.key' }, mail: { transport: 'smtp' } }
     cycle.self = cycle
     const fields = {
@@ -194,12 +194,14 @@ describe('fields that have nothing to do with the encryption of the ring', () =>
 describe('the example of encryption in docs/library.md', { skip }, () => {
   it('starts a node that encrypts', async () => {
     const example = exampleOf('docs/library.md', 'encryption')
-    writeFileSync(join(folder, 'authkey'), randomBytes(256), { mode: 0o600 })
     const program = `import { startNode } from '${new URL('dist/src/index.js', ROOT)}'
       ${example.replace('5405', String(await freeUdpPort()))}
       for (const name of ['transport', 'secauth']) console.log((await cluster.cmap.get('totem.' + name)).value)
       await cluster.close()`
-    const child = new Child(process.execPath, ['--input-type=module', '-e', program], { cwd: folder })
+    const child = new Child(process.execPath, ['--input-type=module', '-e', program], {
+      cwd: folder,
+      env: { ...process.env, CLUSTER_KEY: randomBytes(32).toString('hex') },
+    })
     assert.equal((await child.ended).code, 0, child.stderr)
     assert.deepEqual([child.stdout, child.stderr], ['knet\non\n', ''])
   })

@@ -1,0 +1,141 @@
+// What `startNode` says about its options: encryption, unknown fields, and nothing about a correct configuration.
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it, type TestContext } from 'node:test'
+import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
+import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
+import { startConfiguration, startNode } from '../../../../src/library/start.js'
+import { Child } from '../../../support/processes/child.js'
+import { freeUdpPort } from '../../../support/processes/free-port.js'
+import { exampleOf } from '../../../support/tools/page-examples.js'
+
+const skip = isSupportedPlatform() ? false : 'needs the binding'
+const key = randomBytes(32).toString('hex')
+const folder = mkdtempSync(join(tmpdir(), 'corosync-start-'))
+after(() => rmSync(folder, { recursive: true }))
+
+/** Loads the configuration without starting a node. */
+function load(options = {}, fields = {}, address = '127.0.0.1') {
+  const config = { nodeId: 1, nodes: [{ nodeId: 1, address }], ...fields }
+  return startConfiguration({ config, ...options }, () => {})
+}
+
+function warningsOf(t: TestContext) {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  return () => mock.calls.map(call => String(call.arguments[0]))
+}
+
+describe('the encryption option', () => {
+  const keyOf = async (options: object, fields = {}) =>
+    Buffer.from((await load(options, fields)).crypto!.key).toString('hex')
+
+  it('selects the same key as the totem section', async () => {
+    const [text, bytes, keyFile] = [randomBytes(128).toString('hex'), randomBytes(256), join(folder, 'authkey')]
+    writeFileSync(keyFile, bytes, { mode: 0o600 })
+    const totem = { transport: 'knet', secauth: 'on', key: text }
+    assert.equal(await keyOf({ encryption: { key: text } }), await keyOf({}, { totem }))
+    assert.equal(await keyOf({ encryption: { key: bytes } }), bytes.toString('hex'))
+    assert.equal(await keyOf({ encryption: { keyFile } }), bytes.toString('hex'))
+  })
+
+  it('expands a short key in the same way in every release, and warns if it is weak', async t => {
+    const warnings = warningsOf(t)
+    assert.match(await keyOf({ encryption: { key: 'a'.repeat(32) } }), /^41ed711a6a66fd7a55196a7c6af8d62d/)
+    assert.match(warnings().join('\n'), /^encryption\.key is weak: all its bytes are equal[^\n]*$/)
+  })
+
+  it('is refused if it would not encrypt as asked, without showing the key', async () => {
+    const mistakes = [
+      [/both key and keyFile are missing/, { key: undefined }],
+      [/Did you mean 'keyFile'/, { keyfile: '/srv/key' }],
+      [/has both/, { key, keyFile: '/srv/key' }],
+      [/32 to 4096 bytes, not 31/, { key: key.slice(0, 31) }],
+      [/32 to 4096 bytes, not 4097/, { key: randomBytes(4097) }],
+      [/must be \{ key \}/, true],
+      [/must be \{ key \}/, key],
+      [/not a promise/, Promise.resolve({ key })],
+      [/Could not open/, { keyFile: join(folder, 'missing') }],
+      [/totem\.transport conflicts/, { key }, { transport: 'udpu' }],
+      [/totem\.secauth conflicts/, { key }, { secauth: 'off' }],
+      [/totem\.crypto_cipher conflicts/, { key }, { crypto_cipher: 'none' }],
+    ] as const
+    for (const [cause, encryption, totem] of mistakes) {
+      const isRight = ({ message }: { message: string }) => cause.test(message) && !message.includes(key.slice(0, 16))
+      await assert.rejects(load({ encryption }, { totem }), isRight, `${cause}`)
+    }
+    await assert.rejects(startNode({ config: '/srv/corosync.conf', encryption: { key } }), /only to a description/)
+    const config = { nodeId: 1, nodes: [{ nodeId: 1, address: '127.0.0.1' }] }
+    await assert.rejects(startNode({ config, encryption: { key }, engine: 'dgram' }), /needs the native engine/)
+  })
+
+  it('is suggested for a node on a non-loopback address only', async () => {
+    const warning = async (address: string, options = {}) =>
+      clearTextWarning(await load(options, {}, address), undefined)
+    assert.match((await warning('192.0.2.1'))!, /on 192\.0\.2\.1 without encryption.*encryption: \{ key \}/)
+    assert.match((await warning('2001:db8::1'))!, /without encryption/)
+    assert.equal(await warning('192.0.2.1', { encryption: { key } }), undefined)
+    for (const address of ['127.0.0.9', '::1']) assert.equal(await warning(address), undefined)
+  })
+})
+
+describe('unknown fields of startNode', () => {
+  it('cause one warning each, with the right name and place', async t => {
+    const warnings = warningsOf(t)
+    const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}`, sharedstate: false }))
+    const fields = { nodes, stateDir: '/unused', tls: true, totem: { tokn: 1 }, quorum: { provder: 'x' } }
+    await load({ dataDir: '/unused', port: 1, encryption: false }, fields)
+    assert.deepEqual(warnings().slice(0, -1), [
+      "Unknown option 'dataDir' of startNode is ignored. Did you mean 'stateDir'?",
+      "Unknown option 'port' of startNode is ignored. Did you mean 'port' in config?",
+      "Unknown option 'stateDir' of startNode's config is ignored. Did you mean 'stateDir' beside config?",
+      "Unknown option 'sharedstate' of startNode's config.nodes[] is ignored. Did you mean 'sharedState'?",
+      "Unknown option 'tokn' of startNode's config.totem is ignored. Did you mean 'token'?",
+      "Unknown option 'provder' of startNode's config.quorum is ignored. Did you mean 'provider'?",
+    ])
+    assert.match(warnings().at(-1)!, /^config\.tls is not a setting.*encryption: \{ key \}/)
+  })
+
+  it('are a TypeError in strict mode', async () => {
+    for (const fields of [{ prot: 1 }, { tls: true }, { totem: { tokn: 1 } }]) {
+      await assert.rejects(load({ strict: true }, fields), { name: 'TypeError', message: /^Unknown option/ })
+    }
+  })
+})
+
+describe('a correct configuration', { skip }, () => {
+  it('causes no warning from the start of two encrypted nodes to their close', async t => {
+    const emitted = warningsOf(t)
+    const logged: string[] = []
+    const log = ({ message }: { message: string }) => logged.push(message)
+    const nodes = [1, 2].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
+    const port = await freeUdpPort()
+    const options = { encryption: { key }, memoryOnly: true, strict: true, log, logLevel: 'warning' } as const
+    const start = ({ nodeId }: { nodeId: number }) =>
+      startNode({ config: { nodeId, nodes, port, token: 10_000 }, ...options })
+    const clusters = await Promise.all(nodes.map(start))
+    try {
+      await Promise.all(clusters.map(cluster => cluster.ready()))
+      await clusters[0]!.map('m').set('k', 1)
+      assert.equal(await clusters[1]!.map('m').get('k'), 1)
+      assert.equal(await clusters[0]!.cmap.get('totem.key'), undefined)
+    } finally {
+      for (const cluster of clusters) await cluster.close()
+    }
+    // A busy host causes warnings of its own.
+    const warnings = [...logged, ...emitted()].filter(text => !/not scheduled|[Tt]oken|wait/.test(text))
+    assert.deepEqual(warnings, [])
+  })
+
+  it('in README.md runs as it is', async () => {
+    const program = exampleOf('README.md', 'library')
+      .replace('corosync-ts', new URL('../../../../src/index.js', import.meta.url).href)
+      .replace('5405', String(await freeUdpPort()))
+      .replace('3000', '60_000')
+    const child = new Child(process.execPath, ['--input-type=module', '-e', program])
+    assert.equal((await child.ended).code, 0, child.stderr)
+    assert.deepEqual([child.stdout, child.stderr], ['greet visitor 1\n', ''])
+  })
+})
