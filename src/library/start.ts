@@ -26,6 +26,7 @@ import { checkHandOver, HAND_OVER_MS } from './core/departure.js'
 import type { EngineConnection, EngineListener } from './core/engine-connection.js'
 import { ClusterError, EngineError } from './core/errors.js'
 import { checkKnownOptions, type OptionChecks, unchecked } from './core/options.js'
+import { applicationRecord } from './embedded/application-log.js'
 import { createDgramConnection } from './embedded/dgram-connection.js'
 import {
   checkEncryption,
@@ -98,15 +99,14 @@ const DESCRIPTION_FILE = '(description)'
 /** Starts a node; resolves when it is on a ring and groups can be joined. See also `ready` of the cluster. */
 export async function startNode(options: StartOptions): Promise<Cluster> {
   checkStart(options)
-  const given = options.log ?? (() => {})
-  const log = (record: LogRecord): void => given({ ...record, message: printable(record.message) })
   const rank = levelRank(options.logLevel ?? 'info')
-  const remarks = (record: LogRecord): void => {
-    if (levelRank(record.level) <= rank) log(record)
+  const log = (record: LogRecord): void => {
+    const adapted = applicationRecord(record)
+    if (levelRank(adapted.level) <= rank) options.log?.(adapted)
   }
-  const configuration = await startConfiguration(options, remarks)
-  warnOfClearText(configuration, options, remarks)
-  const start: Start = { setup: setupOf(configuration, options), log, remarks, record: options.record }
+  const configuration = await startConfiguration(options, log)
+  warnOfClearText(configuration, options, log)
+  const start: Start = { setup: setupOf(configuration, options), log, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()
   const cluster = await starting
@@ -167,7 +167,7 @@ async function startEngine(start: Start, options: StartOptions): Promise<Cluster
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
   if (isEncrypted) throw new EngineError(`encryption is not available, because ${problem}`, { cause: started.cause })
   const message = `This node runs over node:dgram, on the thread of its program, because ${problem}`
-  start.remarks({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
+  start.log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   try {
     return await startDgram(start)
   } catch (error) {
@@ -178,8 +178,6 @@ async function startEngine(start: Start, options: StartOptions): Promise<Cluster
 interface Start {
   readonly setup: ExecutiveSetup
   readonly log: (record: LogRecord) => void
-  /** Log lines about the start itself. */
-  readonly remarks: (record: LogRecord) => void
   readonly record: string | undefined
 }
 
@@ -211,7 +209,7 @@ function startDgram(start: Start): Promise<Cluster> {
 }
 
 async function onRing(
-  { remarks }: Start,
+  { log }: Start,
   recording: EngineRecording | undefined,
   attach: (listener: EngineListener) => EngineConnection,
 ): Promise<Cluster> {
@@ -224,7 +222,7 @@ async function onRing(
       throw new EngineError(message, { cause: error })
     }
   })
-  cluster.context.logger = remarks
+  cluster.context.logger = log
   await new Promise<void>((resolve, reject) => {
     cluster.once('ring', () => resolve())
     cluster.once('end', error => reject(error ?? new EngineError('the node has left the ring')))
@@ -308,7 +306,6 @@ function setupOf(configuration: Configuration, options: StartOptions): Executive
     { otherwise: typeof log === 'function' ? levelRank(logLevel ?? 'info') : -1, ranks: {} },
     {
       stateDir: stateDirOf(configuration, options),
-      isEmbedded: true,
       ...(typeof maxQueuedBytes === 'number' ? { maxQueuedBytes } : {}),
     },
   )

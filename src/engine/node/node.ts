@@ -127,7 +127,7 @@ export class ClusterNode {
     layer.register(this.cpg)
     layer.register(new PloadService(log, map, port.wire.oldMessages))
     layer.register(new MonService({ map, log, readings }))
-    layer.register(new WdService({ map, log, readings, isEmbedded: config.isEmbedded }))
+    layer.register(new WdService({ map, log, readings }))
     const provider = quorumProvider(map.getString('quorum.provider') ?? '', log)
     this.quorum = new QuorumService({ log, provider })
     const report = (view: QuorumView) => this.quorum.report(view)

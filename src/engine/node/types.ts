@@ -18,8 +18,6 @@ export interface NodeConfig {
   readonly memberNodeIds: readonly number[]
   readonly totem: TotemParameters
   readonly wire: WireGeneration
-  /** The node runs inside an application, and is not the daemon. */
-  readonly isEmbedded?: boolean | undefined
 }
 
 /** The network as a node sees it. Bytes are valid for the length of the call. */

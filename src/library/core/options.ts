@@ -2,7 +2,7 @@
 // a report (ignored-input.ts) for each unknown field.
 
 import { checkObject, describeValue } from './arguments.js'
-import { LENIENT, reportIgnored, type Strictness } from './ignored-input.js'
+import { reportIgnored, type Strictness } from './ignored-input.js'
 import { nearestOption } from './nearest-option.js'
 
 /** A longer list of valid options is left out of a warning. */
@@ -23,8 +23,8 @@ export type OptionChecks<Options> = {
 export function checkOptions<Options extends object>(
   options: Options,
   checks: OptionChecks<NoInfer<Options>>,
-  call = 'this call',
-  strictness = LENIENT,
+  call: string,
+  strictness: Strictness,
 ): void {
   checkKnownOptions(options, checks)
   for (const name in options) {

@@ -3,7 +3,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { bytesOf, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
-import { LENIENT, reportIgnored, type Strictness } from './ignored-input.js'
+import { reportIgnored, type Strictness } from './ignored-input.js'
 import { findJsonLoss } from './json-loss.js'
 import { checkOptions, type OptionChecks } from './options.js'
 
@@ -62,8 +62,8 @@ export type ValueOptions = JsonOptions | ByteOptions
 export function valueFormatOf<Value>(
   name: string,
   options: ValueOptions = {},
-  call = 'this call',
-  strictness = LENIENT,
+  call: string,
+  strictness: Strictness,
   more: OptionChecks<Record<string, unknown>> = {},
 ): ValueFormat<Value> {
   checkName('name', name)

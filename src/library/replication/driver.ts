@@ -222,7 +222,8 @@ export class ReplicaDriver<Result> implements Leaver {
       const what = `The replica '${this.name}' closes after ${timeoutMs} ms, although other replicas may still lack its state.`
       context.log('error', `${what} The state may ${risk}.`)
     } else if (result === 'last' && !control.status.isDurable && this.#options.isInUse?.()) {
-      context.log('warning', `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
+      const level = context.isMemoryOnly ? 'notice' : 'warning'
+      context.log(level, `The last replica '${this.name}' closes. Its state is in memory only, and is discarded.`)
     }
   }
 

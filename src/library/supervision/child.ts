@@ -5,6 +5,7 @@
 import { CsError } from '../../base/cs-errors.js'
 import { type Bytes, checkBoolean, checkFunction } from '../core/arguments.js'
 import { ClusterError, ConnectionLostError } from '../core/errors.js'
+import { LENIENT } from '../core/ignored-input.js'
 import { checkOptions } from '../core/options.js'
 import {
   markedMessage,
@@ -79,7 +80,7 @@ export function supervised(options: SupervisedOptions = {}): Promise<Supervised>
 }
 
 async function begin(options: SupervisedOptions): Promise<Supervised> {
-  checkOptions(options, { manual: checkBoolean, check: checkFunction }, 'supervised')
+  checkOptions(options, { manual: checkBoolean, check: checkFunction }, 'supervised', LENIENT)
   const connection = await SupervisorConnection.open()
   await connection.watch(options)
   return {

@@ -18,6 +18,7 @@ import {
 } from '../core/arguments.js'
 import { invokeCallback } from '../core/callbacks.js'
 import { ClusterError } from '../core/errors.js'
+import { LENIENT } from '../core/ignored-input.js'
 import { checkOptions, unchecked } from '../core/options.js'
 import type { Quorum } from '../core/quorum.js'
 import { ProcessKeys, type ProcessKeysMap } from './keys.js'
@@ -172,7 +173,12 @@ function checkSupervision(options: SuperviseOptions): void {
         const { restarts, withinMs } = value as NonNullable<SuperviseOptions['restartLimit']>
         checkAmount(`${name}.restarts`, restarts)
         checkAmount(`${name}.withinMs`, withinMs)
-        checkOptions(value as object, { restarts: unchecked, withinMs: unchecked }, 'restartLimit of supervise')
+        checkOptions(
+          value as object,
+          { restarts: unchecked, withinMs: unchecked },
+          'restartLimit of supervise',
+          LENIENT,
+        )
       },
       endWithChild: checkBoolean,
       onStart: checkFunction,
@@ -189,5 +195,6 @@ function checkSupervision(options: SuperviseOptions): void {
       gid: unchecked,
     },
     'supervise',
+    LENIENT,
   )
 }

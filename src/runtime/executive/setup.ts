@@ -38,8 +38,6 @@ export interface ExecutiveSetup {
   readonly ipc?: IpcSetup
   /** What a member in this process may leave untaken, in bytes. */
   readonly maxQueuedBytes?: number
-  /** The node runs inside an application. */
-  readonly isEmbedded?: boolean
 }
 
 export interface IpcSetup {
@@ -51,9 +49,7 @@ export interface IpcSetup {
 export function executiveSetup(
   configuration: Configuration,
   logFilter: LogFilterState,
-  more: Pick<ExecutiveSetup, 'scheduling' | 'maxQueuedBytes' | 'ipc' | 'isEmbedded'> & {
-    readonly stateDir: string | undefined
-  },
+  more: Pick<ExecutiveSetup, 'scheduling' | 'maxQueuedBytes' | 'ipc'> & { readonly stateDir: string | undefined },
 ): ExecutiveSetup {
   const { nodeId, members, legacy, transport } = configuration
   return {
@@ -124,10 +120,10 @@ export function liveMap(entries: readonly (readonly [string, MapValue])[]): Live
 }
 
 export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
-  const { nodeId, memberNodeIds, totem, transport, isEmbedded } = setup
+  const { nodeId, memberNodeIds, totem, transport } = setup
   const clearHighBit = setup.map.some(([key, { value }]) => key === 'totem.clear_node_high_bit' && value === 'yes')
   const wire = transport.transport === 'rings' ? createRingsGeneration(transport, clearHighBit) : createGeneration3()
-  return { nodeId, memberNodeIds, totem, wire, isEmbedded }
+  return { nodeId, memberNodeIds, totem, wire }
 }
 
 /** A node that remembers nothing counts its rings from the time of day: ids grow from life to life all the same. */

@@ -37,8 +37,6 @@ export interface WdServiceOptions {
   readonly log: LogSink
   /** Left out: how old anything is cannot be known, only what is said to have failed has. */
   readonly readings?: HostReadings | undefined
-  /** The C daemon warns about a correct configuration without a watchdog. An embedded node does not. */
-  readonly isEmbedded?: boolean | undefined
 }
 
 interface Resource {
@@ -63,10 +61,9 @@ export class WdService implements Service {
   constructor(options: WdServiceOptions) {
     this.#options = options
     const { map, log } = options
-    const level = options.isEmbedded ? 'debug' : 'warning'
     const device = map.getString(DEVICE_KEY)
-    if (device === undefined) log(level, 'WD', 'Watchdog not enabled by configuration')
-    else if (device === '' || device === 'off') log(level, 'WD', 'Watchdog disabled by configuration')
+    if (device === undefined) log('warning', 'WD', 'Watchdog not enabled by configuration')
+    else if (device === '' || device === 'off') log('warning', 'WD', 'Watchdog disabled by configuration')
     else log('warning', 'WD', `Watchdog ${device} is not used: watchdog devices are not supported`)
     this.#timeoutChanged()
     map.track(TIMEOUT_KEY, () => this.#timeoutChanged())
@@ -119,8 +116,7 @@ export class WdService implements Service {
     const [, prefix, name] = match as unknown as [string, string, string]
     const recovery = map.getString(`${prefix}recovery`)
     if (recovery === undefined) {
-      const isBuiltIn = prefix.startsWith('resources.system.')
-      log(isBuiltIn && this.#options.isEmbedded ? 'debug' : 'warning', 'WD', `resource ${name} missing a recovery key.`)
+      log('warning', 'WD', `resource ${name} missing a recovery key.`)
       return
     }
     this.#resources.set(key, { name, prefix, recovery, checkAt: Number.NEGATIVE_INFINITY, failed: false })

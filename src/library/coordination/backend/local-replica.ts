@@ -18,7 +18,7 @@ import { storageOf } from './service-storage.js'
 import { followQuorum, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
 
-const RECOVERY_HINT = 'continue without (corosync-services --begin, or beginShared() of the cluster)'
+const RECOVERY_HINT = 'force a recovery (corosync-services --begin, or cluster.beginShared())'
 /** Locks do not wait for the disk, so their writes can be collected. */
 const LOCK_BATCH_MS = 50
 

@@ -4,6 +4,7 @@
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
+import { LENIENT } from '../../core/ignored-input.js'
 import { checkOptions, unchecked } from '../../core/options.js'
 import { startTimer } from '../../core/wait-options.js'
 import {
@@ -149,7 +150,7 @@ export class SaSession {
         return isPending()
       },
       wait: async (options = {}) => {
-        checkOptions(options, { signal: unchecked }, 'wait of a selection object')
+        checkOptions(options, { signal: unchecked }, 'wait of a selection object', LENIENT)
         const { signal } = options
         signal?.throwIfAborted()
         while (!isPending() && !this.#isOver) await this.#changed(signal)
