@@ -178,6 +178,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'an older client in step': [['older clients count versions themselves', set('legacy-versions', '0')]],
   }),
   ...caughtIn('coordination/maps/cluster', {
+    'refuse new operations': [['downtime does not count for map entries', set('maps-count-downtime', 'undefined')]],
     'past its time': [
       ['a read ignores the clock', skip('read-commits-expiry')],
       ['a read ignores the time of the state', skip('reads-hide-expired-entries')],
@@ -187,7 +188,6 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
     'the downtime counts against every retention time': [
       ['downtime does not count', skip('downtime-counts')],
-      ['downtime does not count for map entries', set('maps-count-downtime', 'undefined')],
       ['downtime does not count for checkpoints', skip('checkpoints-count-downtime')],
       ['downtime does not count for SA Forum events', skip('events-count-downtime')],
       ['downtime does not count for SA Forum queues', skip('sa-queues-count-downtime')],

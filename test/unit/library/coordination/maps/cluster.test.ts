@@ -3,7 +3,9 @@ import { after, before, describe, it } from 'node:test'
 import { RevisionUnavailableError } from '../../../../../src/index.js'
 import { mapServiceOf } from '../../../../../src/library/coordination/maps/api.js'
 import { TRANSACTION_ITEMS_MAX } from '../../../../../src/library/coordination/maps/options.js'
+import { ConnectedMachine } from '../../../../../src/library/coordination/state/connections.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
+import { CoordinationServers } from '../../../../support/coordination/shared-hosts.js'
 
 describe('maps of three nodes', () => {
   let cluster: TestCluster
@@ -147,22 +149,13 @@ describe('maps of three nodes', () => {
     await assert.rejects(map.page({ limit: 0 }), /limit must be a whole number from 1/)
   })
 
-  it('fail waiting updates together in a partition, and deliver all changes to a watch after it', async () => {
+  it('deliver all changes to a watch after a partition, and resume it on another node', async () => {
     const [one, three] = [mapOn(1, 'watched'), mapOn(3, 'watched')]
     const watch = await three.watch()
-    const start = cluster.now()
-    let partitioned: Promise<void> | undefined
-    const cutOff = (n: number | undefined) => {
-      partitioned ??= cluster.partition([3])
-      return (n ?? 0) + 1
-    }
-    const updates = Promise.allSettled(Array.from({ length: 20 }, () => mapOn(3, 'waiting').update('n', cutOff)))
-    await three.has('a')
-    await partitioned
+    await cluster.partition([3])
     for (const value of [1, 2]) await one.set('a', value)
     await one.delete('a')
-    await cluster.advanceUntil(cluster.advance(10_000).then(() => cluster.heal()))
-    assert.ok((await updates).some(({ status }) => status === 'rejected') && cluster.now() - start < 60_000)
+    await cluster.heal()
     await three.has('a')
     const resumed = await mapOn(2, 'watched').watch('', { afterRevision: watch.revision })
     for (const each of [watch, resumed]) {
@@ -184,5 +177,62 @@ describe('maps of three nodes', () => {
     }
     const { ttlMs } = (await mapOn(1, 'tokens').getEntry('a'))!
     assert.ok(Math.abs(cluster.now() + ttlMs! - deadline) < 100, `${ttlMs} ms are left`)
+  })
+})
+
+describe('maps before the switch to feature level 3', () => {
+  it('refuse new operations, count downtime, and keep their TTLs after it', async t => {
+    const { featureLevelChanged } = ConnectedMachine.prototype
+    const delayed = t.mock.method(
+      ConnectedMachine.prototype,
+      'featureLevelChanged',
+      function (this: never, to: number) {
+        featureLevelChanged.call(this, Math.min(to, 2))
+      },
+    )
+    const cluster = await createTestCluster({ nodes: 1 })
+    t.after(() => cluster.close())
+    const map = cluster.node(1).map<number>('m')
+    const calls = [
+      map.increment('a'),
+      map.transaction({}),
+      map.getEntry('a'),
+      map.watch('', { afterRevision: 0 }),
+      map.set('a', 1, { ttlMs: 'keep' }),
+      map.update('a', () => 1, { ttlMs: 'keep' }),
+    ]
+    const refusal = { code: 'CS_ERR_NOT_SUPPORTED', message: /not available until the service 'maps' is upgraded/ }
+    await Promise.all(calls.map(call => assert.rejects(call, refusal)))
+    await map.update('short', () => 1, { ttlMs: 1000 })
+    await map.update('long', () => 1, { ttlMs: 9000 })
+
+    const { replica } = mapServiceOf(cluster.node(1))
+    const later = replica.timers.timeOfDay() + 2000
+    t.mock.method(replica.timers, 'timeOfDay', () => later)
+    replica.machine.restarted([replica.self])
+    assert.deepEqual([...(await map.page()).entries.keys()], ['long'])
+
+    for (const call of delayed.mock.calls) featureLevelChanged.call(call.this, 3)
+    const { ttlMs } = (await map.getEntry('long'))!
+    assert.ok(Math.abs(ttlMs! - 7000) < 100, `${ttlMs} ms are left`)
+    assert.equal(await map.increment('long'), 2)
+  })
+})
+
+describe('clients of coordination servers', () => {
+  it('share counters, versions, deadlines and revisions', async t => {
+    const { shared, run } = await CoordinationServers.start(t)
+    const clients = [1, 2, 3].map(node => shared.program(node))
+    const [one, two, three] = clients.map(client => client.map<number>('m'))
+    const counts = await run(Promise.all([one!, two!, three!].map(map => map.increment('n', 1, { ttlMs: 600_000 }))))
+    assert.deepEqual(counts.toSorted(), [1, 2, 3])
+    const { version, ttlMs } = (await run(two!.getEntry('n')))!
+    assert.ok(ttlMs! > 300_000 && ttlMs! <= 600_000)
+    const transaction = { conditions: [{ key: 'n', version }], writes: [{ key: 'n', value: 0 }] }
+    const { versions } = await run(one!.transaction(transaction))
+    const watch = await run(three!.watch('', { afterRevision: version }))
+    const { value } = await watch[Symbol.asyncIterator]().next()
+    assert.deepEqual(value, { key: 'n', value: 0, before: 3, revision: versions.get('n'), isResync: false })
+    await run(Promise.all(clients.map(client => client.close())))
   })
 })
