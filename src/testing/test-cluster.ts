@@ -2,7 +2,7 @@
 // `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
 
 import type { Cluster } from '../library/cluster.js'
-import { checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
+import { checkAmount, checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
 import { checkOptions } from '../library/core/options.js'
 import type { LogRecord } from '../runtime/log/record.js'
@@ -89,6 +89,12 @@ export class TestCluster {
   /** The clock of the cluster, in milliseconds since 1970. It starts at the real time of day. */
   now(): number {
     return this.#site.scheduler.timeOfDay()
+  }
+
+  /** Resolves when other calls have moved the clock that far, and never after `close`. For the application's delays. */
+  async sleep(ms: number): Promise<void> {
+    checkAmount('ms', ms)
+    await new Promise<void>(resolve => this.#site.scheduler.after(ms, resolve))
   }
 
   /** Lets that much time pass, and resolves when the nodes are idle. With 0, it only waits for that. */

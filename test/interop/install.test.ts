@@ -8,6 +8,7 @@ import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { Child } from '../support/processes/child.js'
 import { freeUdpPort } from '../support/processes/free-port.js'
+import { exampleOf } from '../support/tools/page-examples.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
@@ -44,6 +45,8 @@ export async function start(): Promise<number> {
   const text: string = cluster.nodeId
   return text.length
 }
+import { createTestCluster } from 'corosync-ts/testing'
+export const node: Promise<Cluster> = createTestCluster({ nodes: 3 }).then(cluster => cluster.node(1))
 `
 
 describe('the package, installed from a git URL', () => {
@@ -90,6 +93,11 @@ describe('the package, installed from a git URL', () => {
 
   it('runs three nodes', async () => {
     assert.match(await run('node', 'nodes.mjs', String(await freeUdpPort()), '3'), /^engines native native native$/m)
+  })
+
+  it('runs a test cluster', async () => {
+    write('failover.test.mjs', exampleOf('docs/testing-applications.md', 'first-test'))
+    assert.match(await run('node', 'failover.test.mjs'), /pass 1/)
   })
 
   it('runs a node from within a bundle, and says how to get the native engine there', async () => {
