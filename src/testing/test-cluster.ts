@@ -15,6 +15,8 @@ const NODES_MAX = 16
 /** Far more than any ring change takes. */
 const RING_LIMIT_MS = 120_000
 const DEFAULT_LIMIT_MS = 600_000
+/** The other services start at their first use, which halves the time that a test takes. */
+const FIRST_SERVICES = ['locks', 'maps', 'queues', 'events']
 const LEASE_MS = 10_000
 
 export interface TestClusterOptions {
@@ -71,6 +73,8 @@ export class TestCluster {
       network,
       scheduler: new Scheduler(network),
       ringSequences: new Map(),
+      services: new Set(FIRST_SERVICES),
+      addServices: names => this.#addServices(names),
       log: log ?? undefined,
       left: () => this.#formRings(),
     }
@@ -183,8 +187,14 @@ export class TestCluster {
     const nodes = nodeIds.map(nodeId => new TestNode(this.#site, nodeId))
     for (const node of nodes) this.#nodes.set(node.cluster.nodeId, node)
     await this.#formRings()
-    await Promise.all(nodes.map(node => node.startServices()))
+    await Promise.all(nodes.map(node => node.startServices([...this.#site.services])))
     await this.#site.scheduler.pause(0)
+  }
+
+  #addServices(names: readonly string[]): void {
+    if (names.length === 0) return
+    for (const name of names) this.#site.services.add(name)
+    for (const node of this.#nodes.values()) node.startServices(names)
   }
 
   async #formRings(): Promise<void> {

@@ -4,7 +4,7 @@
 import type { LogSink } from '../base/log-types.js'
 import { loadConfiguration, problemLines } from '../engine/config/index.js'
 import { Cluster } from '../library/cluster.js'
-import { unusedGroups } from '../library/coordination/backend/service-replica.js'
+import { loadedReplicas, unusedGroups } from '../library/coordination/backend/service-replica.js'
 import { storageOf } from '../library/coordination/backend/service-storage.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
@@ -29,6 +29,10 @@ export interface TestSite {
   readonly scheduler: Scheduler
   /** By node id. It takes the place of the ring id file. */
   readonly ringSequences: Map<number, number>
+  /** The names of the services that all nodes run. */
+  readonly services: Set<string>
+  /** A node has begun to use these services. Their first start needs all nodes. */
+  addServices(names: readonly string[]): void
   readonly log: ((record: LogRecord, nodeId: number) => void) | undefined
   /** A node has left the ring by itself. Resolves when the others have noticed. */
   left(): Promise<void>
@@ -38,6 +42,7 @@ export class TestNode {
   readonly cluster: Cluster
   readonly #site: TestSite
   readonly #nodeId: number
+  #loadedServices = 0
   #engine: (InlineNode & { readonly listener: EngineListener }) | undefined
 
   constructor(site: TestSite, nodeId: number) {
@@ -61,8 +66,9 @@ export class TestNode {
   }
 
   /** Resolves when their code is loaded, which takes real time. */
-  async startServices(): Promise<void> {
-    holdServices(this.cluster)
+  async startServices(names: readonly string[]): Promise<void> {
+    if (!this.isRunning) return
+    holdServices(this.cluster, names)
     await servicesLoaded(this.cluster)
   }
 
@@ -90,7 +96,7 @@ export class TestNode {
         log: (...line) => this.isRunning && log(...line),
       },
       now: () => network.nowMs,
-      wake: () => network.wake(),
+      wake: () => this.#called(),
       notified: () => network.activity++,
       isOver: () => !this.isRunning,
       fail: error => this.end(error),
@@ -100,6 +106,15 @@ export class TestNode {
     network.attach(engine)
     engine.connection.services.timers = scheduler
     return engine.connection
+  }
+
+  #called(): void {
+    const site = this.#site
+    site.network.wake()
+    const loaded = loadedReplicas(this.cluster)
+    if (loaded.size === this.#loadedServices) return
+    this.#loadedServices = loaded.size
+    site.addServices([...loaded.keys()].filter(name => !site.services.has(name)))
   }
 
   async #leave(error: Error | undefined): Promise<void> {

@@ -5,6 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as realPause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import * as sa from 'corosync-ts/sa'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from 'corosync-ts/testing'
 import { Child } from '../../support/processes/child.js'
 import { exampleOf } from '../../support/tools/page-examples.js'
@@ -66,6 +67,16 @@ describe('a test cluster', () => {
     assert.deepEqual(ringsOf(cluster), ['23', '23'])
     await cluster.node(2).lock('a', { waitMs: 0 })
     assert.ok(cluster.now() - before < 1000)
+  })
+
+  it('starts another service on all nodes when one node uses it', async t => {
+    const cluster = await start(t)
+    sa.saUseCluster(cluster.node(1))
+    t.after(() => sa.saUseCluster(undefined))
+    const { lckHandle } = await sa.saLckInitialize({}, { releaseCode: 'B', majorVersion: 1, minorVersion: 1 })
+    assert.equal((await sa.saLckResourceOpen(lckHandle!, 'r', sa.SA_LCK_RESOURCE_CREATE)).rc, sa.SA_AIS_OK)
+    const statuses = await (await cluster.restart(2)).serviceStatus()
+    assert.equal(statuses.find(({ service }) => service === 'sa locks')?.isReady, true)
   })
 
   it('starts empty after all nodes were killed', async t => {
