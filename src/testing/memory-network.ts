@@ -5,8 +5,8 @@ import { Fifo } from '../base/fifo.js'
 import type { ClusterNode } from '../engine/node/node.js'
 import type { DrivenNode, NodeNetwork } from '../engine/node/types.js'
 
-/** Calls of engines in one turn of the event loop. The token of a busy ring never rests. */
-const CALLS_PER_TURN = 10_000
+/** The token of a busy ring may never rest, and the event loop must still turn. */
+const ROUNDS_PER_TURN = 10_000
 
 export interface AttachedEngine {
   readonly node: ClusterNode
@@ -101,30 +101,24 @@ export class MemoryNetwork {
   }
 
   #run(): void {
-    for (let calls = 0; calls < CALLS_PER_TURN; calls++) {
-      if (!this.#deliver() && !this.#expire()) return
-    }
+    for (let rounds = 0; rounds < ROUNDS_PER_TURN; rounds++) if (!this.#round()) return
     this.wake()
   }
 
-  #deliver(): boolean {
-    let hasDelivered = false
+  /** Gives each engine at most one call. False if none had work. */
+  #round(): boolean {
+    let hasWorked = false
     for (const { inbox, driven } of this.#ports.values()) {
-      for (let next = inbox.shift(); next !== undefined; next = inbox.shift()) {
+      // A node receives its own datagrams in `expire`. If the token overtook them, the ring could rest with work to do.
+      if (driven.nextDeadline() <= this.#nowMs) driven.expire(this.#nowMs)
+      else {
+        const next = inbox.shift()
+        if (next === undefined) continue
         driven.receive(this.#nowMs, next.bytes, 0, next.bytes.length, next.from)
-        hasDelivered = true
       }
+      hasWorked = true
     }
-    return hasDelivered
-  }
-
-  #expire(): boolean {
-    for (const { driven } of this.#ports.values()) {
-      if (driven.nextDeadline() > this.#nowMs) continue
-      driven.expire(this.#nowMs)
-      return true
-    }
-    return false
+    return hasWorked
   }
 
   #reaches(a: number, b: number): boolean {

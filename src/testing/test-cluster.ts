@@ -2,6 +2,7 @@
 // `Cluster` objects. Each fault resolves when the remaining nodes have recovered from it.
 
 import type { Cluster } from '../library/cluster.js'
+import { LEASE_MARGIN_MS, LeaseLength } from '../library/coordination/backend/lease.js'
 import { checkAmount, checkFunction, checkWhole, isPromise, wrongArgument } from '../library/core/arguments.js'
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
 import { checkOptions } from '../library/core/options.js'
@@ -17,7 +18,6 @@ const RING_LIMIT_MS = 120_000
 const DEFAULT_LIMIT_MS = 600_000
 /** The other services start at their first use, which halves the time that a test takes. */
 const FIRST_SERVICES = ['locks', 'maps', 'queues', 'events']
-const LEASE_MS = 10_000
 
 export interface TestClusterOptions {
   /** The number of nodes, 1 to 16 (3). Their ids count from 1. */
@@ -205,7 +205,9 @@ export class TestCluster {
 
   async #failOver(): Promise<void> {
     await this.#formRings()
-    await this.#site.scheduler.pause(LEASE_MS)
+    const [node] = this.nodes
+    if (node === undefined) return
+    await this.#site.scheduler.pause((await LeaseLength.of(node).read()) + LEASE_MARGIN_MS)
   }
 
   #checkUsable(): void {

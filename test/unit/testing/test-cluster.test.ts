@@ -109,6 +109,18 @@ describe('the clock of a test cluster', () => {
     assert.deepEqual([cluster.now() - began, held.signal.aborted, cluster.node(1).ring], [60_002, false, ring])
   })
 
+  it('need not move for a call to be committed, wherever the token rests', async t => {
+    const cluster = await start(t)
+    for (const idleMs of [0, 100, 1000, 3000]) {
+      for (const node of cluster.nodes) {
+        await node.map('m').set('key', 1)
+        const began = cluster.now()
+        await cluster.advanceUntil(cluster.sleep(idleMs + 1).then(() => node.map('m').set('key', 2)))
+        assert.equal(cluster.now() - began, idleMs + 1)
+      }
+    }
+  })
+
   it('moves although the application never rests, and within a promise that it waits for', async t => {
     const cluster = await start(t, { nodes: 1 })
     const until = cluster.now() + 2000
