@@ -9,16 +9,19 @@ import { storageOf } from '../library/coordination/backend/service-storage.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
 import { EngineError } from '../library/core/errors.js'
+import { applicationRecord } from '../library/embedded/application-log.js'
 import { createInlineNode, type InlineNode } from '../library/embedded/inline-node.js'
 import { configurationText } from '../library/embedded/node-description.js'
 import { holdServices, servicesLoaded } from '../library/services.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
+import { levelRank } from '../runtime/log/settings.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { Scheduler } from './scheduler.js'
 
 /** How long a node that leaves waits for the last messages of its services. */
 const DRAIN_MS = 1000
+const LOG_RANK = levelRank('info')
 /** An idle token stops after this many rotations. The default of 30 only costs time here. */
 const IDLE_ROTATIONS = 4
 
@@ -53,7 +56,8 @@ export class TestNode {
     const { log } = site
     context.timers = site.scheduler
     context.isStrict = true
-    context.logger = log && (record => record.level !== 'debug' && log(record, nodeId))
+    context.isMemoryOnly = true
+    context.logger = log && (record => levelRank(record.level) <= LOG_RANK && log(applicationRecord(record), nodeId))
     context.unlistedGroups = () => unusedGroups(cluster)
     context.departure.handOverMs = HAND_OVER_MS
     storageOf(cluster).useMemory()

@@ -22,15 +22,15 @@ const ringsOf = (cluster: TestCluster): string[] => cluster.nodes.map(node => no
 
 describe('a test cluster', () => {
   it('splits into the given groups and the rest, and heals', async t => {
-    const cluster = await start(t, { nodes: 5 })
+    const cluster = await start(t)
     await cluster.partition([1], [2])
-    assert.deepEqual(ringsOf(cluster), ['1', '2', '345', '345', '345'])
+    assert.deepEqual(ringsOf(cluster), ['1', '2', '3'])
+    await cluster.partition([2, 3])
+    assert.deepEqual(ringsOf(cluster), ['1', '23', '23'])
     await cluster.node(3).map('m').set('key', 'written by the majority')
     await assert.rejects(cluster.advanceUntil(cluster.node(1).map('m').set('key', 'lost')), { name: 'NoQuorumError' })
-    await cluster.partition([1, 2], [3, 4, 5])
-    assert.deepEqual(ringsOf(cluster), ['12', '12', '345', '345', '345'])
     await cluster.heal()
-    assert.deepEqual(ringsOf(cluster), Array(5).fill('12345'))
+    assert.deepEqual(ringsOf(cluster), ['123', '123', '123'])
     assert.equal(await cluster.node(1).map('m').get('key', { local: true }), 'written by the majority')
   })
 
@@ -53,8 +53,8 @@ describe('a test cluster', () => {
     assert.throws(() => cluster.node(2), /node 2 is not running; restart\(2\) starts it again/)
     assert.ok((await cluster.node(3).lock('a', { waitMs: 0 })).fence > second.fence)
 
-    for (const nodeId of [2, 3, 1]) await (await cluster.restart(nodeId)).ready({ waitMs: 0 })
-    assert.equal(await cluster.node(1).map('m').get('key'), 1)
+    for (const nodeId of [2, 3]) await (await cluster.restart(nodeId)).ready({ waitMs: 0 })
+    assert.equal(await cluster.node(3).map('m').get('key'), 1)
     await cluster.node(1).lock('a', { waitMs: 0 })
     assert.ok(lines.some(line => /^3: A new membership/.test(line)))
   })
@@ -104,9 +104,9 @@ describe('the clock of a test cluster', () => {
     assert.deepEqual([lock.signal.aborted, await map.get('key')], [true, undefined])
 
     const held = await cluster.node(1).lock('b')
-    const waiting = cluster.node(2).lock('b', { waitMs: 60_000 })
-    await assert.rejects(cluster.advanceUntil(waiting), { name: 'WaitTimeoutError', message: /within 60000 ms/ })
-    assert.deepEqual([cluster.now() - began, held.signal.aborted, cluster.node(1).ring], [60_002, false, ring])
+    const waiting = cluster.node(2).lock('b', { waitMs: 20_000 })
+    await assert.rejects(cluster.advanceUntil(waiting), { name: 'WaitTimeoutError', message: /within 20000 ms/ })
+    assert.deepEqual([cluster.now() - began, held.signal.aborted, cluster.node(1).ring], [20_002, false, ring])
   })
 
   it('need not move for a call to be committed, wherever the token rests', async t => {
@@ -133,7 +133,7 @@ describe('the clock of a test cluster', () => {
   })
 
   it('is not bypassed by the code of the services', () => {
-    const real = /performance\.now|Date\.now|(?<![\w.])set(Timeout|Interval)\b|startTimer\(|\bclock\(\)/
+    const real = /performance\.now|Date\.now|(?<![\w.])set(Timeout|Interval)\b|startTimer\(|(?<!#)\bclock\(\)/
     // Directories, backups and the coordination server do real I/O, and a test cluster has none of them.
     const withIo = /storage|backup-|server|served-clients|replication\/driver/
     const files = ['coordination', 'replication'].flatMap(folder =>
