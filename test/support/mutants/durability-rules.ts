@@ -184,14 +184,38 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a read ignores the time of the state', skip('reads-hide-expired-entries')],
     ],
   }),
-  ...caughtIn('coordination/stop-of-all', {
-    'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
-    'the downtime counts against every retention time': [
+  ...caughtIn('saforum/durable-handles', {
+    'by a rolling restart': [
+      ['a state transfer restarts retention times', set('retention-travels-with-state', 'undefined')],
+      [
+        'retention starts at the time of day',
+        rewrite('retention-starts-in-service-time', 'this.since.set(id, timeOfDay)'),
+      ],
+    ],
+    'count the downtime by the time of day': [
       ['downtime does not count', skip('downtime-counts')],
       ['downtime does not count for checkpoints', skip('checkpoints-count-downtime')],
       ['downtime does not count for SA Forum events', skip('events-count-downtime')],
       ['downtime does not count for SA Forum queues', skip('sa-queues-count-downtime')],
     ],
+    'keeps its locks and its open handles': [
+      ['a busy process loses its checkpoints', set('absent-owner-keeps-checkpoints', "'none'")],
+      ['a busy process loses its event channels', set('absent-owner-keeps-sa-channels', "'none'")],
+      ['a busy process loses its message queues', set('absent-owner-keeps-sa-queues', "'none'")],
+      ['a busy process loses its SA Forum locks', set('absent-owner-keeps-sa-locks', "'none'")],
+      [
+        'a left-out process gives up its SA Forum locks',
+        rewrite('left-out-keeps-sa-locks', 'super.activeChanged(isActive, reason)'),
+      ],
+    ],
+  }),
+  ...caughtIn('coordination/state/retention-starts', {
+    'before the switch': [['the switch restarts retention times', skip('retention-from-before-the-switch')]],
+    'at an unknown time': [['an old time starts a retention', set('old-time-starts-no-retention', 'timeMicros > 0')]],
+    'from a backup': [['open handles of a backup count the downtime', skip('restore-starts-retention-later')]],
+  }),
+  ...caughtIn('coordination/stop-of-all', {
+    'the first grant waits for a missing node': [['the first grant does not wait', skip('first-grant-waits')]],
   }),
   ...caughtIn('coordination/state/connections', {
     'fill up to the size limit exactly': [['there is no size limit', skip('size-limit')]],

@@ -115,7 +115,7 @@ export class ChannelService {
   }
 
   next(value: Uint8Array): PublishedEvent {
-    return { incarnation: this.#incarnation, number: ++this.#last, time: clock(), value }
+    return { incarnation: this.#incarnation, number: ++this.#last, time: clock(this.context.timers), value }
   }
 
   /** `channel`: has had an event that it cannot read. */
@@ -214,12 +214,11 @@ export class EventChannel<Value> {
     subscribers.add(subscriber)
     streams.add(stream)
     if (options.retained === true) {
-      const table = await this.#channels.retained.table().catch(async error => {
+      const retained = await this.#channels.retained.entries(this.name).catch(async error => {
         await stream.stop()
         throw error
       })
-      const retained = [...table.entries(this.name)]
-      for (const [id] of retained) seen.add(id)
+      for (const { key } of retained) seen.add(key)
       stream.beginWith(this.#retained(stream, retained, options.filter))
     }
     const waiting = early
@@ -254,12 +253,12 @@ export class EventChannel<Value> {
   /** In their order. Each is read when the program wants it, so that there may be any number. */
   *#retained(
     stream: EventStream<ReceivedEvent<Value>>,
-    entries: readonly (readonly [id: string, entry: SharedEntry])[],
+    entries: readonly SharedEntry[],
     filter: SubscribeOptions<Value>['filter'],
   ): Generator<ReceivedEvent<Value>> {
-    for (const [id, { value }] of entries) {
+    for (const { key, value } of entries) {
       const published = decodePublished(value)
-      const event = published && this.#eventOf(memberOf(id), published, true)
+      const event = published && this.#eventOf(memberOf(key), published, true)
       if (event === undefined) continue
       const answer = isWanted(stream, event, filter)
       if (answer === undefined) return

@@ -3,12 +3,12 @@
 // was cut off, it says again what it has open. Must not know: handles and error codes, except that of a missing quorum.
 
 import { clock } from '../../coordination/backend/clock.js'
-import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import type { Owner } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
 import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointCommand } from './layout.js'
 import { type CheckpointAnswer, type CheckpointDeadline, CheckpointTable } from './state.js'
@@ -27,7 +27,7 @@ export type CheckpointRequest = Untimed<CheckpointCommand>
 
 export class CheckpointState {
   readonly replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
-  readonly #overdue: ExpiryWatch<CheckpointDeadline>
+  readonly #overdue: RetentionWatch<CheckpointDeadline>
   /** Numbers of checkpoints by those of openings; 0 while the answer is on its way. */
   readonly #openings = new Map<number, number>()
   #lastOpening = 0
@@ -36,13 +36,9 @@ export class CheckpointState {
   readonly #waiting = new Set<() => void>()
 
   constructor(cluster: ClusterHandle) {
-    this.#overdue = new ExpiryWatch(deadlines => {
-      const numbers = deadlines.map(({ number }) => number)
-      this.replica.submitIfOpen(commandOf({ kind: 'expire', deadlines: numbers })).catch(() => {})
-    })
     const output = {
       began: (deadline: CheckpointDeadline) =>
-        this.#overdue.add(deadline, this.replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
+        this.#overdue.add(deadline, deadline.number, this.replica.isOwn(deadline) ? 0 : OWNER_FIRST_MS),
       ended: (deadline: CheckpointDeadline) => this.#overdue.delete(deadline),
       restarted: (replicas: readonly Owner[]): void => {
         if (!includesMember(replicas, this.replica.self)) return
@@ -61,6 +57,9 @@ export class CheckpointState {
         this.#turn('idle')
       },
     })
+    this.#overdue = new RetentionWatch(this.replica, deadlines =>
+      commandOf({ kind: 'expire', deadlines: deadlines.map(({ number }) => number) }),
+    )
   }
 
   /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is cut off. */

@@ -3,8 +3,9 @@
 // measure. A checkpoint has a number of its own, so that a later one of its name is not taken for it. Must not know:
 // clocks of this host, error codes of the SA Forum.
 
+import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
-import { type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { CheckpointFlag, isBeyondLimits, isSameCheckpoint } from './attributes.js'
 import {
   type CheckpointAttributes,
@@ -92,8 +93,9 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 export class CheckpointTable {
   readonly isBookkeeping = isCheckpointBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  /** By the number of the deadline. A departure has no time of day, so a retention that it began is missing. */
-  readonly retainedSince = new Map<number, number>()
+  /** By the number of the deadline. */
+  readonly starts = new RetentionStarts()
+  readonly retainedSince = this.starts.since
   readonly #output: CheckpointDeadlineOutput
   readonly #checkpoints = new Map<number, Checkpoint>()
   /** Without those that are unlinked. */
@@ -159,10 +161,24 @@ export class CheckpointTable {
   }
 
   prepareRestore(floorMicros: number): void {
+    this.starts.prepareRestore()
     this.#last = Math.max(this.#last, floorMicros)
     const active = [...this.#checkpoints.values()].flatMap(({ activeReplica }) => activeReplica ?? [])
     this.left(this.#openings.owners)
     this.left(active)
+  }
+
+  featureLevelChanged(level: number): void {
+    this.starts.featureLevelChanged(level)
+  }
+
+  advance(timeMicros: number): void {
+    this.starts.advance(timeMicros)
+  }
+
+  stakeOf(owner: Owner): Stake {
+    // rule: absent-owner-keeps-checkpoints
+    return this.#openings.stakeOf(owner)
   }
 
   restarted(replicas: readonly Owner[]): boolean {
@@ -170,7 +186,7 @@ export class CheckpointTable {
     return false
   }
 
-  /** The time of day in microseconds from which the deadline counts, if that is known. */
+  /** Below feature level 3: the time of day in microseconds from which the deadline counts, if that is known. */
   sinceOf({ number, checkpoint, section, ttlMs }: CheckpointDeadline): number | undefined {
     if (section === undefined) return this.retainedSince.get(number)
     const end = this.#checkpoints.get(checkpoint)?.sections.find(section)?.expirationTime
@@ -286,10 +302,7 @@ export class CheckpointTable {
     const { retentionDuration } = checkpoint.attributes
     this.#end(checkpoint.retention)
     if (checkpoint.isUnlinked || retentionDuration === 0n) this.#free(checkpoint)
-    else {
-      checkpoint.retention = this.#begin(checkpoint, undefined, retentionDuration, owner, clock)
-      if (checkpoint.retention !== 0 && clock !== 0) this.retainedSince.set(checkpoint.retention, clock)
-    }
+    else checkpoint.retention = this.#begin(checkpoint, undefined, retentionDuration, owner, clock)
   }
 
   #free(checkpoint: Checkpoint): void {
@@ -343,6 +356,8 @@ export class CheckpointTable {
     const ttlMs = Math.max(1, Number((duration + NANOSECONDS_PER_MS - 1n) / NANOSECONDS_PER_MS))
     const deadline = { number: this.#next(clock), owner, checkpoint, section, ttlMs, renewals: 0 } as const
     this.#deadlines.set(deadline.number, deadline)
+    if (section !== undefined) this.starts.begin(deadline.number, clock)
+    else this.starts.beginStored(deadline.number, clock)
     this.#output.began(deadline)
     return deadline.number
   }
@@ -351,7 +366,7 @@ export class CheckpointTable {
     const deadline = this.#deadlines.get(number)
     if (deadline === undefined) return
     this.#deadlines.delete(number)
-    this.retainedSince.delete(number)
+    this.starts.end(number)
     this.#output.ended(deadline)
   }
 
@@ -404,10 +419,11 @@ export class CheckpointTable {
     const { last, checkpoints } = decodeCheckpoints(snapshot)
     const before = new Map(this.#deadlines)
     for (const kept of [this.#checkpoints, this.#named, this.#openings, this.#deadlines]) kept.clear()
-    this.retainedSince.clear()
+    this.starts.reset()
     this.stored.bytes = 0
     this.#last = last
     for (const saved of checkpoints) this.#restoreCheckpoint(saved, before)
+    for (const [number, deadline] of this.#deadlines) this.starts.begin(number, this.sinceOf(deadline) ?? 0)
     for (const [number, deadline] of before) if (!this.#deadlines.has(number)) this.#output.ended(deadline)
     for (const [number, deadline] of this.#deadlines) if (!before.has(number)) this.#output.began(deadline)
   }

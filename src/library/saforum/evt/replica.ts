@@ -4,12 +4,12 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { clock } from '../../coordination/backend/clock.js'
-import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { QueueFullError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import { SA_AIS_ERR_TIMEOUT, SA_AIS_ERR_TRY_AGAIN } from '../common/ais.js'
+import { RetentionWatch } from '../common/retention-watch.js'
 import { SaError } from '../common/session.js'
 import {
   changeOpensCommand,
@@ -41,9 +41,7 @@ const RETRY_MS = 100
 
 export class EvtState {
   readonly replica: ServiceReplica<ChannelTable, EvtAnswer>
-  readonly #overdue = new ExpiryWatch<ServiceEvent>(events => this.#expire(events))
-  /** When the time of a retained event is over, by the clock of this host. */
-  readonly #ends = new WeakMap<ServiceEvent, number>()
+  readonly #overdue: RetentionWatch<ServiceEvent>
   readonly #users = new Map<number, EvtChannelUser>()
   readonly #byChannel = new Map<number, Set<EvtChannelUser>>()
   /** Numbers that the state may still have. */
@@ -75,6 +73,7 @@ export class EvtState {
       activeChanged: isActive => (isActive ? this.#resume() : this.#interrupt()),
       closed: () => this.#ended(),
     })
+    this.#overdue = new RetentionWatch(this.replica, expireEventsCommand)
   }
 
   /** Undefined if there is no such channel. To be followed by `use` at once, or by `close`. */
@@ -133,10 +132,7 @@ export class EvtState {
 
   /** In the order in which they were published. */
   *retained(channel: number): Iterable<ServiceEvent> {
-    const now = performance.now()
-    for (const event of this.replica.machine.retained(channel)) {
-      if (now < (this.#ends.get(event) ?? Number.POSITIVE_INFINITY)) yield event
-    }
+    for (const event of this.replica.machine.retained(channel)) if (!this.#overdue.hasExpired(event)) yield event
   }
 
   #submit(command: Uint8Array): Promise<EvtAnswer> {
@@ -157,8 +153,8 @@ export class EvtState {
 
   #published(event: ServiceEvent): void {
     if (event.ttlMs > 0) {
-      this.#ends.set(event, performance.now() + event.ttlMs)
-      this.#overdue.add(event, this.replica.isOwn(event) ? 0 : OWNER_FIRST_MS)
+      const id = this.replica.machine.retentionIdOf(event)
+      this.#overdue.add(event, id, this.replica.isOwn(event) ? 0 : OWNER_FIRST_MS)
     }
     for (const user of this.#byChannel.get(event.channel) ?? []) user.published(event)
   }
@@ -166,10 +162,6 @@ export class EvtState {
   #forgotten(event: ServiceEvent): void {
     this.#overdue.delete(event)
     for (const user of this.#byChannel.get(event.channel) ?? []) user.forgotten(event)
-  }
-
-  #expire(events: readonly ServiceEvent[]): void {
-    this.replica.submitIfOpen(expireEventsCommand(events)).catch(() => {})
   }
 
   #leave(user: EvtChannelUser): void {
@@ -186,6 +178,7 @@ export class EvtState {
 
   #interrupt(): void {
     this.#isActive = false
+    if (this.#interruption !== undefined) return
     let end: ((isOver: true) => void) | undefined
     const over = new Promise<true>(resolve => {
       end = resolve

@@ -13,8 +13,9 @@ import {
   U53,
   versioned,
 } from '../../codecs/codecs.js'
+import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
-import { type Owner, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { type Owner, type Stake, TICKET_FIELDS, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import {
   decodeEvtCommand,
   type EventContent,
@@ -79,6 +80,9 @@ const NOT_FOUND: EvtAnswer = { isDone: false, channel: 0, event: 0n }
 export class ChannelTable {
   readonly isBookkeeping = isEvtBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
+  /** By `retentionIdOf`. */
+  readonly starts = new RetentionStarts()
+  readonly retainedSince = this.starts.since
   readonly #output: ChannelOutput
   readonly #channels = new Map<number, Channel>()
   /** Channels that have not been unlinked. */
@@ -87,6 +91,8 @@ export class ChannelTable {
   readonly #retained = new Map<bigint, ServiceEvent>()
   /** The last event number of each node. It outlives the node's clients, so that ids are not reused. */
   readonly #numbers = new Map<number, number>()
+  /** The position of each node in `#numbers`, which is the same on all replicas. */
+  readonly #positions = new Map<number, number>()
   #lastChannel = 0
 
   constructor(output: ChannelOutput) {
@@ -107,6 +113,11 @@ export class ChannelTable {
   /** In publication order. */
   retained(channel: number): Iterable<ServiceEvent> {
     return this.#channels.get(channel)?.retained ?? []
+  }
+
+  /** Like the event's id, but short enough for a number. */
+  retentionIdOf({ owner, number }: ServiceEvent): number {
+    return (this.#positions.get(owner.nodeId) ?? 0) * (MAX_EVENT_NUMBER + 1) + number
   }
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */
@@ -134,8 +145,22 @@ export class ChannelTable {
   }
 
   prepareRestore(floorMicros: number): void {
+    this.starts.prepareRestore()
     this.left(this.#opens.owners)
     this.#lastChannel = Math.max(this.#lastChannel, floorMicros)
+  }
+
+  featureLevelChanged(level: number): void {
+    this.starts.featureLevelChanged(level)
+  }
+
+  advance(timeMicros: number): void {
+    this.starts.advance(timeMicros)
+  }
+
+  stakeOf(owner: Owner): Stake {
+    // rule: absent-owner-keeps-sa-channels
+    return this.#opens.stakeOf(owner)
   }
 
   restarted(replicas: readonly Owner[]): boolean {
@@ -230,14 +255,20 @@ export class ChannelTable {
     // Numbers wrap at 32 bits. Skip those that retained events still use.
     do number = number === MAX_EVENT_NUMBER ? LAST_RESERVED_ID + 1 : number + 1
     while (this.#retained.has(eventIdOf(owner, number)))
-    this.#numbers.set(owner.nodeId, number)
+    this.#setNumber(owner.nodeId, number)
     return number
+  }
+
+  #setNumber(nodeId: number, number: number): void {
+    if (!this.#numbers.has(nodeId)) this.#positions.set(nodeId, this.#numbers.size)
+    this.#numbers.set(nodeId, number)
   }
 
   #retain(channel: Channel, event: ServiceEvent): void {
     channel.retained.add(event)
     this.#retained.set(event.id, event)
     this.stored.bytes += eventSizeOf(event)
+    if (event.ttlMs > 0) this.starts.begin(this.retentionIdOf(event), event.publishTime)
   }
 
   #clear({ channel, id }: CommandOf<'clear'>): EvtAnswer {
@@ -257,6 +288,7 @@ export class ChannelTable {
 
   #forget(event: ServiceEvent): void {
     this.#retained.delete(event.id)
+    this.starts.end(this.retentionIdOf(event))
     this.stored.bytes -= eventSizeOf(event)
     this.#channels.get(event.channel)?.retained.delete(event)
     this.#output.forgotten(event)
@@ -281,9 +313,11 @@ export class ChannelTable {
     const { lastChannel, numbers, channels, events } = decodeWith(SNAPSHOT, snapshot)
     const before = new Map(this.#retained)
     for (const kept of [this.#channels, this.#byName, this.#opens, this.#retained, this.#numbers]) kept.clear()
+    this.#positions.clear()
+    this.starts.reset()
     this.stored.bytes = 0
     this.#lastChannel = lastChannel
-    for (const { nodeId, number } of numbers) this.#numbers.set(nodeId, number)
+    for (const { nodeId, number } of numbers) this.#setNumber(nodeId, number)
     for (const { id, name, isLinked, opens } of channels) {
       const channel = this.#add(id, name)
       if (isLinked) this.#byName.set(name, channel)

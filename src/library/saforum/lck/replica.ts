@@ -8,6 +8,7 @@ import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import { CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer } from '../../core/timers.js'
 import {
   SA_AIS_ERR_BAD_HANDLE,
   SA_AIS_ERR_INTERRUPT,
@@ -101,7 +102,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
   /** The position of the last request of which holders were notified. */
   #notifiedUpTo = 0
   #isReconciling = false
-  #partitionTimer: NodeJS.Timeout | undefined
+  #partitionTimer: Timer | undefined
 
   constructor(cluster: ClusterHandle) {
     super()
@@ -294,11 +295,12 @@ export class LckState extends Claims<WantedLck, LckLock> {
     this.#reconcile()
   }
 
-  override activeChanged(isActive: boolean, reason: string): void {
-    clearTimeout(this.#partitionTimer)
-    super.activeChanged(isActive, reason)
+  override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
+    this.#partitionTimer?.cancel()
+    // rule: left-out-keeps-sa-locks
+    super.activeChanged(isActive, reason, keepsOwnership)
     if (isActive) this.#reconcile()
-    else this.#partitionTimer = setTimeout(() => this.#cancelWaiting(), PARTITIONED_MS).unref()
+    else this.#partitionTimer = this.replica.timers.after(PARTITIONED_MS, () => this.#cancelWaiting()).unref()
   }
 
   override closed(error: Error): void {
@@ -327,7 +329,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     try {
       await Promise.all(commands.map(command => this.replica.submitIfOpen(command)))
     } catch {
-      setTimeout(() => this.#reconcile(), RETRY_MS).unref()
+      this.replica.timers.after(RETRY_MS, () => this.#reconcile()).unref()
     }
   }
 

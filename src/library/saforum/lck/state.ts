@@ -5,7 +5,7 @@
 
 import { decodeWith, encodeWith, FLAG, listOf, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
-import { OWNER, type Owner, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
+import { OWNER, type Owner, type Stake, type Ticket, TicketBook } from '../../coordination/state/tickets.js'
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { isLockLckCommand, type LckLockRequest, type LckOpenRequest, readLckCommand } from './commands.js'
 import {
@@ -129,6 +129,11 @@ export class LckTable {
       else open.resource.sharedOrphans++
     }
     this.#end(locks, this.#opens.of(owners))
+  }
+
+  stakeOf(owner: Owner): Stake {
+    // rule: absent-owner-keeps-sa-locks
+    return this.#locks.stakeOf(owner, ({ isGranted }) => isGranted) === 'leased' ? 'leased' : this.#opens.stakeOf(owner)
   }
 
   /** A new cluster starts without locks, orphans included. */

@@ -1,13 +1,12 @@
 // The shared state of the message service in this process (spec: ais 6.7): its replica, what programs ask, how long
-// closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch. Time is that of
-// each node's own clock, from when it has heard of the beginning: a little longer, and never shorter.
+// closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch.
 
 import { clock } from '../../coordination/backend/clock.js'
-import { ExpiryWatch } from '../../coordination/backend/expiry.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
 import { firstNumberOf } from '../../coordination/state/tickets.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
+import { RetentionWatch } from '../common/retention-watch.js'
 import { MsgCalls } from './calls.js'
 import { encodeMsgCommand, MSG_PRIORITIES, type MsgAnswer, type MsgBody } from './commands.js'
 import type { MsgGroup } from './groups.js'
@@ -36,7 +35,7 @@ export class MsgState {
   readonly #watchers = new Set<MsgWatcher>()
   /** Full queues and groups, as the watchers know them. */
   #reached = new Map<string, CapacityChange>()
-  readonly #retained = new ExpiryWatch<MsgQueue>(queues => this.#expire(queues))
+  readonly #retained: RetentionWatch<MsgQueue>
   #lastConnection = firstNumberOf(process.pid)
 
   /** Created by `msgStateOf`. */
@@ -49,6 +48,7 @@ export class MsgState {
         this.#calls.ended(error)
       },
     })
+    this.#retained = new RetentionWatch(this.replica, expireQueuesCommand)
     this.#calls = new MsgCalls({
       submit: command => this.replica.submit(command),
       sync: () => this.replica.sync(),
@@ -128,12 +128,7 @@ export class MsgState {
 
   #watchRetention(table: MsgTable, queue: MsgQueue): void {
     this.#retained.delete(queue)
-    if (queue.ttlMs > 0 && table.queueById(queue.id) === queue) this.#retained.add(queue, 0)
-  }
-
-  #expire(queues: readonly MsgQueue[]): void {
-    const header = { number: 0, epoch: 0, connection: 0, clock: clock(), taken: [] }
-    this.replica.submitIfOpen(encodeMsgCommand(header, { kind: 'expireQueues', queues })).catch(() => {})
+    if (queue.ttlMs > 0 && table.queueById(queue.id) === queue) this.#retained.add(queue, queue.id, 0)
   }
 
   #replaced(): void {
@@ -170,6 +165,11 @@ export class MsgState {
     // These have gone.
     for (const key of before.keys()) this.#reached.delete(key)
   }
+}
+
+function expireQueuesCommand(queues: readonly MsgQueue[]): Uint8Array {
+  const header = { number: 0, epoch: 0, connection: 0, clock: clock(), taken: [] }
+  return encodeMsgCommand(header, { kind: 'expireQueues', queues })
 }
 
 function capacityOf(destination: MsgQueue | MsgGroup, priority: number): CapacityChange {

@@ -3,7 +3,8 @@
 // one queue are in queues.ts, those of groups in groups.ts. Must not know: clocks of this host, error codes.
 
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, versioned } from '../../codecs/codecs.js'
-import { type Owner, ownerKey } from '../../coordination/state/tickets.js'
+import { RetentionStarts } from '../../coordination/state/retention-starts.js'
+import { type Owner, ownerKey, type Stake } from '../../coordination/state/tickets.js'
 import {
   decodeMsgCommand,
   isMsgBookkeeping,
@@ -68,8 +69,9 @@ export class MsgTable {
   readonly isBookkeeping = isMsgBookkeeping
   /** Counts the messages in queues. Queues and groups have limits of their own. */
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  /** By the id of the queue. A departure has no time of day, so a queue that it closed is missing. */
-  readonly retainedSince = new Map<number, number>()
+  /** By the id of the queue. */
+  readonly starts = new RetentionStarts()
+  readonly retainedSince = this.starts.since
   /** Each queue's part of `stored`. */
   readonly #storedBytes = new Map<MsgQueue, number>()
   readonly #output: MsgOutput
@@ -149,7 +151,21 @@ export class MsgTable {
   }
 
   prepareRestore(): void {
+    this.starts.prepareRestore()
     this.left(this.#requests.written().map(({ owner }) => owner))
+  }
+
+  featureLevelChanged(level: number): void {
+    this.starts.featureLevelChanged(level)
+  }
+
+  advance(timeMicros: number): void {
+    this.starts.advance(timeMicros)
+  }
+
+  stakeOf(owner: Owner): Stake {
+    // rule: absent-owner-keeps-sa-queues
+    return this.#requests.client(owner) === undefined ? 'none' : 'kept'
   }
 
   restarted(replicas: readonly Owner[]): boolean {
@@ -249,7 +265,7 @@ export class MsgTable {
     const queue = known ?? createMsgQueue(++this.#last, name, attributes!)
     this.#queues.set(queue.id, queue)
     this.#names.set(name, queue)
-    this.retainedSince.delete(queue.id)
+    this.starts.end(queue.id)
     if (isEmptied) emptyQueueAreas(queue)
     openMsgQueue(queue, { owner, connection: header.connection, open: header.number })
     this.#changed(queue)
@@ -348,9 +364,9 @@ export class MsgTable {
   }
 
   #close(queue: MsgQueue, isByCommand: boolean): void {
-    if (isByCommand) this.retainedSince.set(queue.id, this.#clock)
     this.#flow.interrupt(queue)
     closeMsgQueue(queue, this.#clock)
+    if (isByCommand || queue.ttlMs > 0) this.starts.beginStored(queue.id, isByCommand ? this.#clock : 0)
     if (queue.isUnlinked || (!queue.isPersistent && queue.ttlMs === 0)) this.#free(queue)
     else this.#changed(queue)
   }
@@ -365,7 +381,7 @@ export class MsgTable {
 
   #free(queue: MsgQueue): void {
     this.#queues.delete(queue.id)
-    this.retainedSince.delete(queue.id)
+    this.starts.end(queue.id)
     this.#countStored(queue)
     this.#flow.forget(queue)
     this.#forgetName(queue)
@@ -432,7 +448,7 @@ export class MsgTable {
     const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))
     this.#groups.restore(written.groups, queues)
     for (const map of [this.#queues, this.#names, this.#flow, this.#requests]) map.clear()
-    this.retainedSince.clear()
+    this.starts.reset()
     this.#storedBytes.clear()
     this.stored.bytes = 0
     this.#last = last
@@ -441,6 +457,7 @@ export class MsgTable {
     for (const queue of queues.values()) {
       this.#queues.set(queue.id, queue)
       this.#countStored(queue)
+      if (queue.ttlMs > 0) this.starts.begin(queue.id, 0)
       if (!queue.isUnlinked) this.#names.set(queue.name, queue)
     }
     for (const { owner, epoch } of clients) this.#requests.addClient(owner, epoch)

@@ -49,6 +49,7 @@ import {
   saLckResourceUnlockAsync,
   saLckSelectionObjectGet,
 } from '../../../../../src/library/saforum/lck/api.js'
+import { ClockedNodes } from '../../../../support/coordination/clocked-nodes.js'
 import { hosted, type Programs, threePrograms } from '../../../../support/coordination/fake-programs.js'
 import { fakeCluster, quiesce, settled, turn } from '../../../../support/library/fake-cluster.js'
 import { FakeCpg } from '../../../../support/library/fake-cpg.js'
@@ -109,8 +110,10 @@ async function openOn(ring: Programs, handle: bigint, name: string): Promise<big
   return lockResourceHandle!
 }
 
-/** A node dies, with its programs. */
-function kill({ cpg }: Programs, nodeId: number): void {
+/** A process exits, which frees its locks without the wait for its lease. Then its node stops. */
+async function kill({ cpg }: Programs, nodeId: number): Promise<void> {
+  for (const connection of [...cpg.nodes.get(nodeId)!.connections]) connection.close()
+  await quiesce(cpg)
   cpg.crash(cpg.nodes.get(nodeId)!)
   cpg.reconfigure([[1, 2, 3].filter(id => id !== nodeId)])
 }
@@ -176,7 +179,7 @@ describe('locks of the SA Forum', () => {
     assert.deepEqual(await two.lock(EX, 0, 0n), { rc: SA_AIS_ERR_TIMEOUT })
     const { answer, asked } = await two.ask(PR)
     assert.equal(answer.rc, undefined)
-    kill(ring, 1)
+    await kill(ring, 1)
     await ring.run(asked)
     assert.equal(answer.status, GRANTED)
   })
@@ -190,7 +193,7 @@ describe('locks of the SA Forum', () => {
     ]
     await one.lock(EX)
     const readers = [await two.ask(PR), await three.ask(PR)]
-    kill(ring, 1)
+    await kill(ring, 1)
     await ring.run(Promise.all(readers.map(({ asked }) => asked)))
     assert.deepEqual(
       readers.map(({ answer }) => answer.status),
@@ -227,7 +230,7 @@ describe('locks of the SA Forum', () => {
     const ring = await nodes()
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     for (let n = 0; n < 9; n++) assert.equal((await one.lock(PR, SA_LCK_LOCK_ORPHAN)).lockStatus, GRANTED)
-    kill(ring, 1)
+    await kill(ring, 1)
     await quiesce(ring.cpg)
     assert.deepEqual(await two.lock(EX), { rc: SA_AIS_OK, lockStatus: SA_LCK_LOCK_ORPHANED })
     assert.deepEqual(await ring.run(saLckLockPurge(two.resource)), { rc: SA_AIS_OK })
@@ -268,9 +271,9 @@ describe('locks of the SA Forum', () => {
 
   it('stay where they are when a node with a lower id starts (LCK-9)', async () => {
     const ring = await nodes()
-    kill(ring, 1)
     const two = await Program.start(ring, ring.b)
     const held = await two.lock(EX)
+    await kill(ring, 1)
     const again = fakeCluster(ring.cpg, 1).cluster
     ring.cpg.reconfigure([[1, 2, 3]])
     const one = await Program.start(ring, again)
@@ -279,26 +282,31 @@ describe('locks of the SA Forum', () => {
   })
 
   it('are lost by a node that is cut off, where nothing can be locked (LCK-10)', async t => {
-    const ring = await nodes()
+    const clocked = await ClockedNodes.start(t)
+    const [a, b, c] = [clocked.cluster(1), clocked.cluster(2), clocked.cluster(3)]
+    const ring = { cpg: clocked.cpg, a, b, c, run: clocked.run.bind(clocked) } as Programs
+    await ring.run(Promise.all([a, b, c].map(cluster => hosted(cluster, 'sa locks'))))
     const [one, two] = [await Program.start(ring, ring.a), await Program.start(ring, ring.b)]
     const other = await openOn(ring, one.handle, 'other')
+    const three = await Program.start(ring, ring.c)
     const lost = await one.lock(EX)
     await two.lock(EX, 0, LONG, await openOn(ring, two.handle, 'other'))
     const waiting = await one.ask(EX, 0, other)
-    t.mock.timers.enable({ apis: ['setTimeout'] })
     ring.cpg.reconfigure([[1], [2, 3]])
-    assert.equal((await two.lock(EX)).lockStatus, GRANTED)
+    const next = await three.ask(EX)
     const refused = await one.ask(EX)
-    t.mock.timers.tick(10_000)
+    await clocked.advance(5000)
+    assert.equal(next.answer.status, undefined, 'the lease has not passed')
+    await clocked.advance(6000)
+    assert.equal(next.answer.status, GRANTED)
     await ring.run(Promise.all([refused.asked, waiting.asked]))
     assert.deepEqual([refused.answer.rc, waiting.answer.rc], [SA_AIS_ERR_TRY_AGAIN, SA_AIS_ERR_TRY_AGAIN])
-    t.mock.timers.reset()
     ring.cpg.reconfigure([[1, 2, 3]])
     await quiesce(ring.cpg)
     assert.equal((await ring.run(saLckResourceUnlock(lost.lockId!))).rc, SA_AIS_ERR_NOT_EXIST)
     // The handle is as good as before.
     assert.equal((await one.lock(EX, SA_LCK_LOCK_NO_QUEUE)).lockStatus, SA_LCK_LOCK_NOT_QUEUED)
-    await ring.run(saLckFinalize(two.handle))
+    await ring.run(saLckFinalize(three.handle))
     assert.equal((await one.lock(EX)).lockStatus, GRANTED)
   })
 

@@ -1,0 +1,83 @@
+// When the retention times of a state machine began, for those whose own snapshots cannot tell (`retainedSince` of
+// connections.ts). In: the beginning and end of each retention, the service time. Out: deadlines in service time.
+// A retention that begins at an unknown time, such as a membership change, starts at the next time stamp.
+
+import { TIMED_LEVEL } from './connections.js'
+
+const MICROSECONDS_PER_MS = 1000
+
+export class RetentionStarts {
+  /** In microseconds, by id. Service time from feature level 3 on, and the time of day before. */
+  readonly since = new Map<number, number>()
+  /** Retentions that may be missing from `since`, each with the time of day of its beginning, or 0. */
+  readonly #unstarted = new Map<number, number>()
+  #level = 1
+  /** The service time of the current change; 0 if it is not known. */
+  #time = 0
+  #latest = 0
+  /** The next time is that of the snapshot, not of a command. */
+  #isRestored = false
+
+  /** In service time; undefined if it is not known yet. */
+  expiresAt(id: number, ttlMs: number): number | undefined {
+    const since = this.#level < TIMED_LEVEL ? undefined : this.since.get(id)
+    return since === undefined ? undefined : since + ttlMs * MICROSECONDS_PER_MS
+  }
+
+  /** `timeOfDay` is 0 if it is not known. It counts only for retentions from before level 3. */
+  begin(id: number, timeOfDay: number): void {
+    // rule: retention-starts-in-service-time
+    if (this.#time > 0) this.since.set(id, this.#time)
+    else this.#unstarted.set(id, timeOfDay)
+  }
+
+  /** Like `begin`, for a retention whose time of day is in the snapshots of level 2. */
+  beginStored(id: number, timeOfDay: number): void {
+    if (this.#level < TIMED_LEVEL && timeOfDay > 0) this.since.set(id, timeOfDay)
+    else this.begin(id, timeOfDay)
+  }
+
+  end(id: number): void {
+    this.since.delete(id)
+    this.#unstarted.delete(id)
+  }
+
+  featureLevelChanged(level: number): void {
+    // rule: retention-from-before-the-switch
+    if (level >= TIMED_LEVEL && this.#level < TIMED_LEVEL) this.#adoptTimesOfDay()
+    this.#level = level
+  }
+
+  advance(timeMicros: number): void {
+    // rule: old-time-starts-no-retention
+    const isNew = !this.#isRestored && timeMicros > this.#latest
+    this.#isRestored = false
+    this.#time = timeMicros
+    this.#latest = Math.max(this.#latest, timeMicros)
+    if (!isNew || this.#unstarted.size === 0) return
+    for (const id of this.#unstarted.keys()) if (!this.since.has(id)) this.since.set(id, timeMicros)
+    this.#unstarted.clear()
+  }
+
+  /** To be followed by `begin` for every retention of the snapshot. Their starts are put into `since` afterwards. */
+  reset(): void {
+    this.since.clear()
+    this.#unstarted.clear()
+    this.#time = 0
+    this.#latest = 0
+    this.#isRestored = this.#level >= TIMED_LEVEL
+  }
+
+  /** The state is that of a backup, whose owners are about to leave. */
+  prepareRestore(): void {
+    if (this.#latest === 0) this.#adoptTimesOfDay()
+    // rule: restore-starts-retention-later
+    this.#time = 0
+  }
+
+  /** The service time starts at the time of day, so earlier beginnings can be used as they are. */
+  #adoptTimesOfDay(): void {
+    for (const [id, timeOfDay] of this.#unstarted)
+      if (timeOfDay > 0 && !this.since.has(id)) this.since.set(id, timeOfDay)
+  }
+}

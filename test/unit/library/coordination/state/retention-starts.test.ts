@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TIMED_LEVEL } from '../../../../../src/library/coordination/state/connections.js'
+import { RetentionStarts } from '../../../../../src/library/coordination/state/retention-starts.js'
+
+function timed(micros: number): RetentionStarts {
+  const starts = new RetentionStarts()
+  starts.featureLevelChanged(TIMED_LEVEL)
+  starts.advance(micros)
+  return starts
+}
+
+describe('the start of a retention', () => {
+  it('is the time of day if it began before the switch', () => {
+    const starts = new RetentionStarts()
+    starts.begin(1, 10)
+    starts.beginStored(2, 20)
+    starts.beginStored(3, 0)
+    assert.deepEqual([[...starts.since], starts.expiresAt(2, 1)], [[[2, 20]], undefined])
+    starts.featureLevelChanged(TIMED_LEVEL)
+    starts.advance(500)
+    assert.deepEqual(
+      [1, 2, 3].map(id => starts.expiresAt(id, 1)),
+      [1010, 1020, 1500],
+    )
+  })
+
+  it('is the next command if it began at an unknown time, even across a snapshot', () => {
+    const starts = timed(100)
+    starts.advance(0)
+    starts.beginStored(1, 7)
+    starts.advance(100)
+    assert.equal(starts.expiresAt(1, 1), undefined)
+    starts.reset()
+    for (const id of [1, 2]) starts.begin(id, 7)
+    starts.advance(100)
+    starts.since.set(2, 50)
+    assert.equal(starts.expiresAt(1, 1), undefined)
+    starts.advance(900)
+    assert.deepEqual(
+      [1, 2].map(id => starts.expiresAt(id, 1)),
+      [1900, 1050],
+    )
+    starts.end(1)
+    assert.deepEqual([...starts.since.keys()], [2])
+  })
+
+  it('is in the new cluster if a restore from a backup closed the handle', () => {
+    const starts = timed(100)
+    starts.prepareRestore()
+    starts.beginStored(1, 0)
+    starts.advance(900)
+    assert.equal(starts.expiresAt(1, 1), 1900)
+  })
+})
