@@ -80,6 +80,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     const lock = await cluster.lock('printer')
     const waiting = cluster.lock('printer')
     const queue = cluster.queue<number>('bills')
+    const dead = await queue.put(0)
+    await (await queue.take()).fail('no\ncustomer', { retry: false })
+    await queue.put(3, { delayMs: 3_600_000 })
     await queue.put(1)
     await queue.put(2)
     const job = await queue.take()
@@ -99,8 +102,9 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     const wanted = [
       `lock printer: held by ${us}`,
       `  ${us} waits`,
-      'queue bills: 1 job left, 1 in work',
+      'queue bills: 1 job left, 1 in work, 1 delayed \\(next due [\\d-]+T[\\d:.]+Z\\), 1 dead letter',
       `  ${us} has job ${job.id}, attempt 1`,
+      `  job ${dead} failed after 1 attempt: no\\\\.+customer`,
       'map orders: 1 entry',
       'channel news: 1 program, 1 retained event',
       'checkpoint state: 1 section, opened 1 time',
@@ -110,12 +114,14 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
     assert.equal((await run('--', 'serve')).stdout, "nothing of the name 'serve' is shared\n")
-    const { schema, locks } = JSON.parse((await run('--json')).stdout)
+    const { schema, locks, queues } = JSON.parse((await run('--json')).stdout)
     assert.equal(schema, 'corosync-services/1')
     assert.equal(locks[0].holders[0].fence, lock.fence)
+    assert.deepEqual([queues[0].delayed.length, queues[0].dead[0].lastError], [1, 'no\ncustomer'])
     await lock.release()
     await (await waiting).release()
     await job.done()
+    await queue.removeDeadLetters('all')
     await saCkptFinalize(ckptHandle!)
     saUseCluster(undefined)
   })
@@ -133,7 +139,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'corosync_shared_lock_waiters 0',
       'corosync_shared_orphaned_locks 0',
       'corosync_shared_leaders 0',
-      'corosync_shared_jobs 1',
+      'corosync_shared_jobs 2',
       'corosync_shared_map_entries 1',
       'corosync_shared_retained_events 1',
       'corosync_shared_checkpoints 0',
