@@ -48,7 +48,7 @@ export type JobClaim = Claim<Request, JobTicket>
 export interface ServiceClockReading {
   /** The service time; 0 if it is unknown. */
   readonly now: number
-  /** What turns a service time into the time of day on this host. */
+  /** The time of day on this host minus the service time. */
   readonly offset: number
 }
 

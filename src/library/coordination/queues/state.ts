@@ -1,7 +1,7 @@
 // The replicated state machine of job queues. Inputs are commands in log order, the service time and departed owners;
 // outputs are results, deliveries, ended deliveries and the times at which a queue needs a `wake` command. Delivery is
-// at-least-once: a job stays until its worker acknowledges it. Otherwise it is requeued ahead of all newer jobs, at once
-// or after a backoff, or becomes a dead letter. Jobs are opaque bytes, and the state machine reads no local clock.
+// at-least-once: a job stays until its worker acknowledges it. Otherwise it is requeued ahead of all newer jobs, at
+// once or after a backoff, or becomes a dead letter. Jobs are opaque bytes, and the state machine reads no local clock.
 
 import { decodeWith } from '../../codecs/codecs.js'
 import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
@@ -38,7 +38,7 @@ export type QueueAnswer =
 
 export interface QueueOutput {
   given(ticket: JobTicket): void
-  /** The delivery has ended in any way, or the request was cancelled. */
+  /** The job was acknowledged, requeued or made a dead letter, or the request was cancelled. */
   ended(ticket: JobTicket): void
   /** The queue's `wakeAt` or its waiting workers may have changed. */
   settled?(queue: QueueContent): void
