@@ -137,10 +137,9 @@ export class ClockedNodes {
     }
   }
 
-  /** A frame on a local socket is read in the next turn of the event loop. */
+  /** Local sockets and the node's other services take turns of the event loop in which the ring is idle. */
   async #quiesce(): Promise<void> {
-    await quiesce(this.cpg)
-    if (this.#clients.length > 0) await quiesce(this.cpg)
+    for (let i = 0; i < 4; i++) await quiesce(this.cpg)
   }
 
   async #close(): Promise<void> {

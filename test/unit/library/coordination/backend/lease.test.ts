@@ -38,7 +38,7 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     nodes.cpg.reconfigure([[1], [2, 3]])
     await nodes.advance(11_000)
     assert.ok(times.aborted! < times.granted!, JSON.stringify(times))
-    assert.ok(times.granted! <= frozenAt + LEASE_MS + 1100)
+    assert.ok(times.granted! <= frozenAt + LEASE_MS + 1100, JSON.stringify({ frozenAt, ...times }))
     assert.match(lock.signal.reason.message, /no majority has confirmed its lease for 7200 ms/)
     await call
   })
