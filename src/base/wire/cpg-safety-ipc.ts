@@ -15,17 +15,21 @@ export const EXITED_NODES_KEY = 'stats.srp.exited_nodes'
 export const JOIN_SAFELY = 0x100
 
 /**
- * With JOIN_SAFELY: a *receipt* waits only for the events before it. Receipts are the messages whose first four bytes
- * are RECEIPT_PREFIX, little-endian. Daemons that predate this flag refuse it with INVALID_PARAM.
+ * With JOIN_SAFELY, for replicas that commit when a majority has written to disk. A *record* is delivered as soon as
+ * the events before it are, so that the write overlaps the wait for safety. A *receipt* waits until the records before
+ * it are safe, but need not be safe itself. Both are known by their first four bytes, little-endian. Daemons that
+ * predate this flag refuse it with INVALID_PARAM.
  */
 export const JOIN_EARLY_RECEIPTS = 0x200
-export const RECEIPT_PREFIX = 0x29024d52
+const RECEIPT_PREFIX = 0x29024d52
+const RECORD_PREFIX = 0x2c024d52
 
 /** The flags of JOIN that `deliverSafely` takes. */
 export const JOIN_SAFETY_FLAGS = JOIN_SAFELY | JOIN_EARLY_RECEIPTS
 
-export function isReceipt(buf: Uint8Array, off: number, len: number): boolean {
-  return len >= 4 && readU32(buf, off, true) === RECEIPT_PREFIX
+export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record' | 'receipt' | undefined {
+  const prefix = len < 4 ? 0 : readU32(buf, off, true)
+  return prefix === RECORD_PREFIX ? 'record' : prefix === RECEIPT_PREFIX ? 'receipt' : undefined
 }
 
 /**

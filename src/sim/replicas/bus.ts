@@ -3,7 +3,7 @@
 // and gaps. No Totem, no process groups: thousands of histories a minute. In: single steps, each of one node. Out:
 // events for the programs of the nodes.
 
-import { isReceipt } from '../../base/wire/cpg-safety-ipc.js'
+import { earlyKindOf } from '../../base/wire/cpg-safety-ipc.js'
 import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
 
@@ -49,6 +49,8 @@ class BusDelivery {
   readonly #host: BusHost
   /** All messages before this one have been delivered. */
   told = 0
+  /** The messages before this one include the last record. */
+  recorded = 0
   #group: readonly BusProgram[] = []
 
   constructor(host: BusHost, isSafe: boolean) {
@@ -134,6 +136,7 @@ export class BusHost {
     this.received.clear()
     this.whole = 0
     this.safe.told = 0
+    this.safe.recorded = 0
     this.agreed.told = 0
     if (ring !== undefined) this.ringSeq = ring.id.seq
     else this.companions = []
@@ -189,7 +192,7 @@ export class SafeBus {
     return true
   }
 
-  /** The next message is delivered: safely if all nodes of the ring have it, or if it is a receipt. */
+  /** The next message is delivered: safely if all nodes of the ring have it. Records and receipts wait less. */
   tell(host: BusHost): boolean {
     const { ring } = host
     if (ring === undefined) return false
@@ -198,10 +201,12 @@ export class SafeBus {
       const { told, isSafe } = delivery
       if (told >= host.whole) continue
       const message = ring.messages[told]!
-      const isEverywhere = ring.hosts.every(other => other.isUp && other.ring === ring && other.whole > told)
+      const kind = message.kind === 'message' ? earlyKindOf(message.bytes, 0, message.bytes.length) : undefined
+      const needed = kind === 'record' ? 0 : kind === 'receipt' ? delivery.recorded : told + 1
+      const isEverywhere = ring.hosts.every(other => other.isUp && other.ring === ring && other.whole >= needed)
       // The exchange of members is not an application's message.
-      const isEarly = message.kind === 'message' && isReceipt(message.bytes, 0, message.bytes.length)
-      if (isSafe && !isEverywhere && message.kind !== 'begin' && !isEarly) continue
+      if (isSafe && needed > 0 && !isEverywhere && message.kind !== 'begin') continue
+      if (kind === 'record') delivery.recorded = told + 1
       delivery.told++
       delivery.deliver(ring, message)
       isTold = true

@@ -273,6 +273,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['older replicas take part in a backup', force('backup-needs-pausing-replicas', true)],
     ],
   }),
+  ...caughtIn('../engine/services/safe-delivery', {
+    'gets a record at once': [['a command is committed before it is safe', set('receipt-waits-for-safe-records', '0')]],
+  }),
   ...caughtIn('backup/file', {
     'with any damaged byte': [['a damaged backup is restored', skip('backup-checksum')]],
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],

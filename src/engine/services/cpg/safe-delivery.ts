@@ -6,7 +6,7 @@
 //   uncertain    The ring has ended. What waited comes now, and what still belongs to that ring at once: other nodes
 //                may lack it. Ends with the news of the next ring.
 
-import { isReceipt } from '../../../base/wire/cpg-safety-ipc.js'
+import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import type { RingIdentity } from '../../totem/types.js'
 import { KeptEvents } from './kept-events.js'
 import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.js'
@@ -17,6 +17,8 @@ export class SafeDelivery implements CpgListener {
   readonly #position: () => number
   readonly #hasEarlyReceipts: boolean
   readonly #kept = new KeptEvents()
+  /** The position of the last record that is not safe yet, or 0. */
+  #unsafeRecord = 0
   #isCertain = true
   /** The listener knows that earlier messages may be missing. */
   #isTorn = false
@@ -29,11 +31,12 @@ export class SafeDelivery implements CpgListener {
 
   /** Events wait for the ring to become safe. */
   get isWaiting(): boolean {
-    return !this.#kept.isEmpty
+    return !this.#kept.isEmpty || this.#unsafeRecord > 0
   }
 
   /** Every node of the ring has what came up to that place. */
   safeReached(position: number): void {
+    if (this.#unsafeRecord <= position) this.#unsafeRecord = 0
     while (!this.#kept.isEmpty && this.#kept.position <= position) this.#kept.tellNext(this.#listener)
   }
 
@@ -52,10 +55,14 @@ export class SafeDelivery implements CpgListener {
   }
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
-    if (this.#isCertain && this.#hasEarlyReceipts && isReceipt(buf, off, len)) {
-      // Position 0 is always safe, so the receipt is released together with the event before it.
-      if (this.#kept.isEmpty) this.#listener.deliver(nodeId, pid, buf, off, len)
-      else this.#kept.message(0, nodeId, pid, buf, off, len)
+    const kind = this.#isCertain && this.#hasEarlyReceipts ? earlyKindOf(buf, off, len) : undefined
+    if (kind !== undefined) {
+      if (kind === 'record') this.#unsafeRecord = this.#position()
+      // Position 0 is always safe, so the message is released together with the event before it.
+      // rule: receipt-waits-for-safe-records
+      const position = kind === 'receipt' ? this.#unsafeRecord : 0
+      if (this.#kept.isEmpty && position === 0) this.#listener.deliver(nodeId, pid, buf, off, len)
+      else this.#kept.message(position, nodeId, pid, buf, off, len)
       return
     }
     // rule: hold-until-safe

@@ -343,8 +343,11 @@ export class ConsensusCore implements ReplicaContext {
     const { number, data } = command
     if (data === undefined) return { type: GroupMessage.SYNC, incarnation, term, number }
     // The level is that of this term, because a command may be sent again after a new state has started.
-    const isBase = this.options.service !== undefined && this.memory.log.features.level === BASE_LEVEL
-    return { type: GroupMessage.COMMAND, incarnation, term, number, data: isBase ? atBaseLevel(data) : data }
+    const { service } = this.options
+    const { features, isDurable } = this.memory.log
+    const bytes = service !== undefined && features.level === BASE_LEVEL ? atBaseLevel(data) : data
+    const isRecord = features.level >= TIMED_LEVEL && isDurable && !service?.commitsInMemory
+    return { type: GroupMessage.COMMAND, incarnation, term, number, isRecord, data: bytes }
   }
 
   /** Some time has passed, and this replica does not follow a log, or waits for disks: these may never answer. */

@@ -18,6 +18,7 @@
 //   STORED   41  home 12, length f64
 //   LEAVE    42  sure u32, point 36
 //   CATCH_UP 43  counter u32, receiver 12, point 36
+//   RECORD   44  a COMMAND of a state that waits for disks, from feature level 3 on
 //
 // Replicas that predate feature levels ignore unknown flags, unknown types, and messages with the optional fields.
 // A list is its length, u32, and its elements: node ids u32, or replicas (node, process, incarnation; u32 each).
@@ -53,11 +54,14 @@ export const GroupMessage = {
   CHUNK: 38,
   READY: 39,
   SYNC: 40,
-  /** Its first four bytes are RECEIPT_PREFIX: it is true whether or not the other nodes receive it. */
+  /** A receipt (see JOIN_EARLY_RECEIPTS): it is true whether or not the other nodes receive it. */
   STORED: 41,
   LEAVE: 42,
   CATCH_UP: 43,
 } as const
+
+/** The type of a COMMAND with `isRecord`. */
+const RECORD = 44
 
 /** In the counter of a transfer. A refusal has the log's feature level in the other bits. */
 export const MarkerFlag = { IN_USE: 2 ** 30, REFUSAL: 2 ** 31 } as const
@@ -174,6 +178,8 @@ export interface OpenMessage extends Header {
 
 export interface SubmittedCommand extends Header {
   readonly type: typeof GroupMessage.COMMAND
+  /** Only a receipt can commit it, so it may be delivered before it is safe. Receivers do not get this field. */
+  readonly isRecord?: boolean
   readonly number: number
   readonly data: Uint8Array
 }
@@ -258,7 +264,8 @@ function capacityOf(message: AnyGroupMessage): number | undefined {
 
 export function encodeGroupMessage(message: AnyGroupMessage): Uint8Array {
   const fields = new FieldWriter(capacityOf(message))
-  fields.u32(MESSAGE_PREFIX | (message.type << 24))
+  const isRecord = message.type === GroupMessage.COMMAND && message.isRecord === true
+  fields.u32(MESSAGE_PREFIX | ((isRecord ? RECORD : message.type) << 24))
   fields.u32(message.incarnation)
   writeTerm(fields, message.term)
   switch (message.type) {
@@ -381,9 +388,10 @@ function readBody(fields: FieldReader, type: number, header: Header): AnyGroupMe
       return fields.isWhole ? open : { ...open, level: fields.u32(), mayHaveLost: fields.u32() !== 0 }
     }
     // Most messages: no spread here, which would cost as much as the rest.
+    case RECORD:
     case GroupMessage.COMMAND: {
       const { incarnation, term } = header
-      return { type, incarnation, term, number: fields.u53(), data: fields.rest() }
+      return { type: GroupMessage.COMMAND, incarnation, term, number: fields.u53(), data: fields.rest() }
     }
     case GroupMessage.SYNC:
       return { type, ...header, number: fields.u53() }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CsError } from '../../../../src/base/cs-errors.js'
 import { encodeGroupMessage, GroupMessage } from '../../../../src/library/replication/consensus/messages.js'
+import { NO_REPLICA } from '../../../../src/library/replication/consensus/replica-id.js'
 import { NO_TERM } from '../../../../src/library/replication/consensus/term.js'
 import { CpgClient } from '../../../support/engine/cpg-client.js'
 import { FakeCluster, type Ring } from '../../../support/engine/fake-ring.js'
@@ -58,6 +59,25 @@ describe('a connection with safe delivery', () => {
     assert.deepEqual(counts(), [0, 0])
     layer.safeReached(between)
     assert.deepEqual(counts(), [2, 0])
+  })
+
+  it('gets a record at once, and the receipt for it when the record is safe', () => {
+    const world = new World()
+    const early = world.client(1, true, true)
+    world.safe()
+    early.look()
+    const header = { incarnation: 1, term: NO_TERM }
+    const data = new Uint8Array(1)
+    early.mcast(encodeGroupMessage({ type: GroupMessage.COMMAND, ...header, number: 1, isRecord: true, data }))
+    world.run()
+    const { layer, queue } = world.nodes[0]!
+    const record = queue.position
+    assert.deepEqual([early.look().length, layer.awaitsSafe()], [1, true])
+    early.mcast(encodeGroupMessage({ type: GroupMessage.STORED, ...header, home: NO_REPLICA, length: 1 }))
+    world.run()
+    assert.equal(early.look().length, 0)
+    layer.safeReached(record)
+    assert.deepEqual([early.look().length, layer.awaitsSafe()], [1, false])
   })
 
   it('gets each event when every node has it, in the order of the others', () => {
