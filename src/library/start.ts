@@ -341,12 +341,8 @@ export async function startConfiguration(
   if (!result.ok || problems.length > 0) throw new ConfigurationError(problems)
   if (described) checkSecurity(result.configuration)
   const hasLog = typeof options.log === 'function'
-  reportUnknownFields(
-    options,
-    Object.keys(START_CHECKS),
-    strictness,
-    hasLog || strictness.isStrict ? [] : misplaced.paths,
-  )
+  const encryptionFields = { paths: misplaced.paths, areReported: !hasLog && !strictness.isStrict }
+  reportUnknownFields(options, Object.keys(START_CHECKS), strictness, encryptionFields)
   const weakKey = encryption?.key === undefined ? undefined : weakKeyWarning(encryption.key)
   const unlogged = described && !hasLog ? withoutUnknownKeys(warnings, config) : []
   for (const message of [...misplaced.warnings, ...unlogged, ...(weakKey === undefined ? [] : [weakKey])]) {

@@ -2,6 +2,7 @@
 // `number` the number of corosync's cs_error_t.
 
 import { CsError, type CsErrorCode, csErrorOfErrno } from '../../base/cs-errors.js'
+import { escapeControls } from '../../base/printable.js'
 import { nodesInWords } from './members.js'
 
 export type ClusterErrorCode = `CS_ERR_${keyof typeof CsError}`
@@ -39,7 +40,7 @@ export class ClosedError extends ClusterError {
 /** This process has left the group. */
 export class NotJoinedError extends ClusterError {
   constructor(group: string) {
-    super(CsError.NOT_EXIST, `this process is no longer a member of the group '${group}'`)
+    super(CsError.NOT_EXIST, `this process is no longer a member of the group '${escapeControls(group)}'`)
   }
 }
 
@@ -52,8 +53,8 @@ export class AlreadyJoinedError extends ClusterError {
     super(
       CsError.EXIST,
       pid === undefined
-        ? `this process has already joined the group '${group}'`
-        : `the group '${group}' already has a member with process id ${pid} on this node: ` +
+        ? `this process has already joined the group '${escapeControls(group)}'`
+        : `the group '${escapeControls(group)}' already has a member with process id ${pid} on this node: ` +
             'another handle of this program, or a program in another container',
     )
     this.pid = pid
@@ -66,7 +67,10 @@ export class AlreadyJoinedError extends ClusterError {
  */
 export class SlowConsumerError extends ClusterError {
   constructor(group: string) {
-    super(CsError.NO_RESOURCES, `this process was removed from the group '${group}': it left too many events unread`)
+    super(
+      CsError.NO_RESOURCES,
+      `this process was removed from the group '${escapeControls(group)}': it left too many events unread`,
+    )
   }
 }
 
@@ -172,14 +176,14 @@ export class CommandOutdatedError extends ClusterError {
 /** What the program waited for did not come in the time that it gave. */
 export class WaitTimeoutError extends ClusterError {
   constructor(message: string) {
-    super(CsError.TIMEOUT, message)
+    super(CsError.TIMEOUT, escapeControls(message))
   }
 }
 
 /** A lock, a lead or a job is no longer this program's. The message says why. */
 export class OwnershipLostError extends ClusterError {
   constructor(message: string) {
-    super(CsError.INTERRUPT, message)
+    super(CsError.INTERRUPT, escapeControls(message))
   }
 }
 
@@ -195,7 +199,8 @@ export class ReplicaFilesError extends ClusterError {}
 export function callError(number: number, what: string, limit?: string): ClusterError {
   const known = NAMES.has(number) ? (number as CsErrorCode) : CsError.LIBRARY
   const name = NAMES.get(number) ?? `error ${number}`
-  const error = new ClusterError(known, limit === undefined ? `${what}: ${name}` : `${what}: ${name}: ${limit}`)
+  const text = `${escapeControls(what)}: ${name}`
+  const error = new ClusterError(known, limit === undefined ? text : `${text}: ${limit}`)
   if (limit !== undefined) error.limit = limit
   return error
 }
@@ -205,5 +210,5 @@ export function serviceError(number: CsErrorCode, what: string, group: string): 
   if (number === CsError.EXIST) return new AlreadyJoinedError(group, process.pid)
   if (number === CsError.NO_RESOURCES) return new SlowConsumerError(group)
   if (number === CsError.NOT_EXIST) return new NotJoinedError(group)
-  return new ClusterError(number, `${what} '${group}' failed: ${NAMES.get(number) ?? number}`)
+  return new ClusterError(number, `${what} '${escapeControls(group)}' failed: ${NAMES.get(number) ?? number}`)
 }

@@ -33,12 +33,20 @@ interface Level {
   readonly fields: readonly string[]
 }
 
-/** `valid`: the options of `startNode`. `reported`: paths of fields that have had a warning, such as `config.tls`. */
+/** The fields that misplaced-encryption.ts warns about. */
+interface EncryptionFields {
+  /** Such as `config.tls`. */
+  readonly paths: readonly string[]
+  /** Those warnings are process warnings, so the fields need no second one. */
+  readonly areReported: boolean
+}
+
+/** `valid`: the options of `startNode`. */
 export function reportUnknownFields(
   options: { readonly config: string | NodeDescription },
   valid: readonly string[],
   strictness: Strictness,
-  reported: readonly string[],
+  encryption: EncryptionFields,
 ): void {
   const { config } = options
   const top = { path: '', fields: valid }
@@ -47,9 +55,11 @@ export function reportUnknownFields(
   const sections = (['totem', 'quorum'] as const).map(name => ({ name, path: `config.${name}`, fields: keysOf(name) }))
   const levels = typeof config === 'string' ? [top] : [top, description, ...sections, node]
   const report = (object: object, level: Level, name: string, path = level.path): void => {
-    if (reported.includes(path === '' ? name : `${path}.${name}`)) return
+    const isEncryption = encryption.paths.includes(path === '' ? name : `${path}.${name}`)
+    if (isEncryption && encryption.areReported) return
+    const advice = otherPlace(name, level, levels) ?? (isEncryption ? "Did you mean 'encryption' beside config?" : undefined)
     const call = level.path === '' ? 'startNode' : `startNode's ${level.path}`
-    reportUnknownOption(object, name, level.fields, call, strictness, otherPlace(name, level, levels))
+    reportUnknownOption(object, name, level.fields, call, strictness, advice)
   }
   const check = (object: object, level: Level, path?: string): void => {
     for (const name in object) if (!level.fields.includes(name)) report(object, level, name, path)
