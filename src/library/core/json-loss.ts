@@ -9,7 +9,7 @@ export interface JsonLoss {
   readonly path: string
   /** Such as `NaN` or `a Map`. */
   readonly found: string
-  /** What JSON makes of it, and what to do instead. */
+  /** The result of storing it, and the alternative. */
   readonly effect: string
 }
 

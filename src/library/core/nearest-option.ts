@@ -45,7 +45,8 @@ export function nearestOption(unknown: string, valid: readonly string[]): Neares
   if (closest === undefined) return undefined
   if (least <= 1 / 3) return { name: closest, isLikely: true }
   const overlaps = (name: string): boolean =>
-    Math.min(stem.length, name.length) > 2 && (name.includes(stem) || stem.startsWith(name) || (name.length > 4 && stem.includes(name)))
+    Math.min(stem.length, name.length) > 2 &&
+    (name.includes(stem) || stem.startsWith(name) || (name.length > 4 && stem.includes(name)))
   const related =
     valid.find(name => SYNONYMS[name]?.test(stem)) ?? valid.find(name => overlaps(withoutUnit(plain(name))))
   return { name: related ?? closest, isLikely: related !== undefined }

@@ -37,7 +37,7 @@ interface Level {
 interface EncryptionFields {
   /** Such as `config.tls`. */
   readonly paths: readonly string[]
-  /** Those warnings are process warnings, so the fields need no second one. */
+  /** True if the fields get a process warning from there, and need no second one. */
   readonly areReported: boolean
 }
 
@@ -57,7 +57,8 @@ export function reportUnknownFields(
   const report = (object: object, level: Level, name: string, path = level.path): void => {
     const isEncryption = encryption.paths.includes(path === '' ? name : `${path}.${name}`)
     if (isEncryption && encryption.areReported) return
-    const advice = otherPlace(name, level, levels) ?? (isEncryption ? "Did you mean 'encryption' beside config?" : undefined)
+    const advice =
+      otherPlace(name, level, levels) ?? (isEncryption ? "Did you mean 'encryption' beside config?" : undefined)
     const call = level.path === '' ? 'startNode' : `startNode's ${level.path}`
     reportUnknownOption(object, name, level.fields, call, strictness, advice)
   }

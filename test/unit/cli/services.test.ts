@@ -151,6 +151,12 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.equal((await host.ended).code, 0, host.stderr)
     while ((await metrics()).length > 0) await pause(50)
   })
+
+  it('prints a name with control characters as text', async () => {
+    const lock = await cluster.lock('a\nlock forged\x1b[31m')
+    assert.match((await run()).stdout, /^lock a\\x0alock forged\\x1b\[31m: held by /m)
+    await lock.release()
+  })
 })
 
 describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {

@@ -75,7 +75,7 @@ export interface Obstacle {
     | 'restored'
     | 'quorum'
   readonly nodes: readonly number[]
-  /** Those of the nodes that have a replica which has not answered, if there are any. Only for reports. */
+  /** The subset of `nodes` with a replica that has not answered, if there are any. Only for reports. */
   readonly silent?: readonly number[]
 }
 

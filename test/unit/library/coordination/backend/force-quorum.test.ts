@@ -40,7 +40,7 @@ describe('locks of which a node is missing', () => {
         time.advance(1000)
       }
       assert.ok(refusal instanceof NoQuorumError)
-      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3, or take them out of the nodelist$/)
+      assert.match(refusal.reason, /may have one: start or reconnect nodes 2 3$/)
     } finally {
       time.uninstall()
     }

@@ -76,7 +76,9 @@ describe('voters that follow the configuration', () => {
     await begins(/nodes 3 4 5 may have one: start or reconnect nodes 3 4 5, or take them out of the nodelist$/)
     for (const idle of [3, 4]) site.join(idle)
     site.reload({ 1: undefined, 2: undefined, 3: undefined, 4: undefined })
-    await begins(/nodes 3 4 do not: check that the process with the replica is running on nodes 3 4, or give them shared_state: no$/)
+    await begins(
+      /nodes 3 4 do not: check that the process with the replica is running on nodes 3 4, or give them shared_state: no$/,
+    )
     site.reload({ 1: undefined, 2: undefined, 3: 'no', 4: 'no' })
     await site.votes(1, 1, 2)
   })

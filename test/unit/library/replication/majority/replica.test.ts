@@ -112,7 +112,7 @@ describe('a replica whose others stand still', () => {
     ring.passTime([core], 1)
     assert.equal(core.state, 'active')
     ring.passTime([core], 5)
-    assert.deepEqual([core.state, core.obstacle?.kind], ['readonly', 'voters'])
+    assert.deepEqual([core.state, core.obstacle?.kind], ['readonly', 'answers'])
 
     const errors: unknown[] = []
     core.submit(
@@ -129,7 +129,7 @@ describe('a replica whose others stand still', () => {
     )
     for (const error of errors) {
       assert.ok(error instanceof NoQuorumError)
-      assert.match(error.message, /^no quorum: more than half of the voters must hold the state, and nodes 2 3 do not: start/)
+      assert.match(error.message, /^no quorum: the processes on nodes 2 3 do not answer: /)
     }
     assert.equal(errors.length, 2)
   })

@@ -98,7 +98,7 @@ describe('a replica with a majority as quorum', () => {
     await assert.rejects(settled(cpg, a.replica.submit('x')), (error: unknown) => {
       assert.ok(error instanceof NoQuorumError)
       assert.equal(error.applied, 'no')
-      assert.match(error.message, /nodes 2 3 do not; the command was not applied/)
+      assert.match(error.message, /nodes 2 3 do not: start or reconnect nodes 2 3; the command was not applied/)
       return true
     })
     // Now it is known to be missing. A program may try again at once: the event loop turns meanwhile.
