@@ -196,6 +196,8 @@ export class MapService {
         return
       } catch (error) {
         if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
+        // It rejects if the service does not recover.
+        await this.replica.sync()
       }
     }
   }
