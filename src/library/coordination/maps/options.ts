@@ -54,7 +54,7 @@ export interface MapTransaction<Value> {
   readonly writes?: readonly TransactionWrite<Value>[]
 }
 
-/** Of the conditions, and of the writes. Every replica applies a transaction in one step of its event loop. */
+/** The limit for conditions, and for writes. A replica applies a transaction in one step of its event loop. */
 export const TRANSACTION_ITEMS_MAX = 1000
 
 export const ENTRY_CHECKS: OptionChecks<EntryOptions> = {

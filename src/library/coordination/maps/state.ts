@@ -24,11 +24,11 @@ export type { SharedEntry }
 
 export interface MapAnswer {
   readonly isDone: boolean
-  /** Of a command on one entry: its version afterwards, or 0 if it is absent. */
+  /** The entry's version after a command on one entry; 0 if it is absent. */
   readonly version: number
-  /** Of a transaction: the versions afterwards, of every key that it names. */
+  /** The versions after a transaction, for every key that it names. */
   readonly versions?: ReadonlyMap<string, number>
-  /** Of an increment: the value afterwards. Undefined if the entry is not a counter. */
+  /** The value after an increment. Undefined if the entry is not a counter. */
   readonly count?: number | undefined
 }
 
