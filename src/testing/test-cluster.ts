@@ -7,6 +7,7 @@ import { checkAmount, checkFunction, checkWhole, isPromise, wrongArgument } from
 import { ClosedError, EngineError, WaitTimeoutError } from '../library/core/errors.js'
 import { checkOptions } from '../library/core/options.js'
 import type { LogRecord } from '../runtime/log/record.js'
+import { MemoryDisk } from './memory-disk.js'
 import { MemoryNetwork } from './memory-network.js'
 import { checkRealImmediates, Scheduler } from './scheduler.js'
 import { TestNode, type TestSite } from './test-node.js'
@@ -15,6 +16,8 @@ const DEFAULT_NODES = 3
 const NODES_MAX = 16
 /** Far more than any ring change takes. */
 const RING_LIMIT_MS = 120_000
+/** Services that recover from their disks poll them before they grant locks. */
+const RECOVERY_MS = 200
 const DEFAULT_LIMIT_MS = 600_000
 /** The other services start at their first use, which halves the time that a test takes. */
 const FIRST_SERVICES = ['locks', 'maps', 'queues', 'events']
@@ -61,6 +64,9 @@ export class TestCluster {
   static async start(options: TestClusterOptions): Promise<TestCluster> {
     const cluster = new TestCluster(options)
     await cluster.#start(cluster.#site.nodeIds)
+    // The first lock waits until its fencing tokens are on disk, which takes time.
+    await (await cluster.advanceUntil(cluster.node(1).lock('corosync-ts/testing'))).release()
+    await cluster.advance(0)
     if (openClusters.size === 0) process.once('beforeExit', warnOfOpenClusters)
     openClusters.add(cluster)
     return cluster
@@ -72,7 +78,6 @@ export class TestCluster {
       nodeIds: Array.from({ length: nodes ?? DEFAULT_NODES }, (_, i) => i + 1),
       network,
       scheduler: new Scheduler(network),
-      ringSequences: new Map(),
       services: new Set(FIRST_SERVICES),
       addServices: names => this.#addServices(names),
       log: log ?? undefined,
@@ -135,14 +140,14 @@ export class TestCluster {
     this.#checkUsable()
     this.#checkGroups(groups)
     this.#site.network.split(groups)
-    await this.#failOver()
+    await this.#recover()
   }
 
   /** Ends the partition. Resolves when all running nodes are in one ring and have caught up. */
   async heal(): Promise<void> {
     this.#checkUsable()
     this.#site.network.split([])
-    await this.#formRings()
+    await this.#recover()
   }
 
   /**
@@ -151,10 +156,10 @@ export class TestCluster {
    */
   async kill(nodeId: number, ...more: readonly number[]): Promise<void> {
     for (const node of [nodeId, ...more].map(id => this.#running(id))) kill(node)
-    await this.#failOver()
+    await this.#recover()
   }
 
-  /** Starts the node again without its state, after killing it if it runs. Resolves with its new `Cluster`. */
+  /** Starts the node again from its disk, after killing it if it runs. Resolves with its new `Cluster`. */
   async restart(nodeId: number): Promise<Cluster> {
     kill(this.#latest(nodeId))
     await this.#start([nodeId])
@@ -184,11 +189,14 @@ export class TestCluster {
   }
 
   async #start(nodeIds: readonly number[]): Promise<void> {
-    const nodes = nodeIds.map(nodeId => new TestNode(this.#site, nodeId))
+    const nodes = nodeIds.map(
+      nodeId => new TestNode(this.#site, nodeId, this.#nodes.get(nodeId)?.disk ?? new MemoryDisk()),
+    )
     for (const node of nodes) this.#nodes.set(node.cluster.nodeId, node)
+    // This also lets a node that was just killed close its directories.
     await this.#formRings()
     await Promise.all(nodes.map(node => node.startServices([...this.#site.services])))
-    await this.#site.scheduler.pause(0)
+    await this.#recover()
   }
 
   #addServices(names: readonly string[]): void {
@@ -203,11 +211,14 @@ export class TestCluster {
     throw new EngineError(`the nodes of the test cluster have not formed their rings within ${RING_LIMIT_MS} ms`)
   }
 
-  async #failOver(): Promise<void> {
+  /** Locks stay unavailable for a lease if a node is missing, because a holder may still run there. */
+  async #recover(): Promise<void> {
     await this.#formRings()
     const [node] = this.nodes
     if (node === undefined) return
-    await this.#site.scheduler.pause((await LeaseLength.of(node).read()) + LEASE_MARGIN_MS)
+    const isComplete = node.members.length === this.#nodes.size
+    const leaseMs = isComplete ? 0 : (await LeaseLength.of(node).read()) + LEASE_MARGIN_MS
+    await this.#site.scheduler.pause(leaseMs + RECOVERY_MS)
   }
 
   #checkUsable(): void {

@@ -5,7 +5,6 @@ import type { LogSink } from '../base/log-types.js'
 import { loadConfiguration, problemLines } from '../engine/config/index.js'
 import { Cluster } from '../library/cluster.js'
 import { loadedReplicas, unusedGroups } from '../library/coordination/backend/service-replica.js'
-import { storageOf } from '../library/coordination/backend/service-storage.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import type { EngineConnection, EngineListener } from '../library/core/engine-connection.js'
 import { EngineError } from '../library/core/errors.js'
@@ -16,6 +15,7 @@ import { holdServices, servicesLoaded } from '../library/services.js'
 import { type ExecutiveSetup, executiveSetup } from '../runtime/executive/setup.js'
 import type { LogRecord } from '../runtime/log/record.js'
 import { levelRank } from '../runtime/log/settings.js'
+import { type MemoryDisk, MemoryDiskStorage } from './memory-disk.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { Scheduler } from './scheduler.js'
 
@@ -30,8 +30,6 @@ export interface TestSite {
   readonly nodeIds: readonly number[]
   readonly network: MemoryNetwork
   readonly scheduler: Scheduler
-  /** By node id. It takes the place of the ring id file. */
-  readonly ringSequences: Map<number, number>
   /** The names of the services that all nodes run. */
   readonly services: Set<string>
   /** A node has begun to use these services. Their first start needs all nodes. */
@@ -43,12 +41,14 @@ export interface TestSite {
 
 export class TestNode {
   readonly cluster: Cluster
+  readonly disk: MemoryDisk
   readonly #site: TestSite
   readonly #nodeId: number
   #loadedServices = 0
   #engine: (InlineNode & { readonly listener: EngineListener }) | undefined
 
-  constructor(site: TestSite, nodeId: number) {
+  constructor(site: TestSite, nodeId: number, disk: MemoryDisk) {
+    this.disk = disk
     this.#site = site
     this.#nodeId = nodeId
     const cluster = new Cluster(listener => this.#attach(listener))
@@ -56,13 +56,12 @@ export class TestNode {
     const { log } = site
     context.timers = site.scheduler
     context.isStrict = true
-    context.isMemoryOnly = true
     context.logger = log && (record => levelRank(record.level) <= LOG_RANK && log(applicationRecord(record), nodeId))
     context.unlistedGroups = () => unusedGroups(cluster)
     context.departure.handOverMs = HAND_OVER_MS
-    storageOf(cluster).useMemory()
+    context.feature('service storage', () => new MemoryDiskStorage(cluster, disk))
     this.cluster = cluster
-    this.#engine?.driven.start(site.network.nowMs, site.ringSequences.get(nodeId) ?? 0)
+    this.#engine?.driven.start(site.network.nowMs, disk.ringSequence)
   }
 
   get isRunning(): boolean {
@@ -87,14 +86,16 @@ export class TestNode {
   }
 
   #attach(listener: EngineListener): EngineConnection {
-    const { network, scheduler, ringSequences, nodeIds } = this.#site
+    const { network, scheduler, nodeIds } = this.#site
     const nodeId = this.#nodeId
     const log: LogSink = (level, subsystem, message) =>
       this.cluster.context.logger?.({ timeMs: scheduler.timeOfDay(), level, subsystem, message })
     const engine = createInlineNode(setupOf(nodeId, nodeIds), listener, {
       output: {
         network: network.interfaceOf(nodeId),
-        persistRingSequence: sequence => ringSequences.set(nodeId, sequence),
+        persistRingSequence: sequence => {
+          this.disk.ringSequence = sequence
+        },
         shutdownRequested: reason => this.#leave(new EngineError(`the node has left: ${reason}`)),
         // The engine also logs while it is constructed.
         log: (...line) => this.isRunning && log(...line),

@@ -53,7 +53,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
                            library/coordination library/evs library/availability library/saforum
                            library/backup`,
   'testing':              `engine/config engine/node runtime/log runtime/executive library/core library/embedded
-                           library/coordination library`,
+                           library/replication library/coordination library`,
   'sim':                  `engine/totem engine/pg engine/rrp engine/knet engine/config engine/services
                            engine/node runtime/ipc runtime/recorder runtime/executive library/core
                            library/replication`,

@@ -2,7 +2,6 @@
 // log, and closes it. Commands do not pass through the driver. `Replica`, `Witness` and the coordination services each
 // own a driver, and call its algorithm directly.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { CsError } from '../../base/cs-errors.js'
 import type { Leaver } from '../core/departure.js'
 import { ClosedError, ClusterError } from '../core/errors.js'
@@ -202,7 +201,7 @@ export class ReplicaDriver<Result> implements Leaver {
     for (let waitMs = FLUSH_POLL_MS; isStored !== undefined; waitMs = Math.min(waitMs + 1, 1000)) {
       const result = isStored()
       if (result !== undefined) return result
-      await pause(waitMs, undefined, { ref: false })
+      await new Promise<void>(resolve => this.timers.after(waitMs, resolve).unref())
     }
     return false
   }

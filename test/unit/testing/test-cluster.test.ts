@@ -79,13 +79,15 @@ describe('a test cluster', () => {
     assert.equal(statuses.find(({ service }) => service === 'sa locks')?.isReady, true)
   })
 
-  it('starts empty after all nodes were killed', async t => {
+  it('keeps the state, but no lock, when all nodes are killed', async t => {
     const cluster = await start(t, { nodes: 2 })
     await cluster.node(1).map('m').set('key', 1)
+    const { fence } = await cluster.node(1).lock('a')
     await cluster.kill(1, 2)
     assert.deepEqual(cluster.nodes, [])
     await Promise.all([cluster.restart(1), cluster.restart(2)])
-    assert.equal(await cluster.node(2).map('m').get('key'), undefined)
+    assert.equal(await cluster.node(2).map('m').get('key'), 1)
+    assert.ok((await cluster.node(2).lock('a')).fence > fence)
   })
 })
 
@@ -124,18 +126,19 @@ describe('the clock of a test cluster', () => {
   it('moves although the application never rests, and within a promise that it waits for', async t => {
     const cluster = await start(t, { nodes: 1 })
     const until = cluster.now() + 2000
-    const load = async (): Promise<void> => {
+    const load = async (): Promise<number> => {
       while (cluster.now() < until) await cluster.node(1).map('m').set('key', 1)
+      const stopped = cluster.now()
       await cluster.advance(500)
+      return cluster.now() - stopped
     }
-    await cluster.advanceUntil(load())
-    assert.equal(cluster.now(), until + 500)
+    assert.equal(await cluster.advanceUntil(load()), 500)
   })
 
   it('is not bypassed by the code of the services', () => {
     const real = /performance\.now|Date\.now|(?<![\w.])set(Timeout|Interval)\b|startTimer\(|(?<!#)\bclock\(\)/
-    // Directories, backups and the coordination server do real I/O, and a test cluster has none of them.
-    const withIo = /storage|backup-|server|served-clients|replication\/driver/
+    // Timers for real disks, backups and the coordination server keep real time.
+    const withIo = /storage|backup-|server|served-clients/
     const files = ['coordination', 'replication'].flatMap(folder =>
       readdirSync(`${ROOT}src/library/${folder}`, { recursive: true, encoding: 'utf8' }).map(
         name => `src/library/${folder}/${name}`,

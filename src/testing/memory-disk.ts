@@ -1,0 +1,125 @@
+// The disk of a node of a test cluster. It outlives the node, so a restart runs the real recovery. In: the calls of
+// replica directories. Out: the same bytes. Every write is complete and durable at once.
+
+import { randomInt } from 'node:crypto'
+import { ServiceStorage } from '../library/coordination/backend/service-storage.js'
+import type { ClusterHandle } from '../library/core/handle.js'
+import { FIRST_WITNESS } from '../library/replication/consensus/replica-id.js'
+import { ReplicaDirectory } from '../library/replication/storage/directory.js'
+import type { StorageFile, StorageFiles } from '../library/replication/storage/files.js'
+
+class MemoryFile implements StorageFile {
+  #buffer = new Uint8Array()
+  #length = 0
+
+  get bytes(): Uint8Array {
+    return this.#buffer.slice(0, this.#length)
+  }
+
+  async write(bytes: Uint8Array, at: number): Promise<void> {
+    this.#resize(Math.max(this.#length, at + bytes.length))
+    this.#buffer.set(bytes, at)
+  }
+
+  async truncate(length: number): Promise<void> {
+    this.#buffer.fill(0, length)
+    this.#resize(length)
+  }
+
+  async sync(): Promise<void> {}
+
+  async close(): Promise<void> {}
+
+  #resize(length: number): void {
+    this.#length = length
+    if (length <= this.#buffer.length) return
+    const grown = new Uint8Array(Math.max(length, 2 * this.#buffer.length))
+    grown.set(this.#buffer)
+    this.#buffer = grown
+  }
+}
+
+class MemoryDirectory implements StorageFiles {
+  readonly path: string
+  readonly #files = new Map<string, MemoryFile>()
+
+  constructor(path: string) {
+    this.path = path
+  }
+
+  async list(): Promise<readonly string[]> {
+    return [...this.#files.keys()]
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    return this.#existing(name).bytes
+  }
+
+  async open(name: string): Promise<StorageFile> {
+    if (!this.#files.has(name)) this.#files.set(name, new MemoryFile())
+    return this.#existing(name)
+  }
+
+  async rename(from: string, to: string): Promise<void> {
+    this.#files.set(to, this.#existing(from))
+    this.#files.delete(from)
+  }
+
+  async remove(name: string): Promise<void> {
+    this.#files.delete(name)
+  }
+
+  async syncNames(): Promise<void> {}
+
+  /** The test cluster starts a node only after its previous run has closed its directories. */
+  async lock(): Promise<boolean> {
+    return true
+  }
+
+  async unlock(): Promise<void> {}
+
+  #existing(name: string): MemoryFile {
+    const file = this.#files.get(name)
+    if (file === undefined) throw Object.assign(new Error(`${this.path}/${name} does not exist`), { code: 'ENOENT' })
+    return file
+  }
+}
+
+export class MemoryDisk {
+  /** It takes the place of the ring id file. */
+  ringSequence = 0
+  readonly #directories = new Map<string, MemoryDirectory>()
+
+  directoryOf(service: string): StorageFiles {
+    const directory = this.#directories.get(service) ?? new MemoryDirectory(service)
+    this.#directories.set(service, directory)
+    return directory
+  }
+}
+
+export class MemoryDiskStorage extends ServiceStorage {
+  readonly #cluster: ClusterHandle
+  readonly #disk: MemoryDisk
+
+  constructor(cluster: ClusterHandle, disk: MemoryDisk) {
+    super(cluster)
+    this.useMemory()
+    this.#cluster = cluster
+    this.#disk = disk
+  }
+
+  override isResponsibleFor(): boolean {
+    return true
+  }
+
+  /** Writes are not batched, because that takes a real timer. */
+  override open(service: string, group: string): Promise<ReplicaDirectory> {
+    const { nodeId, context } = this.#cluster
+    return ReplicaDirectory.open(this.#disk.directoryOf(service), {
+      name: group,
+      isSynced: true,
+      self: { nodeId, pid: process.pid, incarnation: randomInt(FIRST_WITNESS) },
+      log: (level, message) => context.log(level, message),
+    })
+  }
+}
