@@ -3,25 +3,25 @@ import { test } from 'node:test'
 import { createTestCluster } from 'corosync-ts/testing'
 import { every } from './cron.js'
 
-const MINUTE = 60_000
+const PERIOD_MS = 20_000
 
 test('each tick runs once, while nodes are partitioned and killed', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
-  await cluster.advance(MINUTE - (cluster.now() % MINUTE))
+  await cluster.advance(PERIOD_MS - (cluster.now() % PERIOD_MS))
   const start = cluster.now()
-  const minutes: number[] = []
-  const task = async (time: number) => void minutes.push((time - start) / MINUTE)
-  for (const node of cluster.nodes) every(node, 'report', MINUTE, task, cluster)
+  const ticks: number[] = []
+  const task = async (time: number) => void ticks.push((time - start) / PERIOD_MS)
+  for (const node of cluster.nodes) every(node, 'report', PERIOD_MS, task, cluster)
 
-  await cluster.advance(MINUTE)
+  await cluster.advance(PERIOD_MS)
   await cluster.partition([1])
-  await cluster.advance(MINUTE)
+  await cluster.advance(PERIOD_MS)
   await cluster.heal()
   await cluster.kill(2)
-  await cluster.advance(2 * MINUTE)
+  await cluster.advance(PERIOD_MS)
 
-  assert.deepEqual(minutes, [1, 2, 3, 4])
+  assert.deepEqual(ticks, [1, 2, 3, 4])
 })
 
 test('another node repeats a tick whose node is killed', async t => {
@@ -33,9 +33,9 @@ test('another node repeats a tick whose node is killed', async t => {
       runs.push({ nodeId: node.nodeId, time, signal })
       await cluster.sleep(30_000)
     }
-    every(node, 'report', MINUTE, task, cluster)
+    every(node, 'report', PERIOD_MS, task, cluster)
   }
-  await cluster.advance(MINUTE - (cluster.now() % MINUTE) + 1000)
+  await cluster.advance(PERIOD_MS - (cluster.now() % PERIOD_MS) + 1000)
   const [first] = runs
   assert.ok(first)
 

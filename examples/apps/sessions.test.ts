@@ -24,7 +24,7 @@ test('a session and its rate limit survive the node that served them', async t =
 test('a session ends when it is idle, or at a logout that a partitioned node has missed', async t => {
   const cluster = await createTestCluster()
   t.after(() => cluster.close())
-  const on = (nodeId: number) => openSessions(cluster.node(nodeId), { idleMs: 60_000 })
+  const on = (nodeId: number) => openSessions(cluster.node(nodeId), { idleMs: 30_000 })
   const [alice, bob] = [await on(1).login('alice'), await on(1).login('bob')]
 
   await cluster.partition([1])
@@ -33,8 +33,8 @@ test('a session ends when it is idle, or at a logout that a partitioned node has
   await cluster.heal()
   assert.deepEqual([await on(1).authorize(alice), await on(1).authorize(bob)], [401, 200])
 
-  await cluster.advance(59_000)
+  await cluster.advance(29_000)
   assert.equal(await on(2).authorize(bob), 200)
-  await cluster.advance(60_000)
+  await cluster.advance(30_000)
   assert.equal(await on(3).authorize(bob), 401)
 })
