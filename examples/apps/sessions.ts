@@ -12,7 +12,7 @@ export function openSessions(cluster: Cluster, { idleMs = 900_000, requestsPerMi
       await users.set(token, user, { ttlMs: idleMs })
       return token
     },
-    /** Returns an HTTP status. Each request extends the session; `update` never revives one that has ended. */
+    /** Returns an HTTP status. Each request extends the session; `update` never revives an expired one. */
     async authorize(token: string): Promise<200 | 401 | 429> {
       const user = await users.update(token, current => current, { ttlMs: idleMs })
       if (user === undefined) return 401

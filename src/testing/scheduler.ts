@@ -72,7 +72,7 @@ export class Scheduler implements Timers {
     this.#isRunning = true
     while (this.#waiters.size > 0) {
       await this.#untilIdle()
-      // A caller that resumes must see the time at which its wait has ended.
+      // A caller that resumes must see the time at which it was resumed.
       if (!this.#resolveWaiters() && this.#waiters.size > 0) this.#step()
     }
     this.#isRunning = false

@@ -48,7 +48,7 @@ function checkDuration(name: string, value: unknown): void {
 
 const openClusters = new Set<TestCluster>()
 
-/** A test that awaits a timeout or a lease on a clock that stands still would otherwise end without a cause. */
+/** A test that awaits a timeout or a lease without advancing the clock would otherwise fail without a cause. */
 function warnOfOpenClusters(): void {
   const hint = 'If a call has not resolved, it may wait for the clock of the cluster: pass it to advanceUntil().'
   process.emitWarning(`A test cluster is still open, and has nothing left to do. ${hint}`)

@@ -25,7 +25,7 @@ const LOG_RANK = levelRank('info')
 /** An idle token stops after this many rotations. The default of 30 only costs time here. */
 const IDLE_ROTATIONS = 4
 
-/** What the nodes of a test cluster share. */
+/** The parts that the nodes of a test cluster share. */
 export interface TestSite {
   readonly nodeIds: readonly number[]
   readonly network: MemoryNetwork

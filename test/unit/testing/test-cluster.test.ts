@@ -206,7 +206,7 @@ describe('a program with a test cluster', () => {
     assert.doesNotMatch(child.stderr, /still open/)
   })
 
-  it('exits with a hint if it waits for a clock that stands still', async () => {
+  it('exits with a hint if it waits without advancing the clock', async () => {
     const program = `require('corosync-ts/testing').createTestCluster({ nodes: 1 })
       .then(cluster => cluster.node(1).queue('q').take({ waitMs: 100 }))`
     const child = new Child(process.execPath, ['--eval', program], { cwd: ROOT })
