@@ -70,7 +70,7 @@ export class MailboxClient {
   readonly #doubtfulNodes: Uint32Array
   readonly #requests: RingWriter
   readonly #events: RingReader
-  /** Of each ring of the last memory. */
+  /** The size of each ring of the last memory. */
   #ringBytes = MAILBOX_RING_BYTES_MIN
   /** The index of the last memory to which the event reader follows. */
   #followed = 0

@@ -1,5 +1,5 @@
-// Reuses the shared memory of closed mailboxes. Shared memory is freed only after the garbage collectors of both threads
-// have run, and does not cause them to run, so a process that joins and leaves all the time would otherwise keep growing.
+// Reuses the shared memory of closed mailboxes. Such memory is freed only after the garbage collectors of both threads
+// have run, and does not cause them to run. A process that joins and leaves all the time would otherwise keep growing.
 
 import { clearMailbox, MAILBOX_WORDS, MailboxWord, type SharedMemory } from '../../runtime/executive/mailbox.js'
 

@@ -79,7 +79,7 @@ class LocalMember implements CpgListener {
   readonly #leaving: LeavingRoom
   readonly #queue = new Fifo<QueuedEvent>()
   #queuedBytes = 0
-  /** What the event ring lacks of its largest size. That much of the queue counts as part of the ring. */
+  /** The bytes by which the event ring can still grow. That much of the queue counts as part of the ring. */
   #ungrownBytes: number
   readonly #answers = new Fifo<SendAnswer>()
   /** How far the event at the front of the queue has been written. */
@@ -362,7 +362,7 @@ export class LocalMembers {
   readonly #maxQueuedBytes: number
   readonly #members = new Set<LocalMember>()
   readonly #byId = new Map<number, LocalMember>()
-  /** Members with requests, refused ones included, and those that have ended while their connection is open. */
+  /** Members with requests, refused ones included, and former members whose connection is still open. */
   #due: LocalMember[] = []
   readonly #changed: LocalMember[] = []
   readonly #leaving: LeavingRoom = { bytes: 0 }

@@ -1,5 +1,5 @@
-// Tells one thread which mailboxes the other has changed, so that it never looks at idle ones. A queue of mailbox ids in
-// shared memory, with one writer and one reader; there is one for each direction. Waking the reader is up to the owner.
+// Tells one thread which mailboxes the other has changed, so that it never looks at idle ones. A bell is a queue of ids
+// in shared memory, with one writer and one reader. There is one for each direction. Its owner wakes the reader.
 
 import type { SharedMemory } from './mailbox.js'
 

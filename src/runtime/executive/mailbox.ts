@@ -56,7 +56,7 @@ export const MailboxWord = {
   DOUBTFUL_NODES: 11,
   /** COMPLETED after the last message sent as HASTY that leaves at once. Set before COMPLETED counts it. */
   LEAVING: 12,
-  /** Set by the executive when it adds this mailbox to the bell (mailbox-bell.ts); cleared before the user's side looks. */
+  /** Set by the executive when it adds this mailbox to the bell (mailbox-bell.ts); cleared by the user's side. */
   CHANGED: 13,
   /** The same in the other direction. */
   REQUESTED: 14,

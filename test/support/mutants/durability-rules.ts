@@ -192,6 +192,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
         rewrite('retention-starts-in-service-time', 'this.since.set(id, timeOfDay)'),
       ],
     ],
+    'for the first call of a process': [
+      ['the first call revives an expired item', skip('first-call-sees-nothing-expired')],
+    ],
     'count the downtime by the time of day': [
       ['downtime does not count', skip('downtime-counts')],
       ['downtime does not count for checkpoints', skip('checkpoints-count-downtime')],

@@ -54,11 +54,11 @@ export interface LocalConnectionHost {
   /** A connection refers to the group no longer. */
   releaseGroup(group: KnownGroup<LocalConnection>): void
   disconnected(connection: LocalConnection): void
-  /** From now on the connection is told when a ring ends, and when its messages come back. */
+  /** From now on the connection is notified when a ring ends, and when its messages come back. */
   followsSafety(connection: LocalConnection): void
-  /** The connection has something that waits until the ring is safe. Returns the current position in the ring's order. */
+  /** The connection has something that waits until the ring is safe. Returns the ring's current position. */
   beginsWaiting(connection: LocalConnection): number
-  /** The connection is told the current configuration after the next membership event of any group. */
+  /** The connection gets the current configuration after the next membership event of any group. */
   wantsConfiguration(connection: LocalConnection): void
 }
 

@@ -98,11 +98,11 @@ export class CpgService implements Service, LocalConnectionHost {
   readonly #records = new MemberRecords<LocalConnection>()
   /** Iterate over copies of these: events may make connections come and go. */
   readonly #connections = new Set<LocalConnection>()
-  /** Those with safe delivery or safe sends, by serial. */
+  /** Connections with safe delivery or safe sends, by serial. */
   readonly #careful = new Map<number, LocalConnection>()
-  /** Those that are told the current configuration after the next membership event. */
+  /** Connections that get the current configuration after the next membership event. */
   readonly #unconfigured = new Set<LocalConnection>()
-  /** Those that may wait until the ring is safe. Idle connections cost a message nothing. */
+  /** Connections that may wait until the ring is safe. Idle ones cost a message nothing. */
   #waiting: LocalConnection[] = []
   #serial = 0
   readonly #multicast = createCpgMulticast()

@@ -67,6 +67,7 @@ export class CheckpointState {
     // Before anything else: the program may use its buffers again.
     const command = commandOf(request)
     await this.#resumed()
+    await this.#overdue.catchUp()
     return this.replica.submit(command)
   }
 
@@ -74,6 +75,7 @@ export class CheckpointState {
   async table(isLocal: boolean): Promise<CheckpointTable> {
     if (isLocal && this.#phase === 'interrupted') return this.known()
     await this.#resumed()
+    await this.#overdue.catchUp()
     return this.replica.sync()
   }
 

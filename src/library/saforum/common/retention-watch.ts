@@ -1,5 +1,5 @@
 // Measures the retention times of one service in this process. In: items whose retention has begun or ended. Out: those
-// whose time has passed. An item expires at its deadline in service time, or without one, counted from when it was added.
+// whose time has passed. An item without a deadline in service time counts from when it was added.
 
 import { type Expiring, ExpiryWatch } from '../../coordination/backend/expiry.js'
 import type { ServiceReplica } from '../../coordination/backend/service-replica.js'
@@ -18,14 +18,17 @@ interface Watched<Item> extends Expiring {
 
 export class RetentionWatch<Item extends Expiring> {
   readonly #replica: ServiceReplica<RetainingMachine, unknown>
+  readonly #expireCommand: (items: readonly Item[]) => Uint8Array
   readonly #expiry: ExpiryWatch<Watched<Item>>
   readonly #watched = new Map<Item, Watched<Item>>()
+  #caughtUp: Promise<void> | undefined
 
   constructor(
     replica: ServiceReplica<RetainingMachine, unknown>,
     expireCommand: (items: readonly Item[]) => Uint8Array,
   ) {
     this.#replica = replica
+    this.#expireCommand = expireCommand
     this.#expiry = new ExpiryWatch(
       expired => replica.submitIfOpen(expireCommand(expired.map(({ item }) => item))).catch(() => {}),
       () => replica.now(),
@@ -61,6 +64,7 @@ export class RetentionWatch<Item extends Expiring> {
   clear(): void {
     this.#watched.clear()
     this.#expiry.clear()
+    this.#caughtUp = undefined
   }
 
   /** True if its time has passed, even if no command has deleted it yet. */
@@ -71,6 +75,26 @@ export class RetentionWatch<Item extends Expiring> {
     const micros = this.#replica.now()
     if (expiresAt === undefined || micros === undefined) return this.#replica.timers.now() >= addedAt + ttlMs
     return micros >= expiresAt
+  }
+
+  /**
+   * Deletes what expired before this process got the state, for example while all nodes were down. The first call of an
+   * application would otherwise be faster than the timer. Resolves at once after the first time. Rejects like a read.
+   */
+  catchUp(): Promise<void> {
+    this.#caughtUp ??= this.#deleteExpired().catch(error => {
+      this.#caughtUp = undefined
+      throw error
+    })
+    return this.#caughtUp
+  }
+
+  async #deleteExpired(): Promise<void> {
+    await this.#replica.sync()
+    const expired = [...this.#watched.keys()].filter(item => this.hasExpired(item))
+    // The timer repeats a command that fails.
+    // rule: first-call-sees-nothing-expired
+    if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired)).catch(() => {})
   }
 
   /** See `ExpiryWatch`. */

@@ -18,6 +18,8 @@ const RETRY_MS = 100
 
 export interface MsgShared {
   submit(command: Uint8Array): Promise<MsgAnswer>
+  /** Resolves when the queues are deleted whose retention time passed before this process got the state. */
+  catchUp(): Promise<void>
   /** Resolves when this node knows everything that was answered before. */
   sync(): Promise<unknown>
   /** This process, as far as this node knows; 0 if it does not. */
@@ -138,6 +140,7 @@ export class MsgCalls {
   async #begin(call: Call): Promise<void> {
     try {
       await this.#awaitActive()
+      await this.#shared.catchUp()
       const answer = await this.#decide(call)
       if (call.state === 'over') this.#abandon(call.number)
       else if (answer.state !== 'waiting') this.#finish(call, answer)

@@ -51,6 +51,7 @@ export class MsgState {
     this.#retained = new RetentionWatch(this.replica, expireQueuesCommand)
     this.#calls = new MsgCalls({
       submit: command => this.replica.submit(command),
+      catchUp: () => this.#retained.catchUp(),
       sync: () => this.replica.sync(),
       epoch: () => this.table.epochOf(this.replica.self),
       find: number => this.table.request(this.replica.self, number),
@@ -65,7 +66,12 @@ export class MsgState {
   /** With everything that was answered anywhere before. On a node that is cut off: what that knows. */
   async read(): Promise<MsgTable> {
     const known = await this.replica.open()
-    return this.#calls.isActive ? this.replica.sync().catch(() => known) : known
+    return this.#calls.isActive
+      ? this.#retained
+          .catchUp()
+          .then(() => this.replica.sync())
+          .catch(() => known)
+      : known
   }
 
   /** Everything of a connection is closed with it. */

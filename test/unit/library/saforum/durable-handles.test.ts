@@ -95,6 +95,19 @@ describe('retention times', { timeout: 215_000 }, () => {
     assert.deepEqual(await present(cluster.node(2)), [])
   })
 
+  it('have passed for the first call of a process, even if no timer has fired', async t => {
+    const cluster = await createTestCluster({ nodes: 2 })
+    t.after(() => cluster.close())
+    await syncAll(cluster.nodes)
+    await (await open(cluster.node(1), 100))()
+    for (const replica of cluster.nodes.flatMap(replicasOf)) t.mock.method(replica, 'submitIfOpen', async () => {})
+    await cluster.advance(101)
+    const [checkpoints, messages] = [ckptStateOf(cluster.node(2)), msgStateOf(cluster.node(2))]
+    assert.equal((await checkpoints.open('checkpoint', undefined).answer).refusal, 'missing')
+    const request = { kind: 'open', name: 'queue', attributes: undefined, isEmptied: false } as const
+    assert.equal((await messages.ask(messages.connect(), request)).state, 'absent')
+  })
+
   it('count the downtime by the time of day before the switch', async t => {
     const { featureLevelChanged } = ConnectedMachine.prototype
     t.mock.method(ConnectedMachine.prototype, 'featureLevelChanged', function (this: unknown, level: number) {
