@@ -46,6 +46,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'service-rules',
+      what: 'the rules of leases, the service time, watches and retries, each broken to see that a history fails',
+      file: 'dist/test/support/coordination/rule-campaign.js',
+      usage: '[RULE...]',
+    },
+    {
       name: 'amf',
       what: 'applications under the availability manager',
       file: 'dist/test/support/availability/amf-campaign.js',

@@ -32,8 +32,8 @@ export class ListedNodesMap {
     for (const tell of this.#followers) tell()
   }
 
-  /** From now on, the cluster handle reads this map. */
-  serve(cluster: Cluster): void {
+  /** From now on, the cluster handle reads this map. `numbers` are further keys. */
+  serve(cluster: Cluster, numbers: Readonly<Record<string, number>> = {}): void {
     const map = this
     const cmap = {
       async *entries(prefix: string): AsyncGenerator<readonly [string, MapValue]> {
@@ -42,6 +42,10 @@ export class ListedNodesMap {
           const entry = map.#entries[i]
           if (entry?.[0].startsWith(prefix)) yield entry
         }
+      },
+      async get(key: string): Promise<MapValue | undefined> {
+        const value = numbers[key]
+        return value === undefined ? undefined : { type: 'u32', value }
       },
       async track(): Promise<AsyncIterable<unknown>> {
         return map.#changes()

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import type { Focus } from '../coordination/history/setup.js'
 import type { Change } from './edits.js'
 import type { HistoryMutantAnswer, HistoryMutantTask } from './history-mutant-worker.js'
 import { askMutant } from './mutant.js'
@@ -12,6 +13,8 @@ export interface BrokenRule {
   readonly words: string
   readonly change: Change
   readonly fault: RegExp
+  /** For histories of the coordination services: those in which to look. */
+  readonly focus?: Focus
 }
 
 const WORKER = fileURLToPath(new URL('./history-mutant-worker.js', import.meta.url))
@@ -22,9 +25,9 @@ const SEEDS = 500
 
 export function testBrokenRules(histories: HistoryMutantTask['histories'], rules: readonly BrokenRule[]): void {
   describe('it shows when', { concurrency: 2 }, () => {
-    for (const { words, change, fault: expected } of rules) {
+    for (const { words, change, fault: expected, focus } of rules) {
       it(words, async () => {
-        const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS }
+        const task: HistoryMutantTask = { histories, mutation: mutate(change), seeds: SEEDS, focus }
         const { fault } = await askMutant<HistoryMutantAnswer>(WORKER, task, TIMEOUT_MS)
         assert.match(fault ?? 'nothing', expected)
       })

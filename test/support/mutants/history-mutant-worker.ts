@@ -3,14 +3,17 @@
 
 import { AssertionError } from 'node:assert/strict'
 import { register } from 'node:module'
+import type { Focus } from '../coordination/history/setup.js'
 import type { MutatedModule } from './mutant-hooks.js'
 
 interface History {
   run(): Promise<void> | void
 }
 
+type HistoryClass = new (seed: number, tell?: undefined, focus?: Focus) => History
+
 /** Loaded when the mutation is made. */
-const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<new (seed: number) => History>>> = {
+const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<HistoryClass>>> = {
   amf: async () => (await import('../availability/amf-history.js')).AmfHistory,
   sharing: async () => (await import('../coordination/sharing-history.js')).SharingHistory,
 }
@@ -19,22 +22,24 @@ export interface HistoryMutantTask {
   readonly histories: keyof typeof HISTORIES
   readonly mutation: MutatedModule
   readonly seeds: number
+  readonly focus?: Focus | undefined
 }
 
 /** No fault: nothing was found. */
 export interface HistoryMutantAnswer {
   readonly fault?: string
+  readonly seed?: number
 }
 
-async function run({ histories, mutation, seeds }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
+async function run({ histories, mutation, seeds, focus }: HistoryMutantTask): Promise<HistoryMutantAnswer> {
   register('./mutant-hooks.js', import.meta.url, { data: mutation })
   const History = await HISTORIES[histories]()
   for (let seed = 1; seed <= seeds; seed++) {
     try {
-      await new History(seed).run()
+      await new History(seed, undefined, focus).run()
     } catch (error) {
       // Any other error would only say that the mutant is broken code.
-      if (error instanceof AssertionError) return { fault: `seed ${seed}: ${error.message}` }
+      if (error instanceof AssertionError) return { fault: `seed ${seed}: ${error.message}`, seed }
       throw error
     }
   }

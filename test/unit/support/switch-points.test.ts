@@ -10,6 +10,7 @@ import { BROKEN_OPERATOR_RULES } from '../../sim/replica-rules/operator-rules.js
 import { RESET_ON_JOIN } from '../../sim/replica-rules/optimistic-rules.js'
 import { BROKEN_RULES as REPLICA_RULES } from '../../sim/replica-rules/rules.js'
 import { BROKEN_VIEW_RULES } from '../../sim/replica-rules/view-rules.js'
+import { TIMED_RULES } from '../../support/coordination/timed-rules.js'
 import { DURABILITY_MUTATIONS } from '../../support/mutants/durability-rules.js'
 import { type Change, force, moveAfter, rewrite, set, skip, unfiltered } from '../../support/mutants/edits.js'
 import { applyChange, mutate } from '../../support/mutants/mutate.js'
@@ -23,7 +24,7 @@ describe('the switch points in src/', () => {
   const tables = [TABLE, REPLICA_RULES, BROKEN_VIEW_RULES, BROKEN_OPERATOR_RULES, MANAGER_RULES, COORDINATION_RULES]
   const changes = [
     RESET_ON_JOIN,
-    ...[...tables, DURABILITY_MUTATIONS].flatMap(table => table.map(({ change }) => change)),
+    ...[...tables, TIMED_RULES, DURABILITY_MUTATIONS].flatMap(table => table.map(({ change }) => change)),
   ]
 
   it('are those that the mutations use, once each', () => {

@@ -1,73 +1,98 @@
 // Mutations of locks, maps and queues, each with the fault that random histories find.
 
+import type { Focus } from '../../../support/coordination/history/setup.js'
 import type { BrokenRule } from '../../../support/mutants/broken-rules.js'
 import { force, rewrite, set, skip } from '../../../support/mutants/edits.js'
+
+const SMALL = {
+  nodes: [1, 2, 3],
+  faults: ['kill', 'stopAll', 'partition'],
+  isDurable: false,
+  hasWrongClocks: false,
+} as const
+const LOCKS: Focus = { ...SMALL, services: ['locks'] }
+const PARTITIONS: Focus = { ...LOCKS, faults: ['partition'] }
+const MAPS: Focus = { ...SMALL, services: ['maps'] }
+const QUEUES: Focus = { ...SMALL, services: ['queues'] }
 
 export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     words: 'a lock stays with a program that has gone',
     change: skip('release-locks-of-departed'),
+    focus: LOCKS,
     fault: /wait for ever|stays locked/,
   },
   {
     words: 'two holders have the same fence',
     change: set('increasing-fencing-token', 'Math.max($1 - 1, $2)'),
-    fault: /two holders use/,
+    focus: LOCKS,
+    fault: /two holders use|clients hold/,
   },
   {
     words: 'fences begin again after a stop of all nodes',
     change: set('increasing-fencing-token', '$1'),
+    focus: LOCKS,
     // A fence that comes again can look like one of a lock that nobody else may hold.
-    fault: /is lower than an earlier one|two holders use|programs hold/,
+    fault: /is lower than an earlier one|two holders use|clients hold/,
   },
   {
     words: 'a lock is held by one alone and by others',
     change: set('only-shared-holders-coexist', '$1 || $2'),
-    fault: /programs hold/,
+    focus: LOCKS,
+    fault: /clients hold|before the signal/,
   },
   {
     words: 'a lock has two holders',
     change: force('only-shared-holders-coexist', true),
-    fault: /programs hold|wait for ever/,
+    focus: LOCKS,
+    fault: /clients hold|before the signal/,
   },
   {
     words: 'a program that is cut off keeps its lock',
     change: skip('lose-claims-without-quorum'),
-    fault: /cut off believes to hold/,
+    focus: PARTITIONS,
+    fault: /is partitioned, and believes/,
   },
   {
     words: 'what was given back without a quorum stays locked',
     change: skip('send-releases-on-resume'),
+    focus: PARTITIONS,
     fault: /wait for ever|stays locked/,
   },
   {
     words: 'a read does not wait for what was answered before',
     change: rewrite('sync-before-read', 'await this.#open()'),
-    fault: /no order explains/,
+    focus: MAPS,
+    fault: /no order explains|ms early|ephemeral entry/,
   },
   {
     words: 'an entry is replaced that has changed since',
     change: skip('compare-version'),
+    focus: MAPS,
     fault: /no order explains/,
   },
   {
     words: 'an entry outlives its program',
     change: skip('delete-ephemeral-entries'),
+    focus: MAPS,
     fault: /has outlived it/,
   },
   {
     words: 'a job stays with a program that has gone',
     change: skip('requeue-jobs-of-departed'),
-    fault: /is lost|nobody gets/,
+    focus: QUEUES,
+    fault: /is lost|stays with a worker/,
   },
   {
     words: 'a job that is done comes back when its program goes',
     change: skip('remove-acknowledged-job'),
-    fault: /was done, and comes again/,
+    focus: QUEUES,
+    fault: /was done, and comes again|stays with a worker/,
   },
   {
     words: 'ids of jobs begin again after a stop of all nodes',
     change: set('increasing-job-id', '$1'),
+    focus: QUEUES,
     fault: /comes after job/,
   },
 ]

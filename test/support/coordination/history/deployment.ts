@@ -1,0 +1,334 @@
+// The hosts of a history, with their daemons, coordination servers, clients and disks. In: starts, stops and faults.
+// Out: clients, each with a record of what has happened to it, from which the checks tell documented causes from others.
+
+import type { Cluster } from '../../../../src/library/cluster.js'
+import { storageOf } from '../../../../src/library/coordination/backend/service-storage.js'
+import { CoordinationServer } from '../../../../src/library/coordination/server.js'
+import { HAND_OVER_MS } from '../../../../src/library/core/departure.js'
+import { ClusterError } from '../../../../src/library/core/errors.js'
+import { RING_TIMER_KEYS } from '../../../../src/library/core/ring-change-time.js'
+import { FIRST_WITNESS } from '../../../../src/library/replication/consensus/replica-id.js'
+import { ReplicaDirectory } from '../../../../src/library/replication/storage/directory.js'
+import { keepReplica } from '../../../../src/library/services.js'
+import type { Prng } from '../../../../src/sim/prng.js'
+import type { FakeNode } from '../../library/fake-cpg.js'
+import { type ListedNodes, ListedNodesMap } from '../../library/listed-nodes.js'
+import { SimulatedFiles } from '../../replication/simulated-files.js'
+import type { SimulatedDaemon } from '../../simulation/daemon.js'
+import { SimulatedRing } from '../../simulation/ring.js'
+import { type Scheduler, type SimulatedHost, SimulatedProcess } from '../../simulation/scheduler.js'
+import { SimulatedSockets } from '../../simulation/sockets.js'
+import { Periods } from './periods.js'
+import type { Setup } from './setup.js'
+
+const RETRY_MS = 100
+const START_OF_TIME = Date.UTC(2026, 0, 1)
+
+export class Client {
+  readonly host: Host
+  readonly process: SimulatedProcess
+  readonly cluster: Cluster
+  /** Its ring lacks a majority, or its daemon, its server or the state that it knew is gone. */
+  readonly cutOff: Periods
+  /** Its commands cannot be committed, for a cause other than its own event loop. */
+  readonly stalled: Periods
+  /** Its daemon or its coordination server is frozen. */
+  readonly unserved: Periods
+  readonly blocked: Periods
+  /** Differs for all clients of a history, unlike the process id. */
+  readonly number: number
+  /** It closes its cluster, or its daemon has exited. */
+  isEnding = false
+  /** When its process exited, if its node was running. */
+  exitedAt: number | undefined
+
+  constructor(host: Host, scheduler: Scheduler, cluster: Cluster, number: number) {
+    this.number = number
+    this.host = host
+    this.process = scheduler.current!
+    this.cluster = cluster
+    this.cutOff = new Periods(scheduler)
+    this.stalled = new Periods(scheduler)
+    this.unserved = new Periods(scheduler)
+    this.blocked = new Periods(scheduler)
+  }
+
+  /** Its node is alone on its ring, and it has had time to notice. */
+  isAlone(now: number, noticeMs: number): boolean {
+    const { client, daemon } = this.host
+    const hasNoticed = Math.max(this.unserved.last, this.blocked.last) < now - noticeMs && this.cutOff.lasts(noticeMs)
+    return client === this && daemon!.node.ringMembers.length === 1 && hasNoticed
+  }
+
+  get name(): string {
+    return `process ${this.process.pid} on node ${this.host.nodeId}`
+  }
+}
+
+/** The process that runs the replicas of a host: its client, or its coordination server. */
+interface Keeper {
+  readonly process: SimulatedProcess
+  readonly cluster: Cluster
+  readonly server: CoordinationServer | undefined
+  /** It has the state of all services, and has not lost it since. */
+  isSettled: boolean
+}
+
+export class Host implements SimulatedHost {
+  readonly nodeId: number
+  readonly socketPath: string
+  readonly listed: ListedNodesMap
+  readonly disks = new Map<string, SimulatedFiles>()
+  clockStartMs = START_OF_TIME
+  daemon: SimulatedDaemon | undefined
+  /** The nodes of its last ring. A node that has restarted is another one. */
+  ringNodes: readonly FakeNode[] = []
+  keeper: Keeper | undefined
+  client: Client | undefined
+
+  constructor(nodeId: number, listed: ListedNodes) {
+    this.nodeId = nodeId
+    this.socketPath = `/simulated/${nodeId}`
+    this.listed = new ListedNodesMap(listed)
+  }
+}
+
+export interface DeploymentOptions {
+  readonly scheduler: Scheduler
+  readonly prng: Prng
+  readonly setup: Setup
+  readonly tell: (line: string) => void
+  /** Called in the process of each new client. */
+  readonly started: (client: Client) => void
+}
+
+export class Deployment {
+  readonly hosts: readonly Host[]
+  readonly ring: SimulatedRing
+  readonly sockets: SimulatedSockets
+  /** All that have ever started. */
+  readonly clients: Client[] = []
+  /** A process is blocked, or a ring is stalled or lacks a node. */
+  readonly disturbed: Periods
+  readonly #options: DeploymentOptions
+  readonly #scheduler: Scheduler
+  readonly #setup: Setup
+  #lastPid = 100
+
+  constructor(options: DeploymentOptions) {
+    const { scheduler, prng, setup, tell } = options
+    this.#options = options
+    this.#scheduler = scheduler
+    this.#setup = setup
+    this.sockets = new SimulatedSockets(scheduler)
+    this.disturbed = new Periods(scheduler)
+    const listed = Object.fromEntries(setup.nodes.map(node => [node, undefined]))
+    this.hosts = setup.nodes.map(node => new Host(node, listed))
+    const formed = (rings: readonly (readonly number[])[]): void => {
+      tell(`rings: ${rings.map(nodes => nodes.join(' ')).join(', ')}`)
+      for (const host of this.hosts) {
+        const nodes = host.daemon?.node.component.nodes ?? []
+        const stayed = nodes.filter(node => host.ringNodes.includes(node))
+        if (stayed.length < this.#majority) host.client?.cutOff.set(true)
+        host.ringNodes = nodes
+      }
+      this.review()
+    }
+    this.ring = new SimulatedRing({ ...setup, scheduler, prng, isEmbedded: setup.kind === 'embedded', formed })
+  }
+
+  get isSettled(): boolean {
+    return this.hosts.every(({ keeper, client }) => keeper?.isSettled && client !== undefined)
+  }
+
+  /** So many nodes include a majority of the voters, of which there are at least three. */
+  get #majority(): number {
+    const { nodes, changesVoters } = this.#setup
+    return changesVoters ? nodes.length - 1 : Math.floor(nodes.length / 2) + 1
+  }
+
+  // Starts.
+
+  /** Starts what does not run on the host. */
+  async start(host: Host): Promise<void> {
+    const hasServer = this.#setup.kind === 'server'
+    const pid = this.#setup.reusesPids ? host.nodeId : undefined
+    host.daemon ??= this.ring.start(host.nodeId)
+    if (host.keeper === undefined) await this.#spawn(host, pid, cluster => this.#keep(host, cluster, hasServer))
+    if (host.client === undefined) {
+      await this.#spawn(host, undefined, cluster => {
+        cluster.context.serverSocket = host.socketPath
+        this.#addClient(host, cluster)
+      })
+    }
+    this.review()
+  }
+
+  #spawn(host: Host, pid: number | undefined, main: (cluster: Cluster) => void): Promise<void> {
+    const { tokenMs, consensusMs } = this.#setup
+    const process = new SimulatedProcess(pid ?? ++this.#lastPid, host, this.#scheduler.now)
+    return this.runIn(process, () => {
+      const cluster = host.daemon!.connect()
+      host.listed.serve(cluster, { [`${RING_TIMER_KEYS}token`]: tokenMs, [`${RING_TIMER_KEYS}consensus`]: consensusMs })
+      cluster.context.logger = ({ message }) => this.#options.tell(`process ${process.pid} logs: ${message}`)
+      cluster.context.departure.handOverMs = HAND_OVER_MS
+      main(cluster)
+    })
+  }
+
+  /** Resolves in the simulation when the process has finished `act`, or has exited. */
+  runIn(process: SimulatedProcess, act: () => unknown): Promise<void> {
+    const scheduler = this.#scheduler
+    return new Promise(resolve => {
+      const done = (): unknown => scheduler.after(0, undefined, resolve)
+      process.exitListeners.push(done)
+      scheduler.after(0, process, () => Promise.resolve(act()).then(done, scheduler.fail))
+    })
+  }
+
+  #keep(host: Host, cluster: Cluster, isServer: boolean): void {
+    const process = this.#scheduler.current!
+    const replicaOf = (service: string) => keepReplica(cluster, service)
+    const options = { path: host.socketPath, mode: 0, replicaOf, log: this.#options.tell }
+    const server = isServer ? new CoordinationServer(options) : undefined
+    host.keeper = { process, cluster, server, isSettled: false }
+    this.#options.tell(`process ${process.pid} starts the replicas of node ${host.nodeId}`)
+    storageOf(cluster).useMemory()
+    if (this.#setup.isDurable) this.#mountDisks(host, cluster)
+    this.settle(host.keeper)
+    if (!isServer) this.#addClient(host, cluster)
+  }
+
+  #mountDisks({ disks, nodeId }: Host, cluster: Cluster): void {
+    const { prng } = this.#options
+    storageOf(cluster).open = (service, name, batchMs) => {
+      const files = disks.get(service) ?? new SimulatedFiles(prng)
+      disks.set(service, files)
+      const self = { nodeId, pid: process.pid, incarnation: prng.int(FIRST_WITNESS) }
+      return ReplicaDirectory.open(files.mount(true), { name, self, isSynced: true, replacesDamaged: true, batchMs })
+    }
+  }
+
+  /** Marks the keeper as settled when it has the state of all services. */
+  settle(keeper: Keeper): void {
+    keeper.isSettled = false
+    const sync = async (service: string): Promise<void> => {
+      for (;;) {
+        try {
+          await (await keepReplica(keeper.cluster, service))!.sync()
+          return
+        } catch (error) {
+          if (!(error instanceof ClusterError)) throw error
+          await this.#scheduler.sleep(RETRY_MS)
+        }
+      }
+    }
+    this.runIn(keeper.process, async () => {
+      await Promise.all(this.#setup.services.map(sync))
+      keeper.isSettled = true
+      this.review()
+    })
+  }
+
+  #addClient(host: Host, cluster: Cluster): void {
+    host.client = new Client(host, this.#scheduler, cluster, this.clients.length)
+    this.clients.push(host.client)
+    this.review()
+    this.#options.started(host.client)
+  }
+
+  // Stops.
+
+  killClient(host: Host): void {
+    const client = host.client!
+    host.client = undefined
+    client.exitedAt = this.#scheduler.now
+    client.process.kill()
+    this.review()
+  }
+
+  /** A client of a coordination server continues. */
+  killKeeper(host: Host): void {
+    const { process } = host.keeper!
+    host.keeper = undefined
+    for (const disk of host.disks.values()) disk.crash(false)
+    if (host.client?.process === process) this.killClient(host)
+    process.kill()
+    this.markCutOff(host.client)
+  }
+
+  /** Processes that are left running find their daemon gone. */
+  killDaemon(host: Host, isNoticed: boolean): void {
+    const { daemon, client } = host
+    host.daemon = undefined
+    host.keeper = undefined
+    host.client = undefined
+    for (const disk of host.disks.values()) disk.crash(false)
+    if (client !== undefined) client.isEnding = true
+    client?.cutOff.set(true)
+    client?.stalled.set(true)
+    this.ring.kill(daemon!, isNoticed)
+    this.review()
+  }
+
+  cutPower(host: Host): void {
+    const processes = [host.client?.process, host.keeper?.process]
+    this.killDaemon(host, false)
+    for (const process of processes) process?.kill()
+    for (const disk of host.disks.values()) disk.crash(true)
+  }
+
+  /** The client and the server close their clusters and exit, and then the node leaves. */
+  async stop(host: Host): Promise<void> {
+    const { client, keeper } = host as { client: Client; keeper: Keeper }
+    client.isEnding = true
+    keeper.isSettled = false
+    this.review()
+    await this.runIn(client.process, () => client.cluster.close())
+    if (keeper.server !== undefined) {
+      this.killClient(host)
+      await this.runIn(keeper.process, () => keeper.server!.close().then(() => keeper.cluster.close()))
+    }
+    this.killKeeper(host)
+    this.killDaemon(host, true)
+  }
+
+  // What has happened to the clients.
+
+  markCutOff(client: Client | undefined): void {
+    client?.cutOff.set(true)
+    client?.stalled.set(true)
+    this.review()
+  }
+
+  /** To be called after each fault and each repair. */
+  review(): void {
+    const { nodes } = this.#setup
+    const majority = this.#majority
+    for (const { client, daemon, keeper } of this.hosts) {
+      if (client === undefined || daemon === undefined) continue
+      const ring = daemon.node.ringMembers
+      const working = this.hosts.filter(
+        ({ nodeId, keeper }) =>
+          ring.includes(nodeId) &&
+          keeper?.isSettled &&
+          (keeper.process === client.process || !keeper.process.isBlocked),
+      )
+      const isServed = keeper !== undefined && working.includes(client.host)
+      client.unserved.set(daemon.isFrozen || (keeper?.server !== undefined && keeper.process.isBlocked))
+      client.cutOff.set(client.isEnding || ring.length < majority)
+      client.stalled.set(!isServed || working.length < majority || this.ring.isStalled(daemon.node))
+    }
+    for (const { blocked, process } of this.clients) blocked.set(process.isBlocked)
+    this.disturbed.set(
+      this.hosts.some(
+        ({ daemon, keeper, client }) =>
+          daemon?.node.ringMembers.length !== nodes.length ||
+          this.ring.isStalled(daemon.node) ||
+          keeper?.process.isBlocked ||
+          client?.process.isBlocked ||
+          (client?.stalled.holds && keeper?.isSettled),
+      ),
+    )
+  }
+}

@@ -1,0 +1,226 @@
+// The faults of a history. Each resolves when it is repaired, and several may overlap. Stops and kills leave a majority
+// with its state, unless that is on disk or all nodes stop.
+
+import type { SimulatedProcess } from '../../simulation/scheduler.js'
+import type { Host } from './deployment.js'
+import type { FaultName } from './setup.js'
+import type { Stage } from './stage.js'
+
+/** One of them may lose its memory, even while another one is added or removed. */
+const FEWEST_VOTERS = 3
+/** In this time, the voters become those of the configuration. */
+const VOTERS_MS = 5000
+const CLOCK_ERRORS_MS = [-3_600_000, -20_000, -2000, 2000, 20_000, 3_600_000] as const
+
+export class Faults {
+  readonly #stage: Stage
+  readonly #stoppedAll: () => void
+  /** Hosts that a fault is restarting. */
+  readonly #restarting = new Set<Host>()
+  #partitions = 0
+
+  /** `stoppedAll`: all replicas have stopped. */
+  constructor(stage: Stage, stoppedAll: () => void) {
+    this.#stage = stage
+    this.#stoppedAll = stoppedAll
+  }
+
+  /** Some faults do nothing if their host is not in the right condition. */
+  inject(): Promise<void> {
+    const { prng, setup, deployment } = this.#stage
+    const host = prng.pick(deployment.hosts)
+    if (setup.hasWrongClocks && prng.chance(0.5)) this.stepClock(prng.pick(deployment.hosts))
+    if (setup.changesVoters && prng.chance(0.3)) this.#changeVoters()
+    const faults: Readonly<Record<FaultName, () => Promise<void>>> = {
+      block: () => this.#block(host.client?.process),
+      blockReplica: () => this.#block(host.keeper?.process),
+      blockInRingChange: () => this.#blockInRingChange(host),
+      overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
+      freeze: () => this.#freeze(host),
+      partition: () => this.#partition(),
+      kill: () => this.#restart(host, () => this.#kill(host)),
+      rollingRestart: () => this.#rollingRestart(),
+      stopAll: () => this.#stopAll(),
+      stopMajority: () => this.#stopAllBut(host),
+    }
+    return faults[prng.pick(setup.faults)]()
+  }
+
+  stepClock(host: Host): void {
+    const ms = this.#stage.prng.pick(CLOCK_ERRORS_MS)
+    this.#stage.report('clock steps', `the clock of node ${host.nodeId} steps by ${ms} ms`)
+    host.clockStartMs += ms
+  }
+
+  /** Unnoticed, beyond the timeouts of the ring, near the lease, beyond it, and beyond the time limit of calls. */
+  #durationMs(): number {
+    const { prng, setup } = this.#stage
+    const { tokenMs, leaseMs } = setup
+    const ms = prng.pick([30, tokenMs / 2, 3 * tokenMs, leaseMs - 2000, leaseMs + 2000, 2 * leaseMs + 8000])
+    return Math.ceil(ms * prng.between(1, 1.4))
+  }
+
+  async #lasting(ms: number, repair: () => void): Promise<void> {
+    const { deployment, scheduler } = this.#stage
+    deployment.review()
+    await scheduler.sleep(ms)
+    repair()
+    deployment.review()
+    this.#stage.burst()
+  }
+
+  async #block(process: SimulatedProcess | undefined, ms = this.#durationMs()): Promise<void> {
+    const { scheduler, prng } = this.#stage
+    if (process === undefined || process.isBlocked) return
+    this.#stage.report('blocks', `process ${process.pid} blocks for ${ms} ms`)
+    scheduler.block(process)
+    await this.#lasting(ms, () => scheduler.unblock(process, prng.chance(0.7)))
+  }
+
+  /** Another node leaves the ring and returns, so the replicas vote without the blocked one. */
+  async #blockInRingChange(host: Host): Promise<void> {
+    const { prng, setup, deployment } = this.#stage
+    const other = prng.pick(deployment.hosts.filter(other => other !== host))
+    await Promise.all([this.#block(host.client?.process), this.#split([[other.nodeId]], prng.int(setup.tokenMs))])
+  }
+
+  async #overflow(host: Host): Promise<void> {
+    const { keeper, daemon } = host
+    if (keeper === undefined || keeper.process.isBlocked || !(await this.#canForget(host))) return
+    if (host.keeper !== keeper || keeper.process.isBlocked) return
+    const blocking = this.#block(keeper.process)
+    this.#stage.report('overflows', `the event queue of process ${keeper.process.pid} overflows`)
+    daemon!.overflow(keeper.process)
+    this.#stage.deployment.settle(keeper)
+    await blocking
+  }
+
+  async #overflowClient({ client }: Host): Promise<void> {
+    if (client === undefined || client.process.isBlocked) return
+    const blocking = this.#block(client.process)
+    this.#stage.report('overflows', `the socket of ${client.name} is full`)
+    this.#stage.deployment.sockets.overflow(client.process)
+    await blocking
+  }
+
+  /** An embedded node freezes with its process. */
+  async #freeze({ daemon, client, nodeId }: Host): Promise<void> {
+    const { deployment, setup } = this.#stage
+    if (daemon === undefined || daemon.isFrozen) return
+    const ms = this.#durationMs()
+    this.#stage.report('freezes', `node ${nodeId} freezes for ${ms} ms`)
+    deployment.ring.setFrozen(daemon, true)
+    const blocking = setup.kind === 'embedded' ? this.#block(client?.process, ms) : undefined
+    await Promise.all([blocking, this.#lasting(ms, () => deployment.ring.setFrozen(daemon, false))])
+  }
+
+  #partition(): Promise<void> {
+    const { prng, setup } = this.#stage
+    const sides: number[][] = [[], [], []]
+    for (const node of setup.nodes) sides[prng.int(prng.chance(0.7) ? 2 : 3)]!.push(node)
+    return this.#split(sides, this.#durationMs())
+  }
+
+  /** A later partition replaces this one. */
+  #split(sides: readonly (readonly number[])[], ms: number): Promise<void> {
+    const { ring } = this.#stage.deployment
+    const number = ++this.#partitions
+    this.#stage.report('partitions', `partition for ${ms} ms: ${sides.map(nodes => nodes.join(' ')).join(' | ')}`)
+    ring.partition(sides)
+    return this.#lasting(ms, () => number === this.#partitions && ring.partition([]))
+  }
+
+  /** Some nodes may read the new configuration late. */
+  #changeVoters(): void {
+    const { prng, setup, deployment } = this.#stage
+    if (!deployment.isSettled || this.#restarting.size > 0) return
+    const voters = new Set(setup.nodes)
+    while (voters.size > FEWEST_VOTERS && prng.chance(0.7)) voters.delete(prng.pick([...voters]))
+    this.#stage.report('voter changes', `voters: ${[...voters].join(' ')}`)
+    const listed = Object.fromEntries(setup.nodes.map(node => [node, voters.has(node) ? 'yes' : 'no'] as const))
+    for (const host of deployment.hosts) {
+      if (prng.chance(0.8)) deployment.runIn(host.keeper!.process, () => host.listed.reload(listed))
+    }
+    deployment.disturbed.set(true)
+    deployment.review()
+  }
+
+  /** True if this host may lose its state now. While voters change, more nodes must keep theirs. */
+  async #canForget(host: Host): Promise<boolean> {
+    const { deployment, setup, scheduler } = this.#stage
+    if (setup.changesVoters) {
+      await scheduler.sleep(VOTERS_MS)
+      if (deployment.disturbed.last > scheduler.now - VOTERS_MS) return false
+    }
+    const blank = deployment.hosts.filter(
+      each => each === host || !each.keeper?.isSettled || this.#restarting.has(each),
+    )
+    const voters = setup.changesVoters ? FEWEST_VOTERS : setup.nodes.length
+    return !this.#restarting.has(host) && host.client !== undefined && 2 * blank.length < voters
+  }
+
+  async #restart(host: Host, stop: () => Promise<void> | void): Promise<void> {
+    if (!(await this.#canForget(host))) return
+    this.#restarting.add(host)
+    await stop()
+    await this.#stage.deployment.start(host)
+    this.#restarting.delete(host)
+    this.#stage.burst()
+  }
+
+  async #kill(host: Host): Promise<void> {
+    const { deployment, prng, setup, scheduler } = this.#stage
+    const victims = { embedded: ['client'], daemon: ['client', 'daemon'], server: ['client', 'server', 'daemon'] }
+    const victim = prng.pick(['host', ...victims[setup.kind]])
+    this.#stage.report('kills', `the ${victim} of node ${host.nodeId} is killed`)
+    if (victim === 'host') deployment.cutPower(host)
+    else if (victim === 'daemon') deployment.killDaemon(host, !setup.isAgreedOnly && !host.daemon!.isFrozen)
+    else if (victim === 'client' && setup.kind === 'server') deployment.killClient(host)
+    else deployment.killKeeper(host)
+    if (victim === 'client' && setup.kind === 'embedded') deployment.killDaemon(host, true)
+    // Without a server, its client would start a replica of its own.
+    if (victim !== 'server') await scheduler.sleep(prng.chance(0.5) ? 10 : this.#durationMs())
+  }
+
+  /** Each node waits until the previous one has the state. */
+  async #rollingRestart(): Promise<void> {
+    const { deployment, prng, scheduler } = this.#stage
+    for (const host of prng.shuffled(deployment.hosts)) {
+      await this.#restart(host, async () => {
+        this.#stage.report('clean stops', `node ${host.nodeId} stops`)
+        await deployment.stop(host)
+        await scheduler.sleep(prng.pick([10, 1500]))
+      })
+      await this.#stage.until(() => host.keeper?.isSettled === true, `node ${host.nodeId} does not get the state`)
+    }
+  }
+
+  /** Without disks, fencing tokens and job ids then depend on the clocks. */
+  async #stopAll(): Promise<void> {
+    const { setup, deployment } = this.#stage
+    if (this.#restarting.size > 0 || !deployment.isSettled || (setup.hasWrongClocks && !setup.isDurable)) return
+    this.#stage.report('stops of all nodes', 'all nodes lose power')
+    await this.#powerCycle(deployment.hosts, this.#stoppedAll)
+  }
+
+  /** The others continue from their disks, and may not know of the locks on this host. */
+  async #stopAllBut(host: Host): Promise<void> {
+    const { deployment, setup } = this.#stage
+    if (this.#restarting.size > 0 || !deployment.isSettled || !setup.isDurable) return
+    this.#stage.report('stops of a majority', `all nodes but ${host.nodeId} lose power`)
+    const freezing = setup.kind === 'server' ? this.#block(host.keeper!.process) : this.#freeze(host)
+    const others = deployment.hosts.filter(other => other !== host)
+    await Promise.all([freezing, this.#powerCycle(others, this.#stoppedAll)])
+  }
+
+  async #powerCycle(hosts: readonly Host[], stopped: () => void): Promise<void> {
+    const { deployment, scheduler, prng } = this.#stage
+    for (const host of deployment.hosts) this.#restarting.add(host)
+    for (const host of hosts) deployment.cutPower(host)
+    stopped()
+    await scheduler.sleep(prng.pick([1000, 8000]))
+    for (const host of hosts) await deployment.start(host)
+    this.#restarting.clear()
+    this.#stage.burst()
+  }
+}

@@ -1,0 +1,133 @@
+// The locks, leaderships and jobs that clients believe they hold. In: grants, renewals and releases as the clients see
+// them. Throws if a signal aborts without a documented cause, if it does not abort in time, or if the next grant comes
+// before the abort while the holder's event loop runs.
+
+import assert, { AssertionError } from 'node:assert/strict'
+import type { Client } from './deployment.js'
+import type { Stage } from './stage.js'
+
+/** For messages in flight. */
+const SLACK_MS = 100
+/** A holder renews its lease once a second, and the replicas need a moment to continue after a fault. */
+const RENEWAL_MS = 2500
+
+export interface Grant {
+  readonly client: Client
+  /** Such as "lock a". */
+  readonly name: string
+  readonly signal: AbortSignal
+  /** The fencing token; absent for a job. */
+  readonly fence?: number
+  readonly isShared?: boolean
+  readonly ttlMs: number | undefined
+  readonly askedAt: number
+}
+
+export interface Hold extends Grant {
+  readonly grantedAt: number
+  /** Its time to live has begun in this interval. */
+  ttlStart: { readonly earliest: number; readonly latest: number }
+}
+
+export class Holds {
+  readonly #stage: Stage
+  readonly #holds = new Set<Hold>()
+
+  constructor(stage: Stage) {
+    this.#stage = stage
+  }
+
+  /** What the client has neither released nor lost. */
+  of(client: Client): readonly Hold[] {
+    return [...this.#holds].filter(hold => hold.client === client)
+  }
+
+  has(hold: Hold): boolean {
+    return this.#holds.has(hold)
+  }
+
+  add(grant: Grant): Hold {
+    const stage = this.#stage
+    const hold: Hold = { ...grant, grantedAt: stage.now, ttlStart: this.#ttlStart(grant.askedAt) }
+    stage.tell(`${hold.client.name} gets ${hold.name}${hold.ttlMs === undefined ? '' : ` for ${hold.ttlMs} ms`}`)
+    if (grant.signal.aborted) this.#lost(hold)
+    else {
+      for (const other of this.#holds) this.#checkExclusion(other, hold)
+      this.#holds.add(hold)
+      grant.signal.addEventListener('abort', () => this.#holds.delete(hold) && this.#lost(hold))
+    }
+    return hold
+  }
+
+  renewed(hold: Hold, calledAt: number): void {
+    hold.ttlStart = this.#ttlStart(calledAt)
+  }
+
+  /** To be called just before the client releases it. */
+  end(hold: Hold): void {
+    if (!this.#holds.has(hold)) return
+    this.checkStillValid(hold)
+    this.#holds.delete(hold)
+    this.#stage.tell(`${hold.client.name} releases ${hold.name}`)
+  }
+
+  /** To be called in the client's process. */
+  checkStillValid(hold: Hold): void {
+    const { client, name, ttlMs, ttlStart } = hold
+    const { now, setup } = this.#stage
+    if (!this.#holds.has(hold) || client.blocked.last > now - SLACK_MS) return
+    const heldMs = now - ttlStart.latest
+    assert.ok(heldMs <= (ttlMs ?? heldMs) + SLACK_MS, `${client.name} still holds ${name} after its time to live`)
+    const isAlone = client.isAlone(now, setup.consensusMs + SLACK_MS)
+    assert.ok(!isAlone, `${client.name} is partitioned, and believes that it holds ${name}`)
+  }
+
+  /** In a calm cluster, a grant or a renewal reaches the client at once. */
+  #ttlStart(calledAt: number): Hold['ttlStart'] {
+    const { now, deployment } = this.#stage
+    const isCalm = deployment.disturbed.last < calledAt - RENEWAL_MS
+    return { earliest: isCalm ? Math.max(calledAt, now - SLACK_MS) : calledAt, latest: now }
+  }
+
+  /** Called by the signal's listener, which must not throw. */
+  #lost(hold: Hold): void {
+    const stage = this.#stage
+    const { client, name } = hold
+    const { message } = hold.signal.reason as Error
+    stage.tell(`${client.name} loses ${name}: ${message}`)
+    const cause = this.#causeOfLoss(hold)
+    if (cause !== undefined) stage.count(`losses by ${cause}`)
+    else
+      stage.scheduler.fail(new AssertionError({ message: `${client.name} loses ${name} without a cause: ${message}` }))
+  }
+
+  /** The documented causes. A blocked event loop is none of them. */
+  #causeOfLoss({ client, ttlMs, ttlStart, askedAt }: Hold): string | undefined {
+    const { now, setup } = this.#stage
+    const { leaseMs } = setup
+    const { stall } = client.process
+    if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
+    if (client.cutOff.last >= askedAt) return 'partition'
+    const lastRenewal = (stall.to < askedAt ? now : stall.from) - leaseMs
+    return client.stalled.msSince(lastRenewal) >= leaseMs - RENEWAL_MS ? 'lease' : undefined
+  }
+
+  /** A grant that was overtaken on its way to a paused client may have expired, but only by its time to live. */
+  #checkExclusion(held: Hold, granted: Hold): void {
+    if (held.name !== granted.name || (held.isShared && granted.isShared) || !held.client.process.isAlive) return
+    const isOvertaken = granted.fence === undefined || granted.fence < held.fence!
+    const mayBeOlder = granted.fence === undefined || granted.fence > held.fence!
+    if (mayBeOlder && this.#isPaused(held.client)) {
+      assert.ok(this.#causeOfLoss(held), `${held.client.name} loses ${held.name} without a cause, while it is blocked`)
+      this.#stage.count('grants beside a paused holder')
+    } else if (!isOvertaken || granted.ttlMs === undefined || !this.#isPaused(granted.client)) {
+      assert.fail(`${granted.client.name} gets ${held.name} before the signal of ${held.client.name} aborts`)
+    }
+  }
+
+  /** After a stall, a holder checks with its node before it aborts. */
+  #isPaused({ process: { stall } }: Client): boolean {
+    const { now, setup } = this.#stage
+    return now <= stall.to + Math.min(stall.to - stall.from, setup.leaseMs) + SLACK_MS
+  }
+}

@@ -1,0 +1,43 @@
+// The times in which a condition has held, such as "this client is blocked".
+
+export class Periods {
+  readonly #clock: { readonly now: number }
+  readonly #periods: { readonly from: number; to: number }[] = []
+
+  constructor(clock: { readonly now: number }) {
+    this.#clock = clock
+  }
+
+  get holds(): boolean {
+    return this.#periods.at(-1)?.to === Number.POSITIVE_INFINITY
+  }
+
+  set(holds: boolean): void {
+    if (holds === this.holds) return
+    if (holds) this.#periods.push({ from: this.#clock.now, to: Number.POSITIVE_INFINITY })
+    else this.#periods.at(-1)!.to = this.#clock.now
+  }
+
+  /** When it last held: now if it still does. */
+  get last(): number {
+    return Math.min(this.#clock.now, this.#periods.at(-1)?.to ?? Number.NEGATIVE_INFINITY)
+  }
+
+  /** True if it has held without interruption for that time, until now. */
+  lasts(ms: number): boolean {
+    return this.holds && this.#periods.at(-1)!.from <= this.#clock.now - ms
+  }
+
+  /** The longest time since then in which it has neither begun nor ended. */
+  longestUnchangedMs(time: number): number {
+    const { now } = this.#clock
+    const changes = this.#periods.flatMap(({ from, to }) => [from, to]).filter(at => at > time && at < now)
+    return Math.max(...[...changes, now].map((at, i) => at - (changes[i - 1] ?? time)))
+  }
+
+  /** For how long it has held since that time, in total. */
+  msSince(time: number): number {
+    const { now } = this.#clock
+    return this.#periods.reduce((sum, { from, to }) => sum + Math.max(0, Math.min(to, now) - Math.max(from, time)), 0)
+  }
+}

@@ -1,0 +1,58 @@
+// What the seed chooses for a whole history.
+
+import type { Prng } from '../../../../src/sim/prng.js'
+
+const SERVICES = ['locks', 'maps', 'queues'] as const
+/** Those that appear twice are twice as likely. */
+const FAULTS = [
+  ...['block', 'block', 'blockReplica', 'blockInRingChange', 'overflow', 'freeze', 'freeze'],
+  ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'stopAll', 'stopMajority'],
+] as const
+
+export type FaultName = (typeof FAULTS)[number]
+
+export interface Setup {
+  readonly nodes: readonly number[]
+  /** Where the replicas run: in a client with an embedded node, in a client of a daemon, or in a coordination server. */
+  readonly kind: 'embedded' | 'daemon' | 'server'
+  readonly services: readonly (typeof SERVICES)[number][]
+  readonly faults: readonly FaultName[]
+  /** The daemons are those of C corosync. */
+  readonly isAgreedOnly: boolean
+  readonly isDurable: boolean
+  readonly changesVoters: boolean
+  readonly hasWrongClocks: boolean
+  /** As in a container, a replica that restarts has the same process id. */
+  readonly reusesPids: boolean
+  readonly tokenMs: number
+  readonly consensusMs: number
+  /** As documented. */
+  readonly leaseMs: number
+}
+
+/** The choices that a search for one fault makes itself. */
+export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>>
+
+export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {
+  const {
+    nodes = Array.from({ length: prng.pick([3, 3, 3, 3, 3, 4, 5]) }, (_, i) => i + 1),
+    kind = prng.pick(['embedded', 'daemon', 'server'] as const),
+    tokenMs = prng.pick([1000, 1000, 3000]),
+  } = focus
+  const consensusMs = tokenMs * 1.2
+  return {
+    nodes,
+    kind,
+    services: prng.chance(0.02) ? SERVICES : [prng.pick([...SERVICES, 'locks'] as const)],
+    faults: FAULTS,
+    isAgreedOnly: kind !== 'embedded' && prng.chance(0.4),
+    isDurable: kind !== 'daemon' && prng.chance(0.3),
+    changesVoters: nodes.length > 3 && prng.chance(0.5),
+    hasWrongClocks: prng.chance(0.3),
+    reusesPids: prng.chance(0.3),
+    tokenMs,
+    consensusMs,
+    leaseMs: tokenMs + consensusMs + 5000,
+    ...focus,
+  }
+}

@@ -1,0 +1,121 @@
+// What the faults and workloads of a history share: its time, its hosts, its story and its counts. It also paces the
+// clients. They are busy for a moment around each fault and each repair, and slow in between, so that a history of
+// minutes takes milliseconds.
+
+import assert from 'node:assert/strict'
+import { CommandOutdatedError } from '../../../../src/library/core/errors.js'
+import { Prng } from '../../../../src/sim/prng.js'
+import { Scheduler, type SimulatedProcess } from '../../simulation/scheduler.js'
+import { type Client, Deployment } from './deployment.js'
+import { chooseSetup, type Focus, type Setup } from './setup.js'
+
+const BURST_MS = 20
+const BUSY_PAUSE_MS = 30
+const IDLE_PAUSE_MS = 20_000
+/** When all is repaired, everything must finish within this time. */
+const REPAIR_MS = 300_000
+const POLL_MS = 100
+/** The documented time limit of a call, unless the lease is longer. */
+const CALL_LIMIT_MS = 10_000
+/** For timers that check once a second. */
+const CALL_SLACK_MS = 2500
+
+/** What a client does again and again. A ClusterError ends only one round. */
+export type Act = (client: Client) => Promise<void>
+
+export interface Workload {
+  readonly acts: readonly Act[]
+  /** All replicas have stopped, or all but one. */
+  stoppedAll?(): void
+  /** Runs in a client when all is repaired and all acts have finished. */
+  finish(client: Client): Promise<void>
+}
+
+export class Stage {
+  readonly counts: Record<string, number> = {}
+  readonly scheduler = new Scheduler()
+  readonly prng: Prng
+  readonly setup: Setup
+  readonly deployment: Deployment
+  readonly #tell: ((line: string) => void) | undefined
+  readonly #idle = new Map<() => void, SimulatedProcess>()
+  #busyUntil = 0
+
+  constructor(seed: number, started: (client: Client) => void, tell?: (line: string) => void, focus?: Focus) {
+    this.#tell = tell
+    this.prng = new Prng(seed, 'sharing')
+    this.setup = chooseSetup(this.prng, focus)
+    const { scheduler, prng, setup } = this
+    this.deployment = new Deployment({ scheduler, prng, setup, started, tell: line => this.tell(line) })
+  }
+
+  get now(): number {
+    return this.scheduler.now
+  }
+
+  get isTold(): boolean {
+    return this.#tell !== undefined
+  }
+
+  tell(line: string): void {
+    this.#tell?.(`${this.now} ms: ${line}`)
+  }
+
+  count(name: string): void {
+    this.counts[name] = (this.counts[name] ?? 0) + 1
+  }
+
+  report(name: string, line: string): void {
+    this.count(name)
+    this.tell(line)
+  }
+
+  burst(): void {
+    this.#busyUntil = this.now + BURST_MS
+    for (const [wake, process] of this.#idle) this.scheduler.after(1 + this.prng.int(BURST_MS), process, wake)
+    this.#idle.clear()
+  }
+
+  /** The time between two steps of a client. */
+  pause(): Promise<void> {
+    const { prng, scheduler } = this
+    if (this.now < this.#busyUntil) return scheduler.sleep(prng.int(BUSY_PAUSE_MS))
+    return new Promise(resolve => {
+      const wake = (): void => {
+        this.#idle.delete(wake)
+        resolve()
+      }
+      this.#idle.set(wake, scheduler.current!)
+      scheduler.after(1 + prng.int(IDLE_PAUSE_MS), scheduler.current, wake)
+    })
+  }
+
+  async until(isDone: () => boolean, failure: string): Promise<void> {
+    const limit = this.now + REPAIR_MS
+    while (!isDone()) {
+      assert.ok(this.now < limit, failure)
+      await this.scheduler.sleep(POLL_MS)
+    }
+  }
+
+  /**
+   * Checks that a call ends within its documented time, counted from the last time that its client was blocked. The
+   * time without a quorum starts when the ring has changed, and again when a daemon or server freezes or resumes.
+   */
+  async call<Result>(client: Client, name: string, call: Promise<Result>, waitMs?: number): Promise<Result> {
+    const { leaseMs, tokenMs, consensusMs } = this.setup
+    const limitMs = waitMs || Math.max(CALL_LIMIT_MS, leaseMs) + tokenMs + consensusMs + CALL_SLACK_MS
+    const calledAt = this.now
+    try {
+      return await call
+    } catch (error) {
+      const isVoid = error instanceof CommandOutdatedError && client.cutOff.last < calledAt
+      assert.ok(!isVoid, `${name} of ${client.name} is refused because its replica was left out`)
+      throw error
+    } finally {
+      const start = Math.max(calledAt, client.blocked.last)
+      const ms = waitMs ? this.now - start : client.unserved.longestUnchangedMs(start)
+      assert.ok(ms <= limitMs, `${name} of ${client.name} at ${calledAt} ms takes ${ms} ms, not at most ${limitMs}`)
+    }
+  }
+}

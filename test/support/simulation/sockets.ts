@@ -1,0 +1,125 @@
+// Unix sockets between simulated processes, with the part of `node:net` that the coordination server and its clients
+// use. Data arrives as a task of the reader, so it waits while the reader is blocked.
+
+import { EventEmitter } from 'node:events'
+import type { Scheduler, SimulatedProcess } from './scheduler.js'
+
+class SimulatedSocket extends EventEmitter {
+  peer: SimulatedSocket | undefined
+  destroyed = false
+  writableLength = 0
+  readonly #scheduler: Scheduler
+  readonly owner: SimulatedProcess
+  /** What has arrived since `pause`. */
+  #paused: Uint8Array[] | undefined
+
+  constructor(scheduler: Scheduler, owner: SimulatedProcess) {
+    super()
+    this.#scheduler = scheduler
+    this.owner = owner
+    owner.exitListeners.push(() => this.destroy())
+  }
+
+  later(act: () => void): void {
+    this.#scheduler.after(0, this.owner, act)
+  }
+
+  write(bytes: Uint8Array): boolean {
+    const { peer } = this
+    const chunk = Buffer.from(bytes)
+    if (!this.destroyed) peer?.later(() => peer.#receive(chunk))
+    return true
+  }
+
+  get writable(): boolean {
+    return !this.destroyed
+  }
+
+  cork(): void {}
+
+  uncork(): void {}
+
+  isPaused(): boolean {
+    return this.#paused !== undefined
+  }
+
+  pause(): void {
+    this.#paused ??= []
+  }
+
+  resume(): void {
+    const chunks = this.#paused ?? []
+    this.#paused = undefined
+    for (const chunk of chunks) this.#receive(chunk)
+  }
+
+  #receive(chunk: Uint8Array): void {
+    if (this.#paused !== undefined) this.#paused.push(chunk)
+    else if (!this.destroyed) this.emit('data', chunk)
+  }
+
+  /** Its peer sees a full buffer until this process has read again. */
+  fill(): void {
+    const { peer } = this
+    if (peer === undefined) return
+    peer.writableLength = Number.MAX_SAFE_INTEGER
+    this.later(() =>
+      peer.later(() => {
+        peer.writableLength = 0
+        peer.emit('drain')
+      }),
+    )
+  }
+
+  end(): void {
+    this.destroy()
+  }
+
+  destroy(): void {
+    if (this.destroyed) return
+    this.destroyed = true
+    this.later(() => this.emit('close'))
+    const { peer } = this
+    peer?.later(() => peer.destroy())
+  }
+}
+
+type Accept = (socket: SimulatedSocket) => void
+
+export class SimulatedSockets {
+  readonly #scheduler: Scheduler
+  readonly #clients: SimulatedSocket[] = []
+  readonly #servers = new Map<string, { readonly owner: SimulatedProcess; readonly accept: Accept }>()
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler
+  }
+
+  /** The server has more to write to this blocked client than it keeps. */
+  overflow(client: SimulatedProcess): void {
+    for (const socket of this.#clients) if (socket.owner === client) socket.fill()
+  }
+
+  /** Each host has one path, and a server listens there from its creation. */
+  readonly createServer = (accept: Accept) => {
+    const owner = this.#scheduler.current!
+    this.#servers.set(owner.host.socketPath, { owner, accept })
+    return { close: (done: () => void) => done() }
+  }
+
+  readonly connect = (path: string): SimulatedSocket => {
+    const socket = new SimulatedSocket(this.#scheduler, this.#scheduler.current!)
+    const server = this.#servers.get(path)
+    if (!server?.owner.isAlive) {
+      socket.destroy()
+      return socket
+    }
+    const peer = new SimulatedSocket(this.#scheduler, server.owner)
+    this.#clients.push(socket)
+    socket.peer = peer
+    peer.peer = socket
+    peer.later(() => server.accept(peer))
+    socket.later(() => socket.emit('connect'))
+    return socket
+  }
+}
