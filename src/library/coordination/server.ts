@@ -25,7 +25,7 @@ import { FIRST_CONNECTION } from './state/connections.js'
 
 /** The first connection number is in the lower half of the range, which leaves room to count. */
 const CONNECTION_STARTS = 2 ** 30
-/** How often a client that waits for the state is told why. */
+/** How often a client that waits for the state gets the reason. */
 const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096

@@ -13,7 +13,7 @@ export class Claim<Request extends ClaimRequest, Held> {
   readonly request: Request
   /** False if the request fails at once when nothing is available. */
   readonly mayWait: boolean
-  /** `asking`: the replicated state does not have the request yet. `confirming`: it is granted, but the lease is old. */
+  /** `asking`: the replicated state lacks the request. `confirming`: it is granted, but the lease is old. */
   state: 'asking' | 'waiting' | 'confirming' | 'held' | 'over' = 'asking'
   /** Why its last request was refused, if it will be repeated. */
   refusal: string | undefined

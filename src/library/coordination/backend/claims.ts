@@ -245,7 +245,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.lookUp(claim.number, isConfirmed)
   }
 
-  /** What is left of the time to live of a granted claim. */
+  /** The remaining time to live of a granted claim. */
   protected ttlLeftMs({ request }: Claim<Request, Held>, _ticket: Held | undefined): number {
     return request.ttlMs
   }

@@ -33,6 +33,8 @@ export interface LocalReplicaOptions
   readonly machine: ConnectedMachine<unknown>
   /** Commands are committed on this node, and the service has not been stopped. */
   readonly isActive: () => boolean
+  /** Reports whether the start now waits for the daemon, or for the directory. */
+  readonly awaitsDaemon: (isWaiting: boolean) => void
 }
 
 export class LocalReplica<Result> implements ServiceBackend<Result> {
@@ -47,12 +49,15 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
     cluster: ClusterHandle,
-    { service, machine, isActive, onChange, onEnd, ...callbacks }: LocalReplicaOptions,
+    { service, machine, isActive, awaitsDaemon, onChange, onEnd, ...callbacks }: LocalReplicaOptions,
   ): Promise<LocalReplica<Result>> {
     const group = `${SHARED_GROUP_PREFIX}${service}`
+    awaitsDaemon(true)
     const voters = await serviceVoters(cluster, service)
     const commitsInMemory = isLockService(service)
+    awaitsDaemon(false)
     const directory = await storageOf(cluster).open(service, group, commitsInMemory ? LOCK_BATCH_MS : 0)
+    awaitsDaemon(true)
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const { keepsAbsentOwners } = machine
     const stallSeconds = (): number => LeaseLength.of(cluster).callSeconds

@@ -21,6 +21,7 @@ import { ServerConnection } from './server-connection.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { clientStatus, replicaStatus, type ServiceStatus, unavailableStatus } from './service-status.js'
 import { storageOf } from './service-storage.js'
+import { StartDeadline } from './start-deadline.js'
 
 const RESTART_MS = 1000
 /** A replica that was refused will be refused again, and each attempt may cost a state transfer. */
@@ -103,12 +104,14 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #previous: StateIdentity | undefined
   /** The last replica has closed its directory. */
   #released: Promise<unknown> = Promise.resolve()
+  readonly #deadline: StartDeadline
   #connected: ConnectedMachine<Result> | undefined
 
   constructor(cluster: ClusterHandle, service: string, create: () => Machine, listener: StateListener) {
     this.clients = new ServedClients(service, this)
     this.#self = { nodeId: cluster.nodeId, pid: process.pid }
     this.cluster = cluster
+    this.#deadline = new StartDeadline(cluster)
     this.#service = service
     this.#create = create
     this.#listener = listener
@@ -335,20 +338,21 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
 
   #use(): Promise<ServiceBackend<Result>> {
     if (!this.#isUsed) this.#markUsed()
-    return this.#open()
+    return this.#open(true)
   }
 
-  async #open(): Promise<ServiceBackend<Result>> {
+  async #open(isLimited = false): Promise<ServiceBackend<Result>> {
     while (this.#isClosing) await new Promise<void>(resolve => this.#awaitingClose.push(resolve))
     if (this.#isStopped) throw Object.assign(new ClosedError('the cluster'), { applied: 'no' })
     this.#backend ??= this.#start()
-    return this.#backend
+    return isLimited ? this.#deadline.limit(this.#backend) : this.#backend
   }
 
   async #start(): Promise<ServiceBackend<Result>> {
     const machine = this.#create()
     this.#machine = machine
     this.#level = BASE_LEVEL
+    this.#deadline.isRunning = false
     this.#serverReason = undefined
     try {
       this.#ready = (await this.#connectToServer(machine)) ?? (await this.#startReplica(machine))
@@ -432,6 +436,9 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       onEnd: error => this.#closed(error ?? new ClosedError(`the service of ${this.#service}`)),
       onLost: message => this.#lost(message, true),
       isInUse: () => this.isInUse,
+      awaitsDaemon: isWaiting => {
+        this.#deadline.isRunning = isWaiting
+      },
     })
     this.clients.replica = replica
     this.#connected = machine

@@ -32,6 +32,8 @@ export class TimeKeeper implements MachineObserver {
   readonly #timers: Timers
   /** The replica has applied the log up to a time after its start. */
   #isLive = false
+  /** It has applied a stamp when it was new, so its clock is good enough if no other replica has one. */
+  #hasSeenStamp = false
   #settling: Promise<void> | undefined
   #readings = 0
   #onReading: (() => void) | undefined
@@ -87,7 +89,10 @@ export class TimeKeeper implements MachineObserver {
       await this.#submit({ kind: 'ask' })
       const { micros } = this.#machine.time
       if (this.#readings === before) await this.#nextReading()
-      if (this.#readings === before) await this.#submit({ kind: 'estimate', micros })
+      if (this.#readings === before && this.#hasSeenStamp) {
+        this.#know()
+        this.#tell()
+      } else if (this.#readings === before) await this.#submit({ kind: 'estimate', micros })
       // rule: late-reading-is-repeated
       if (this.#timers.now() - askedAt <= LAG_MS || questions === QUESTIONS_MAX) this.#know()
     }
@@ -111,6 +116,7 @@ export class TimeKeeper implements MachineObserver {
     if (reading > 0 || hasStarted) {
       this.clock.observe(this.#machine.time.micros)
       this.#readings++
+      this.#hasSeenStamp ||= this.#driver.algorithm.state === 'active'
       this.#onReading?.()
     }
     const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid

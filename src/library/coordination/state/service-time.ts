@@ -19,6 +19,7 @@ export function stampedTime(state: TimeState, { reading, timeOfDay }: TimeStamp)
   if (reading > 0) return { micros: Math.max(state.micros, reading), timeOfDay, isRunning: true }
   // rule: running-time-ignores-wall-clock
   if (state.isRunning) return state
+  // It always moves, so that a second estimate has no effect.
   // rule: service-time-counts-downtime
-  return { micros: state.micros + Math.max(0, timeOfDay - state.timeOfDay), timeOfDay, isRunning: true }
+  return { micros: state.micros + Math.max(1, timeOfDay - state.timeOfDay), timeOfDay, isRunning: true }
 }

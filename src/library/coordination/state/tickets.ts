@@ -11,7 +11,7 @@ export interface Owner {
   readonly pid: number
 }
 
-/** What an owner has: `leased` if it must be notified before another owner gets it, such as a lock. */
+/** The possessions of an owner. `leased`: it must be notified before another owner gets them, as with a lock. */
 export type Stake = 'none' | 'kept' | 'leased'
 
 export interface Ticket {

@@ -34,13 +34,14 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     const { lock, times } = await contended(nodes)
     nodes.freezeDaemon(1)
     const call = assert.rejects(nodes.cluster(1).locks(), /nothing was committed for 10 s: the daemon of this node may/)
+    const first = assert.rejects(nodes.cluster(1).queue('q').put(1), /the daemon of this node has not replied for 10 s/)
     const frozenAt = nodes.now
     nodes.cpg.reconfigure([[1], [2, 3]])
     await nodes.advance(11_000)
     assert.ok(times.aborted! < times.granted!, JSON.stringify(times))
     assert.ok(times.granted! <= frozenAt + LEASE_MS + 1100, JSON.stringify({ frozenAt, ...times }))
     assert.match(lock.signal.reason.message, /no majority has confirmed its lease for 7200 ms/)
-    await call
+    await Promise.all([call, first])
   })
 
   it('keeps it while its event loop is blocked, even if its replica is left out and its events overflow', async t => {
