@@ -143,10 +143,10 @@ class ServedClient {
     else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
-    } else if (frame.kind === 'sync') {
+    } else if (frame.kind === 'sync' || frame.kind === 'heartbeat') {
       this.#feed?.sendIdentityUntilDurable()
       const { number } = frame
-      this.#replica.sync().then(
+      this.#replica[frame.kind]().then(
         () => this.#feed?.synced(number),
         error => this.#fail(number, error),
       )

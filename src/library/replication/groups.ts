@@ -29,6 +29,7 @@ export class ReplicaGroups {
   readonly #algorithms: Algorithms
   readonly #onEnd: (error: Error | undefined) => void
   #messages: Group<SafeGroupEvent> | undefined
+  #lostBy: Error | undefined
   #rejoining: Promise<void> | undefined
   #unacceptedMessages = 0
   #unacceptedBytes = 0
@@ -39,7 +40,7 @@ export class ReplicaGroups {
     this.#name = name
     this.#algorithms = algorithms
     this.#onEnd = onEnd
-    this.presence = new ReplicaPresence(cluster, name)
+    this.presence = new ReplicaPresence(cluster, name, error => this.#presenceLost(error))
   }
 
   /** The majority algorithm needs safe delivery. A C daemon lacks it, so the replicas then confirm by message. */
@@ -78,13 +79,19 @@ export class ReplicaGroups {
     const { algorithm, survivesOverflow } = this.#algorithms
     // rule: overflow-rejoins
     if (!(error instanceof SlowConsumerError) || !survivesOverflow || algorithm.control === undefined) {
-      this.#onEnd(error)
+      this.#onEnd(error ?? this.#lostBy)
       return
     }
     this.#cluster.context.log('notice', `The replica '${this.#name}' has fallen behind, and catches up.`)
     this.#messages = undefined
     algorithm.control.missedEvents()
     this.#rejoining = this.#join(delivery).catch(this.#onEnd)
+  }
+
+  /** The others take this process for exited, so its replica closes. */
+  #presenceLost(error: Error): void {
+    this.#lostBy = error
+    this.leave().catch(() => {})
   }
 
   async leave(): Promise<void> {

@@ -1,27 +1,36 @@
-// The process group that shows which processes run a replica. It carries almost no messages, so a process stays in it
+// The process group that shows which processes run a replica. It carries only heartbeats, so a process stays in it
 // while it is busy or its replica is left out. In: events of that group. Out: its members, and how others have left.
 
 import { createHash } from 'node:crypto'
 import { textBytes, textLength } from '../../base/wire/text.js'
 import { CPG_MAX_NAME_LENGTH } from '../../engine/services/cpg/types.js'
-import { AlreadyJoinedError } from '../core/errors.js'
+import { FieldReader, FieldWriter } from '../codecs/fields.js'
+import { AlreadyJoinedError, SlowConsumerError } from '../core/errors.js'
 import type { GroupEvent, Member } from '../core/events.js'
 import type { Group } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
+import type { Timer } from '../core/timers.js'
+
+/** A C daemon may lose a message when its queue is full. */
+const RESEND_MS = 2000
 
 export class ReplicaPresence {
-  /** Called with each change of the members or of the ring. */
-  onChange: (event: GroupEvent) => void = () => {}
+  /** Called after each event of the group. */
+  onEvent: (event: GroupEvent) => void = () => {}
   readonly #cluster: ClusterHandle
   readonly #name: string
   #group: Group | undefined
   /** The nodes whose processes are all among the members. */
   #nodes: readonly number[] = []
-  /** One for each message of this process that is in flight. */
-  #roundTrips: ((hasReturned: boolean) => void)[] = []
+  /** By the number of the first message that was sent for each. Any later message serves it, too. */
+  readonly #roundTrips = new Map<number, (hasReturned: boolean) => void>()
+  #lastNumber = 0
+  #resend: Timer | undefined
+  readonly #onOverflow: (error: Error) => void
   #leaving: Promise<void> | undefined
 
-  constructor(cluster: ClusterHandle, name: string) {
+  constructor(cluster: ClusterHandle, name: string, onOverflow: (error: Error) => void) {
+    this.#onOverflow = onOverflow
     this.#cluster = cluster
     this.#name = name
   }
@@ -37,7 +46,11 @@ export class ReplicaPresence {
   }
 
   async join(): Promise<void> {
-    const options = { onEvent: this.#onEvent, onEnd: () => this.#failRoundTrips() }
+    const onEnd = (error: Error | undefined): void => {
+      this.#endRoundTrips(false)
+      if (error instanceof SlowConsumerError) this.#onOverflow(error)
+    }
+    const options = { onEvent: this.#onEvent, onEnd }
     try {
       this.#group ??= await this.#cluster.cpg.join(replicasGroup(this.#name), options)
     } catch (error) {
@@ -47,10 +60,9 @@ export class ReplicaPresence {
 
   readonly #onEvent = (event: GroupEvent): void => {
     if (event.type === 'message') {
-      if (event.nodeId === this.#cluster.nodeId && event.pid === process.pid) this.#roundTrips.shift()?.(true)
-      return
-    }
-    if (event.type === 'ring') this.#nodes = event.members
+      const isOwn = event.nodeId === this.#cluster.nodeId && event.pid === process.pid
+      if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
+    } else if (event.type === 'ring') this.#nodes = event.members
     else {
       // The event of the next ring comes later.
       const isDown = (node: number): boolean =>
@@ -58,7 +70,7 @@ export class ReplicaPresence {
       // rule: lost-node-leaves-with-its-members
       this.#nodes = this.#nodes.filter(node => !isDown(node))
     }
-    this.onChange(event)
+    this.onEvent(event)
   }
 
   /**
@@ -67,14 +79,27 @@ export class ReplicaPresence {
    */
   roundTrip(): Promise<boolean> {
     return new Promise(resolve => {
-      this.#roundTrips.push(resolve)
-      if (this.#group === undefined) this.#failRoundTrips()
-      else this.#group.send(Uint8Array.of(0)).catch(() => this.#failRoundTrips())
+      this.#roundTrips.set(this.#lastNumber + 1, resolve)
+      this.#send()
     })
   }
 
-  #failRoundTrips(): void {
-    for (const resolve of this.#roundTrips.splice(0)) resolve(false)
+  #send(): void {
+    const fields = new FieldWriter(8)
+    fields.u53(++this.#lastNumber)
+    this.#resend?.cancel()
+    this.#resend = this.#cluster.context.timers.after(RESEND_MS, () => this.#send()).unref()
+    if (this.#group === undefined) this.#endRoundTrips(false)
+    else this.#group.send(fields.finish()).catch(() => this.#endRoundTrips(false))
+  }
+
+  #endRoundTrips(hasReturned: boolean, last = this.#lastNumber): void {
+    for (const [number, resolve] of this.#roundTrips) {
+      if (number > last) return
+      this.#roundTrips.delete(number)
+      resolve(hasReturned)
+    }
+    this.#resend?.cancel()
   }
 
   /** Later calls return the same promise. */

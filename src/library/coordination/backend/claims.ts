@@ -59,7 +59,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** Created at its first use, when the subclass has its replica. */
   protected get lease(): Lease {
     this.#lease ??= new Lease(this.replica.cluster, {
-      heartbeat: () => this.replica.sync(),
+      heartbeat: () => this.replica.heartbeat(),
       isNeeded: () => this.needsLease(),
       changed: isValid => this.leaseChanged(isValid),
     })
@@ -217,7 +217,9 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   /** The application gets a grant only with a lease that the other nodes will wait for. */
   #granted(claim: Claim<Request, Held>, ticket: Held, isConfirmed: boolean): void {
     const { lease } = this
-    const isTtlFresh = this.ttlLeftMs(claim, ticket) >= claim.request.ttlMs - LATE_GRANT_MS
+    const { ttlMs } = claim.request
+    const leftMs = this.ttlLeftMs(claim, ticket)
+    const isTtlFresh = ttlMs === 0 || (leftMs !== undefined && leftMs >= ttlMs - LATE_GRANT_MS)
     // rule: grant-needs-fresh-lease
     if (isConfirmed ? !lease.hasTimeLeft : !lease.isFresh || !isTtlFresh) {
       this.#confirm(claim, isTtlFresh)
@@ -245,8 +247,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.lookUp(claim.number, isConfirmed)
   }
 
-  /** The remaining time to live of a granted claim. */
-  protected ttlLeftMs({ request }: Claim<Request, Held>, _ticket: Held | undefined): number {
+  /** The remaining time to live of a granted claim. Undefined if only a renewal can tell. */
+  protected ttlLeftMs({ request }: Claim<Request, Held>, _ticket: Held | undefined): number | undefined {
     return request.ttlMs
   }
 
@@ -256,7 +258,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected startTtl(claim: Claim<Request, Held>): void {
     const { ttlMs } = claim.request
     if (ttlMs === 0) return
-    const leftMs = this.ttlLeftMs(claim, this.replica.machine.find(this.replica.self, claim.number))
+    const leftMs = this.ttlLeftMs(claim, this.replica.machine.find(this.replica.self, claim.number)) ?? ttlMs
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
     // The others wait longer than a grant may be late.

@@ -4,6 +4,7 @@
 
 import type { Socket } from 'node:net'
 import { ResultUnknownError } from '../../core/errors.js'
+import type { Timer } from '../../core/timers.js'
 import { type LegacyView, TIMED_LEVEL } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { LeaseLength } from './lease.js'
@@ -14,6 +15,8 @@ import type { AnyServiceReplica } from './service-replica.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
 const UNREAD_BYTES_MAX = 64 << 20
+/** Calls wait for as long as a state transfer takes. The client must not take the server for frozen meanwhile. */
+const REMINDER_MS = 1000
 
 export interface ClientFeedOptions {
   readonly socket: Socket
@@ -29,6 +32,7 @@ export interface ClientFeedOptions {
 export class ClientFeed implements StateFollower {
   readonly #options: ClientFeedOptions
   #stateBytes = 0
+  #reminder: Timer | undefined
   /** As last sent to the client. */
   #identity: StateIdentity | undefined
   /** Defined while the client is skipped: the replies that follow its next snapshot. */
@@ -99,10 +103,18 @@ export class ClientFeed implements StateFollower {
   }
 
   activeChanged(): void {
+    this.#reminder?.cancel()
     const { isActive, keepsOwnership, blockingReason = '' } = this.#options.replica
     this.#sendIdentity()
     if (isActive || this.#options.isLegacy) this.reply({ kind: 'active', isActive })
-    else this.reply({ kind: 'blocked', keepsOwnership, reason: blockingReason })
+    else {
+      this.reply({ kind: 'blocked', keepsOwnership, reason: blockingReason })
+      this.#reminder = this.#options.replica.timers.after(REMINDER_MS, () => this.#remind()).unref()
+    }
+  }
+
+  #remind(): void {
+    if (this.#options.socket.writable && !this.isBehind) this.activeChanged()
   }
 
   lost(message: string): void {

@@ -23,9 +23,9 @@ export class Evictor implements MachineObserver {
   readonly #machine: ConnectedMachine<unknown>
   readonly #driver: ReplicaDriver<unknown>
   readonly #submit: (command: Uint8Array) => Promise<unknown>
-  /** When an entry from each node was last applied. */
+  /** When the last entry or heartbeat from each node arrived. */
   readonly #heardAt = new Map<number, number>()
-  /** The entries before this time are not known one by one. */
+  /** This replica may have missed entries and heartbeats before this time. */
   #restoredAt: number
   /** How processes have left the group, until the log shows them again. */
   readonly #departures = new Map<string, 'exited' | 'with its node'>()
@@ -44,7 +44,7 @@ export class Evictor implements MachineObserver {
     this.#submit = submit
     this.#restoredAt = driver.timers.now()
     machine.observers.add(this)
-    driver.presence.onChange = event => this.#presenceChanged(event)
+    driver.presence.onEvent = event => this.#presenceChanged(event)
   }
 
   heard(nodeId: number): void {
@@ -64,11 +64,16 @@ export class Evictor implements MachineObserver {
   }
 
   #presenceChanged(event: GroupEvent): void {
+    if (event.type === 'message') {
+      this.heard(event.nodeId)
+      return
+    }
     if (event.type === 'membership') {
       for (const member of event.left) {
         this.#departures.set(ownerKey(member), member.reason === 'nodedown' ? 'with its node' : 'exited')
       }
       for (const member of event.joined) this.#departures.delete(ownerKey(member))
+      if (event.joined.some(({ reason }) => reason === 'nodeup')) this.#restoredAt = this.#driver.timers.now()
       for (const oldest of this.#departures.keys()) {
         if (this.#departures.size <= DEPARTURES_MAX) break
         this.#departures.delete(oldest)
@@ -120,8 +125,7 @@ export class Evictor implements MachineObserver {
     if (departure === 'exited' || nodes.includes(absence.nodeId)) return 0
     if (this.#machine.stakeOf(absence) !== 'leased') return 0
     if (departure !== undefined && (await this.#hasExited(absence.nodeId))) return 0
-    const length = LeaseLength.of(this.#cluster)
-    const leaseMs = Math.max(length.ms, await length.read())
+    const leaseMs = await LeaseLength.of(this.#cluster).read()
     const since = Math.max(this.#restoredAt, this.#heardAt.get(absence.nodeId) ?? this.#restoredAt)
     // rule: wait-out-the-lease
     return Math.max(0, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - this.#driver.timers.now()))

@@ -3,6 +3,7 @@
 
 import { OwnershipLostError } from '../../core/errors.js'
 import { unlessAborted } from '../../core/wait-options.js'
+import { TIMED_LEVEL } from '../state/connections.js'
 import type { TimedTicket } from '../state/tickets.js'
 import type { Claim, ClaimRequest } from './claim.js'
 import { Claims, type ClaimTable } from './claims.js'
@@ -34,9 +35,10 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     return this.#watch
   }
 
-  protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number {
+  protected override ttlLeftMs({ request }: Claim<Request, Held>, ticket: Held | undefined): number | undefined {
+    if (this.replica.level < TIMED_LEVEL) return request.ttlMs
     const now = ticket?.expiresAt ? this.replica.now() : undefined
-    return now === undefined ? request.ttlMs : (ticket!.expiresAt! - now) / 1000
+    return now === undefined ? undefined : (ticket!.expiresAt! - now) / 1000
   }
 
   protected override async restartTtl({ number }: Claim<Request, Held>): Promise<void> {

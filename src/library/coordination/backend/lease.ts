@@ -1,6 +1,6 @@
 // The lease under which a process holds locks and jobs. It runs on this process's monotonic clock, from the sending of
-// the last call that was committed. Other replicas wait longer than that after they last heard of its node
-// (evictor.ts), so a holder that runs is notified first. In: committed calls, timers. Out: heartbeats, and the expiry.
+// the last request or heartbeat that a majority confirmed. Other replicas wait longer than that after they last heard of its node
+// (evictor.ts), so a holder that runs is notified first. In: confirmations, timers. Out: heartbeats, and the expiry.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -15,8 +15,8 @@ const HEARTBEAT_MS = 1000
 const TICK_MS = 500
 /** A timer that is later than this shows that the event loop was blocked. */
 const STALL_MS = 250
-/** Enough for a replica that was left out to return, even if each turn of the event loop is a stall. */
-const GRACES_MAX = 16
+/** A node that works replies to a heartbeat within this many turns of the event loop, however long they take. */
+const REPLY_TICKS = 4
 /** A call that takes longer fails, even if the lease is shorter. */
 const CALL_TIMEOUT_MS = 10_000
 /** The timers of the ring can change with a reload. */
@@ -29,6 +29,8 @@ export class LeaseLength {
   #ms = SLACK_MS
   #readAt = Number.NEGATIVE_INFINITY
   #isGiven = false
+  /** The length before it was last shortened, and until when a holder may still use that. */
+  #former = { ms: 0, until: 0 }
 
   static of(cluster: ClusterHandle): LeaseLength {
     return cluster.context.feature('lease length', () => new LeaseLength(cluster))
@@ -55,18 +57,21 @@ export class LeaseLength {
     return Math.ceil(Math.max(CALL_TIMEOUT_MS, this.ms) / 1000)
   }
 
-  /** Never rejects. */
+  /** The longest lease that a holder may have now. Never rejects. */
   async read(): Promise<number> {
     this.#readAt = this.#cluster.context.timers.now()
     this.#isGiven = false
     const changeMs = await readRingChangeMs(this.#cluster)
-    if (changeMs !== undefined || this.#ms === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
-    return this.#ms
+    const before = this.#ms
+    const now = this.#cluster.context.timers.now()
+    if (changeMs !== undefined || before === SLACK_MS) this.#ms = (changeMs ?? DEFAULT_RING_CHANGE_MS) + SLACK_MS
+    if (this.#ms < before) this.#former = { ms: before, until: now + REREAD_MS + before }
+    return Math.max(this.#ms, now < this.#former.until ? this.#former.ms : 0)
   }
 }
 
 export interface LeaseHolder {
-  /** Resolves when an entry that was sent after the call is committed. */
+  /** Resolves when a majority has heard from this node after the call. */
   heartbeat(): Promise<unknown>
   /** False if the process holds nothing, so that the heartbeats may stop. */
   isNeeded(): boolean
@@ -79,11 +84,11 @@ export class Lease {
   readonly #length: LeaseLength
   readonly #timers: Timers
   readonly #holder: LeaseHolder
-  /** When the last committed call was sent. */
+  /** When the last confirmed request or heartbeat was sent. */
   #confirmedAt = Number.NEGATIVE_INFINITY
   /** After a stall, the lease lasts at least until then. */
   #graceUntil = Number.NEGATIVE_INFINITY
-  #graces = 0
+  #unansweredTicks = 0
   #renewing: Promise<void> | undefined
   #timer: Timer | undefined
 
@@ -110,10 +115,10 @@ export class Lease {
     return this.#confirmedAt + this.#length.ms
   }
 
-  /** A call that was sent at that time has been committed. */
+  /** A request or heartbeat that was sent at that time is confirmed. */
   confirm(sentAt: number): void {
     this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
-    this.#graces = 0
+    this.#unansweredTicks = 0
     if (this.isValid || !this.hasTimeLeft) return
     this.isValid = true
     this.#holder.changed(true)
@@ -152,9 +157,12 @@ export class Lease {
     const stallMs = Math.min(now - dueAt, this.#length.ms)
     // The process could not renew the lease. It first asks whether it still holds its locks.
     // rule: stall-extends-lease
-    if (stallMs > STALL_MS && now + stallMs > this.#end && this.#graces++ < GRACES_MAX) {
-      this.#graceUntil = Math.max(this.#graceUntil, now + stallMs)
+    if (stallMs > STALL_MS && this.#unansweredTicks < REPLY_TICKS) {
+      // A process that runs again before its lease ends must still abort before the others stop waiting.
+      const limit = now < this.#end ? this.#end + LEASE_MARGIN_MS / 2 : Number.POSITIVE_INFINITY
+      this.#graceUntil = Math.max(this.#graceUntil, Math.min(now + stallMs, limit))
     }
+    if (this.#renewing !== undefined) this.#unansweredTicks++
     // rule: holder-sends-heartbeats
     if (now - this.#confirmedAt >= HEARTBEAT_MS) this.renew().catch(() => {})
     this.keep()

@@ -6,6 +6,7 @@ import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import { relayCommand, submitCommand, syncReplica, WAITING_COMMANDS_MAX } from '../../replication/commands.js'
+import { majorityOf } from '../../replication/consensus/voters.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { type ConnectedMachine, directCommand, TIMED_LEVEL } from '../state/connections.js'
@@ -45,6 +46,9 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #evictor: Evictor | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
+  /** The heartbeat that has not been sent yet, which all callers share. */
+  #nextHeartbeat: Promise<void> | undefined
+  #lastHeartbeat: Promise<unknown> = Promise.resolve()
 
   /** Resolves when the join is delivered. The state may arrive later. */
   static async start<Result>(
@@ -172,6 +176,26 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
       this.#waiting--
     }
     return send()
+  }
+
+  /** It needs only the ring, so neither a state transfer nor busy replicas on other nodes can delay it. */
+  heartbeat(): Promise<void> {
+    if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
+    if (this.#nextHeartbeat === undefined) {
+      this.#nextHeartbeat = this.#lastHeartbeat.then(() => this.#sendHeartbeat())
+      this.#lastHeartbeat = this.#nextHeartbeat.catch(() => {})
+    }
+    return this.#nextHeartbeat
+  }
+
+  async #sendHeartbeat(): Promise<void> {
+    this.#nextHeartbeat = undefined
+    const { presence } = this.driver
+    // A node delivers its own message at once. The second one shows that the token has passed all others since.
+    const hasReturned = (await presence.roundTrip()) && (await presence.roundTrip())
+    const { voters = [] } = this.driver.algorithm
+    const present = voters.filter(voter => presence.nodes.includes(voter)).length
+    if (!hasReturned || present < majorityOf(voters)) throw new NoQuorumError(present, majorityOf(voters))
   }
 
   async sync(): Promise<void> {

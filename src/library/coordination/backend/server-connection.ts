@@ -148,6 +148,10 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     return this.#ask(this.#syncs, number => ({ kind: 'sync', number }))
   }
 
+  heartbeat(): Promise<void> {
+    return this.#level < TIMED_LEVEL ? this.sync() : this.#ask(this.#syncs, number => ({ kind: 'heartbeat', number }))
+  }
+
   #ask<Value>(waiting: Map<number, Waiting<Value>>, frameOf: (number: number) => ClientFrame): Promise<Value> {
     if (this.state === 'closed') return Promise.reject(this.#endError)
     const number = ++this.#last
@@ -225,7 +229,8 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
         this.#stateMicros = frame.stateMicros
         if (this.#level >= TIMED_LEVEL) machine.advance?.(frame.stateMicros)
         if (frame.nowMicros > 0) this.#clock.observe(frame.nowMicros)
-        this.#clock.isKnown ||= frame.nowMicros > 0
+        else this.#clock.reset()
+        this.#clock.isKnown = frame.nowMicros > 0
         LeaseLength.of(cluster).ms = frame.leaseMs
         break
       case 'blocked':

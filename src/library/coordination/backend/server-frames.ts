@@ -69,6 +69,8 @@ const CLIENT_FRAMES = {
   begin: [4, recordOf({ service: TEXT })],
   /** Requests consistent snapshots (server-backup.ts). Sent instead of `open`. */
   backup: [5, recordOf({ services: listOf(TEXT) })],
+  /** From level 3 on. The reply is `synced`. */
+  heartbeat: [6, recordOf({ number: U53 })],
 } as const
 
 const SERVER_FRAMES = {

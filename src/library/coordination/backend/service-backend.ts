@@ -24,4 +24,6 @@ export interface ServiceBackend<Result> {
   submit(command: CommandSource, placed?: () => void): Promise<Result>
   /** Resolves when the state machine has applied every command that was acknowledged on any node before the call. */
   sync(): Promise<void>
+  /** Resolves when a majority has heard from this node after the call. See lease.ts. */
+  heartbeat(): Promise<void>
 }

@@ -15,7 +15,17 @@ export class ServiceClock {
 
   /** In microseconds. */
   now(): number | undefined {
-    return this.isKnown ? Math.floor(this.#timers.now() * 1000 + this.#offsetMicros) : undefined
+    return this.isKnown ? this.lowerBound() : undefined
+  }
+
+  /** 0 without any reading. */
+  lowerBound(): number {
+    return Math.max(0, Math.floor(this.#timers.now() * 1000 + this.#offsetMicros))
+  }
+
+  reset(): void {
+    this.isKnown = false
+    this.#offsetMicros = Number.NEGATIVE_INFINITY
   }
 
   observe(micros: number): void {

@@ -245,6 +245,11 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.machine
   }
 
+  /** See `ServiceBackend`. */
+  async heartbeat(): Promise<void> {
+    await (await this.#use()).heartbeat()
+  }
+
   /** Resolves when the state machine has a state, which may be stale. */
   async open(): Promise<Machine> {
     const backend = await this.#use()

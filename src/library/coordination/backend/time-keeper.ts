@@ -2,6 +2,7 @@
 // the other replicas. A replica that has started asks them for a reading before it sends a command. The time of day
 // counts only if none has a clock. In: stamps in the log, commands. Out: stamped commands, questions and replies.
 
+import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
 import { submitCommand, syncReplica } from '../../replication/commands.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
@@ -32,8 +33,10 @@ export class TimeKeeper implements MachineObserver {
   readonly #timers: Timers
   /** The replica has applied the log up to a time after its start. */
   #isLive = false
-  /** It has applied a stamp when it was new, so its clock is good enough if no other replica has one. */
-  #hasSeenStamp = false
+  /** It has had a recent reading. Its clock may have stood still since, but is better than the time of day. */
+  #hasClock = false
+  /** The clock is for this state. */
+  #stateId: string | undefined
   #settling: Promise<void> | undefined
   #readings = 0
   #onReading: (() => void) | undefined
@@ -60,9 +63,9 @@ export class TimeKeeper implements MachineObserver {
     return this.#machine.time.micros === 0 && this.#driver.algorithm.index === 0
   }
 
-  stamp(command: Uint8Array): Uint8Array {
+  stamp(command: Uint8Array, reading = this.clock.now() ?? 0): Uint8Array {
     if (this.#machine.level < TIMED_LEVEL) return command
-    return stampedCommand({ reading: this.clock.now() ?? 0, timeOfDay: clock(this.#timers) }, command)
+    return stampedCommand({ reading, timeOfDay: clock(this.#timers) }, command)
   }
 
   /** Gets a reading if the state is in use. Rejects like a read. */
@@ -75,8 +78,15 @@ export class TimeKeeper implements MachineObserver {
 
   /** A replica needs the time to expire what others have written, even if its process never makes a call. */
   review(): void {
+    // A host that was suspended has lost its ring, and its monotonic clock has stood still.
+    if (this.#driver.algorithm.state !== 'active') this.#doubt()
     const isDue = this.#machine.level >= TIMED_LEVEL && !this.clock.isKnown && !this.#isUnused
     if (isDue && this.#driver.algorithm.state === 'active') this.settle().catch(() => {})
+  }
+
+  #doubt(): void {
+    this.clock.isKnown = false
+    this.#isLive = false
   }
 
   async #settle(): Promise<void> {
@@ -88,8 +98,8 @@ export class TimeKeeper implements MachineObserver {
       const before = this.#readings
       await this.#submit({ kind: 'ask' })
       const { micros } = this.#machine.time
-      if (this.#readings === before) await this.#nextReading()
-      if (this.#readings === before && this.#hasSeenStamp) {
+      if (this.#readings === before && this.#driver.algorithm.established.length > 1) await this.#nextReading()
+      if (this.#readings === before && this.#hasClock) {
         this.#know()
         this.#tell()
       } else if (this.#readings === before) await this.#submit({ kind: 'estimate', micros })
@@ -109,24 +119,34 @@ export class TimeKeeper implements MachineObserver {
   #know(): void {
     this.clock.observe(this.#machine.time.micros)
     this.clock.isKnown = true
+    this.#hasClock = true
   }
 
   stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined, hasStarted: boolean): void {
-    const now = this.clock.now()
+    const now = this.#hasClock ? this.clock.lowerBound() : 0
+    const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
     if (reading > 0 || hasStarted) {
       this.clock.observe(this.#machine.time.micros)
+      this.#hasClock ||= this.#driver.algorithm.state === 'active'
+    }
+    if ((reading > 0 && !isOwn) || hasStarted) {
       this.#readings++
-      this.#hasSeenStamp ||= this.#driver.algorithm.state === 'active'
       this.#onReading?.()
     }
-    const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
-    if (now === undefined) {
-      if (hasStarted && isOwn && this.#isLive) this.#know()
-      else this.review()
-    } else if (!isOwn && control !== 'tell' && reading < now - LAG_MS * 1000) this.#tell()
+    if (hasStarted && isOwn && this.#isLive) this.#know()
+    else if (!this.clock.isKnown) this.review()
+    if (!isOwn && control !== 'tell' && reading < now - LAG_MS * 1000) this.#tell()
   }
 
-  membersChanged(): void {
+  membersChanged(joined: readonly Owner[] | undefined): void {
+    const { stateId } = this.#driver.status
+    // A state that has won a merge has a time of its own.
+    if (joined === undefined && stateId !== this.#stateId) {
+      this.clock.reset()
+      this.#hasClock = false
+    }
+    this.#stateId = stateId
+    if (joined === undefined || includesMember(joined, this.#self)) this.#doubt()
     this.review()
   }
 
@@ -144,6 +164,7 @@ export class TimeKeeper implements MachineObserver {
   }
 
   #submit(command: ControlCommand): Promise<unknown> {
-    return submitCommand(this.#driver, this.stamp(controlCommand(command)))
+    const reading = command.kind === 'tell' ? this.clock.lowerBound() : undefined
+    return submitCommand(this.#driver, this.stamp(controlCommand(command), reading))
   }
 }

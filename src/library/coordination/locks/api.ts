@@ -5,6 +5,7 @@ import { checkBoolean } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
+import type { Timer } from '../../core/timers.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
 import type { Claim, ClaimRequest } from '../backend/claim.js'
@@ -23,6 +24,9 @@ import {
   releaseCommand,
   renewCommand,
 } from './state.js'
+
+/** Followers keep the last leader this long while the replica catches up or waits for other replicas. */
+const CATCH_UP_MS = 2000
 
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
 const LOCK_CHECKS = { ...ELECTION_CHECKS, shared: checkBoolean }
@@ -144,7 +148,8 @@ export function lockServiceOf(cluster: ClusterHandle): LockService {
 export class LockService extends ExpiringClaims<Request, LockTicket> {
   readonly replica: ServiceReplica<LockTable, LockAnswer>
   readonly #followers = new Set<Follower>()
-  #isPartitioned = false
+  #hasMajority = true
+  #waitTimer: Timer | undefined
 
   constructor(cluster: ClusterHandle) {
     super()
@@ -191,7 +196,13 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
 
   override activeChanged(isActive: boolean, reason: string, keepsOwnership = false): void {
     super.activeChanged(isActive, reason, keepsOwnership)
-    this.#isPartitioned = !isActive && !keepsOwnership
+    this.#waitTimer?.cancel()
+    if (keepsOwnership) this.#waitTimer = this.replica.timers.after(CATCH_UP_MS, () => this.#setMajority(false)).unref()
+    else this.#setMajority(isActive)
+  }
+
+  #setMajority(hasMajority: boolean): void {
+    this.#hasMajority = hasMajority
     this.changed(undefined)
   }
 
@@ -222,7 +233,7 @@ export class LockService extends ExpiringClaims<Request, LockTicket> {
 
   #notify(follower: Follower): void {
     // rule: no-leader-without-majority
-    const isKnown = !this.#isPartitioned && this.lease.isValid
+    const isKnown = this.#hasMajority && this.lease.isValid
     const leader = isKnown ? leaderOf(this.replica.machine.holder(LockKind.ELECTION, follower.name)) : undefined
     if (leader?.term === follower.term) return
     follower.term = leader?.term

@@ -44,6 +44,29 @@ describe('the holder of a lock', { timeout: 240_000 }, () => {
     await Promise.all([call, first])
   })
 
+  it('is notified first even if its event loop was blocked for most of the lease', async t => {
+    const nodes = await ClockedNodes.start(t)
+    const { times } = await contended(nodes)
+    nodes.freezeDaemon(1)
+    nodes.block(1)
+    nodes.cpg.reconfigure([[1], [2, 3]])
+    await nodes.advance(LEASE_MS - 1200)
+    nodes.resume(1)
+    await nodes.advance(LEASE_MS)
+    assert.ok(times.aborted! < times.granted!, JSON.stringify(times))
+  })
+
+  it('keeps it while all other replicas are blocked in a membership change', async t => {
+    const nodes = await ClockedNodes.start(t)
+    const { times } = await contended(nodes)
+    for (const nodeId of [2, 3]) nodes.block(nodeId)
+    nodes.cpg.reconfigure([[1, 2, 3]])
+    await nodes.advance(2 * LEASE_MS)
+    for (const nodeId of [2, 3]) nodes.resume(nodeId)
+    await nodes.advance(LEASE_MS)
+    assert.deepEqual(times, {})
+  })
+
   it('keeps it while its event loop is blocked, even if its replica is left out and its events overflow', async t => {
     const nodes = await ClockedNodes.start(t, { maxQueuedBytes: 1024 })
     const { lock, times } = await contended(nodes)
