@@ -1,5 +1,5 @@
-// Reports input that the library accepts but cannot honor: unknown options, and values that JSON changes. In: a
-// description of the mistake. Out: one process warning for each distinct mistake, or a TypeError in strict mode.
+// Reports input that the library accepts but cannot honor: unknown options, surplus arguments, and values that JSON
+// changes. In: a description of the mistake. Out: one process warning for each distinct one, or a TypeError if strict.
 
 import { escapeControls } from '../../base/printable.js'
 import { ArgumentError } from './arguments.js'
@@ -18,6 +18,7 @@ export const INPUT_WARNINGS_MAX = 256
 const reported = {
   COROSYNC_UNKNOWN_OPTION: new Set<string>(),
   COROSYNC_LOSSY_VALUE: new Set<string>(),
+  COROSYNC_SURPLUS_ARGUMENT: new Set<string>(),
 }
 
 /** `key` identifies the mistake. `describe` is called only if the mistake is reported. */

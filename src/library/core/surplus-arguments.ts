@@ -1,0 +1,31 @@
+// Finds arguments that a method does not take, such as the prefix in `map.clear('a')`. In: the arguments of a call.
+// Out: a report (ignored-input.ts), which never shows their values.
+
+import { reportIgnored, type Strictness } from './ignored-input.js'
+
+/**
+ * `parameters`: the names of those that `call` takes. `advice`: a sentence that says what the call does, or what to use.
+ * `undefined`, `null` and what `forEach` or `map` adds for a callback are not reported.
+ */
+export function checkSurplusArguments(
+  call: string,
+  given: ArrayLike<unknown>,
+  parameters: readonly string[],
+  strictness: Strictness,
+  advice?: string,
+): void {
+  if (given.length <= parameters.length || isIteration(given)) return
+  if (Array.from(given).every((value, i) => i < parameters.length || value === undefined || value === null)) return
+  reportIgnored('COROSYNC_SURPLUS_ARGUMENT', call, strictness, () => {
+    const effect = strictness.isStrict ? '' : ', which are ignored'
+    return `${call}(${parameters.join(', ')}) got surplus arguments${effect}.${advice === undefined ? '' : ` ${advice}`}`
+  })
+}
+
+/** True for an item, its index or key, and their collection. */
+function isIteration(given: ArrayLike<unknown>): boolean {
+  if (given.length !== 3) return false
+  const [item, key, collection] = Array.from(given)
+  if (collection instanceof Set || collection instanceof Map) return collection.has(key)
+  return Array.isArray(collection) && typeof key === 'number' && Object.is(collection[key], item)
+}
