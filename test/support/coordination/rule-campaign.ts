@@ -10,7 +10,7 @@ import { SharingHistory } from './sharing-history.js'
 import { TIMED_RULES } from './timed-rules.js'
 
 const WORKER = fileURLToPath(new URL('../mutants/history-mutant-worker.js', import.meta.url))
-const SEEDS = Number(process.env['SEEDS'] ?? 2000)
+const SEEDS = Number(process.env.SEEDS ?? 2000)
 const TIMEOUT_MS = 1_800_000
 
 async function verdictOf({ change, focus, fault: expected }: BrokenRule): Promise<readonly [string, string]> {

@@ -2,9 +2,7 @@
 // restart. The whole library runs in virtual time, and every choice follows from the seed. In: a seed. Out: counts of
 // what has happened. Throws an AssertionError when a promise of docs/sharing.md is broken.
 
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { ClusterError } from '../../../src/library/core/errors.js'
-import { replaceGlobals } from '../simulation/globals.js'
 import type { Client } from './history/deployment.js'
 import { Faults } from './history/faults.js'
 import { JobWorkload } from './history/jobs.js'
@@ -36,24 +34,8 @@ export class SharingHistory {
     return this.#stage.counts
   }
 
-  async run(): Promise<void> {
-    const { scheduler, prng, deployment } = this.#stage
-    const unhandled: unknown[] = []
-    const collect = (error: unknown): unknown => unhandled.push(error)
-    process.on('unhandledRejection', collect)
-    const restore = replaceGlobals(scheduler, prng, deployment.sockets)
-    // Clients get many errors here, and only a story shows their stacks.
-    const { stackTraceLimit } = Error
-    if (!this.#stage.isTold) Error.stackTraceLimit = 0
-    try {
-      await scheduler.run(() => this.#script())
-    } finally {
-      restore()
-      Error.stackTraceLimit = stackTraceLimit
-      await nextTurn()
-      process.off('unhandledRejection', collect)
-    }
-    if (unhandled.length > 0) throw unhandled[0]
+  run(): Promise<void> {
+    return this.#stage.run(() => this.#script())
   }
 
   async #script(): Promise<void> {

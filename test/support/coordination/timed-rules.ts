@@ -2,7 +2,7 @@
 // histories then find. `npm run campaign service-rules` runs them (rule-campaign.ts).
 
 import type { BrokenRule } from '../mutants/broken-rules.js'
-import { type Change, force, rewrite, set, skip } from '../mutants/edits.js'
+import { type Change, force, set, skip } from '../mutants/edits.js'
 import type { FaultName, Focus } from './history/setup.js'
 
 const NO_CAUSE = /without a cause/
@@ -66,14 +66,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     ['a lost node counts as an exit', force('exit-frees-at-once', true), OVERLAP, ['freeze'], DAEMON],
     ['an exit frees a lock only after the lease', skip('exit-frees-at-once'), STAYS, ['kill'], DAEMON],
     ['a grant needs no fresh lease', skip('grant-needs-fresh-lease'), /without a cause|before the signal/, ['block']],
-    ['a late grant is not renewed', skip('late-grant-is-renewed'), NO_CAUSE, ['block']],
-    [
-      'a holder counts its time to live from the reply',
-      set('holder-expires-first', '$0.after(ttlMs, $2)'),
-      OVERLAP,
-      ['blockReplica', 'freeze'],
-      SERVER,
-    ],
     [
       'a partitioned holder waits for its lease',
       set('partition-ends-ownership', 'true'),
@@ -103,13 +95,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       { ...SERVER, isDurable: true },
     ],
     [
-      'the lease runs from the reply',
-      rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())'),
-      OVERLAP,
-      ['freeze', 'block', 'blockReplica', 'partition'],
-      SERVER,
-    ],
-    [
       'an eviction takes any absence',
       set('evict-only-that-absence', '$0[0]'),
       /without a cause|before the signal/,
@@ -125,12 +110,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       ['rollingRestart', 'kill'],
     ],
     [
-      'a late reading counts',
-      force('late-reading-is-repeated', true),
-      /ms early|ms late/,
-      ['kill', 'block', 'blockReplica', 'freeze'],
-    ],
-    [
       'the time of day moves a running clock',
       skip('running-time-ignores-wall-clock'),
       EARLY,
@@ -143,19 +122,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       LATE,
       ['stopAll'],
       { kind: 'embedded', isDurable: true, hasWrongClocks: false },
-    ],
-    [
-      'an old stamp sets the time back',
-      rewrite('service-time-never-decreases', 'if ($1) return { micros: reading, timeOfDay, isRunning: true }'),
-      /ms early|ms late/,
-      ['partition', 'freeze'],
-    ],
-    [
-      'an estimate overrides a reply',
-      set('estimate-only-without-reply', '$1'),
-      EARLY,
-      ['kill', 'block', 'freeze', 'partition'],
-      WRONG_CLOCKS,
     ],
     [
       'a command of a replica that was left out is void',
@@ -185,13 +151,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       set('deadline-travels-with-state', 'local + graceMs'),
       /still delayed|no worker gets/,
       ['rollingRestart'],
-    ],
-    [
-      'a departure has the time of the last command',
-      skip('departure-has-no-time'),
-      /ms early|without a cause/,
-      ['kill'],
-      DAEMON,
     ],
     ['a delayed job does not wait', set('delayed-job-waits', '-1'), EARLY, ['block']],
     ['a repeated put adds a job', force('duplicate-put-adds-nothing', true), /added twice/, ['block']],

@@ -284,6 +284,34 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'is refused if a newer release wrote it': [['a newer backup is restored', skip('refuse-newer-backup')]],
     'accepts an empty folder, and no other': [['the folder is not checked first', skip('restore-needs-empty-folder')]],
   }),
+  ...caughtIn('coordination/backend/late-replies', {
+    'has its whole time to live': [['a late grant is not renewed', skip('late-grant-is-renewed')]],
+    'aborts before the next grant': [
+      ['a holder counts its time to live from the reply', set('holder-expires-first', '$0.after(ttlMs, $2)')],
+    ],
+    'ends a lease after it was sent': [
+      ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
+    ],
+    'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
+  }),
+  ...caughtIn('coordination/backend/evictor', {
+    'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
+    'forgets an exit': [['an earlier exit counts for a later absence', skip('return-forgets-exit')]],
+    'does not take a lost node for an exit': [
+      ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],
+    ],
+  }),
+  ...caughtIn('coordination/state/time-and-absences', {
+    'does not go back': [
+      [
+        'an old stamp sets the time back',
+        rewrite('service-time-never-decreases', 'if ($1) return { micros: reading, timeOfDay, isRunning: true }'),
+      ],
+    ],
+    'ignores an estimate after a reply': [['an estimate overrides a reply', set('estimate-only-without-reply', '$1')]],
+    'is unknown at a departure': [['a departure has the time of the last command', skip('departure-has-no-time')]],
+    'has returned is not evicted': [['an absence outlasts the return', set('return-ends-absence', 'undefined')]],
+  }),
   ...caughtIn('backup/cluster', {
     'continues above a backup from a clock that is ahead': [
       ['the cluster id is the local time', set('restore-floor', 'clock()')],

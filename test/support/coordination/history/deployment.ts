@@ -35,6 +35,8 @@ export class Client {
   /** Its daemon or its coordination server is frozen. */
   readonly unserved: Periods
   readonly blocked: Periods
+  /** The replica of another node is blocked. */
+  readonly peerBlocked: Periods
   /** Differs for all clients of a history, unlike the process id. */
   readonly number: number
   /** It closes its cluster, or its daemon has exited. */
@@ -50,6 +52,7 @@ export class Client {
     this.cutOff = new Periods(scheduler)
     this.stalled = new Periods(scheduler)
     this.unserved = new Periods(scheduler)
+    this.peerBlocked = new Periods(scheduler)
     this.blocked = new Periods(scheduler)
   }
 
@@ -316,6 +319,7 @@ export class Deployment {
       )
       const isServed = keeper !== undefined && working.includes(client.host)
       client.unserved.set(daemon.isFrozen || (keeper?.server !== undefined && keeper.process.isBlocked))
+      client.peerBlocked.set(this.hosts.some(host => host !== client.host && host.keeper?.process.isBlocked))
       client.cutOff.set(client.isEnding || ring.length < majority)
       client.stalled.set(!isServed || working.length < majority || this.ring.isStalled(daemon.node))
     }

@@ -10,6 +10,8 @@ import type { Stage } from './stage.js'
 const SLACK_MS = 100
 /** A holder renews its lease once a second, and the replicas need a moment to continue after a fault. */
 const RENEWAL_MS = 2500
+/** A replica that was left out returns this much later if the one that should admit it is busy. */
+const RETURN_MS = 4000
 
 export interface Grant {
   readonly client: Client
@@ -109,7 +111,8 @@ export class Holds {
     if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
     if (client.cutOff.last >= askedAt) return 'partition'
     const lastRenewal = (stall.to < askedAt ? now : stall.from) - leaseMs
-    return client.stalled.msSince(lastRenewal) >= leaseMs - RENEWAL_MS ? 'lease' : undefined
+    const returnMs = Math.min(RETURN_MS, client.peerBlocked.msSince(lastRenewal))
+    return client.stalled.msSince(lastRenewal) + returnMs >= leaseMs - RENEWAL_MS ? 'lease' : undefined
   }
 
   /** A grant that was overtaken on its way to a paused client may have expired, but only by its time to live. */

@@ -14,6 +14,8 @@ const SLACK_MS = 500
 /** A job that is due becomes available within this time. */
 const DUE_MS = 2500
 const DELAYS_MS = [1000, 6000, 30_000] as const
+/** The default backoff then stays below the longest delay. */
+const RETRIES_MAX = 5
 const BACKOFF_MS = 2000
 const MAX_BACKOFF_MS = 6000
 /** Longer than any history. */
@@ -117,14 +119,15 @@ export class JobWorkload implements Workload {
     }
     this.#holds.end(hold)
     const calledAt = stage.now
-    const outcome = prng.pick(['done', 'done', 'done', 'fail', 'putBack'] as const)
+    const outcome = job.attempts > RETRIES_MAX ? 'done' : prng.pick(['done', 'done', 'done', 'fail', 'putBack'] as const)
     if (outcome === 'putBack') await stage.call(client, outcome, job.putBack())
     else if (outcome === 'done') await stage.call(client, outcome, acknowledge(job, tracked))
     else {
       await stage.call(client, outcome, job.fail(new Error('failed')))
       // Otherwise the job may have been lost before it failed.
       if (job.signal.aborted || ttlMs !== undefined || deployment.disturbed.last >= askedAt) return
-      const backoffMs = job.value % 2 ? Math.min(BACKOFF_MS * 2 ** (job.attempts - 1), MAX_BACKOFF_MS) : 1000
+      const factor = 2 ** (job.attempts - 1)
+      const backoffMs = job.value % 2 ? Math.min(BACKOFF_MS * factor, MAX_BACKOFF_MS) : 1000 * factor
       tracked.notBefore = { attempts: job.attempts, at: calledAt + backoffMs }
       stage.count('backoffs')
     }

@@ -3,8 +3,10 @@
 // minutes takes milliseconds.
 
 import assert from 'node:assert/strict'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { CommandOutdatedError } from '../../../../src/library/core/errors.js'
 import { Prng } from '../../../../src/sim/prng.js'
+import { replaceGlobals } from '../../simulation/globals.js'
 import { Scheduler, type SimulatedProcess } from '../../simulation/scheduler.js'
 import { type Client, Deployment } from './deployment.js'
 import { chooseSetup, type Focus, type Setup } from './setup.js'
@@ -53,8 +55,25 @@ export class Stage {
     return this.scheduler.now
   }
 
-  get isTold(): boolean {
-    return this.#tell !== undefined
+  /** Runs the script in virtual time. Rejects with the first error of the script, a check or a process. */
+  async run(script: () => Promise<void>): Promise<void> {
+    const { scheduler, prng, deployment } = this
+    const unhandled: unknown[] = []
+    const collect = (error: unknown): unknown => unhandled.push(error)
+    process.on('unhandledRejection', collect)
+    const restore = replaceGlobals(scheduler, prng, deployment.sockets)
+    // Clients get many errors here, and only a story shows their stacks.
+    const { stackTraceLimit } = Error
+    if (this.#tell === undefined) Error.stackTraceLimit = 0
+    try {
+      await scheduler.run(script)
+    } finally {
+      restore()
+      Error.stackTraceLimit = stackTraceLimit
+      await nextTurn()
+      process.off('unhandledRejection', collect)
+    }
+    if (unhandled.length > 0) throw unhandled[0]
   }
 
   tell(line: string): void {

@@ -1,0 +1,94 @@
+// The log and the group of replicas have separate connections, so either may be ahead of the other. The evictor must
+// not take a holder that runs for one that has exited.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Evictor } from '../../../../../src/library/coordination/backend/evictor.js'
+import { ClusterContext } from '../../../../../src/library/core/context.js'
+import type { GroupEvent, Member, MemberChange } from '../../../../../src/library/core/events.js'
+import type { ClusterHandle } from '../../../../../src/library/core/handle.js'
+import type { ReplicaDriver } from '../../../../../src/library/replication/driver.js'
+import { ReplicaPresence } from '../../../../../src/library/replication/presence.js'
+import { HOLDER, OBSERVER, OwnersState } from '../../../../support/coordination/owners-state.js'
+
+const ring = (...members: number[]): GroupEvent => ({ type: 'ring', ring: { nodeId: 1, seq: 4 }, members })
+const JOINED: GroupEvent = {
+  type: 'membership',
+  members: [OBSERVER, HOLDER],
+  left: [],
+  joined: [{ ...HOLDER, reason: 'join' }],
+}
+
+function left(reason: MemberChange['reason']): GroupEvent {
+  return { type: 'membership', members: [OBSERVER], left: [{ ...HOLDER, reason }], joined: [] }
+}
+
+/** An evictor on the observer's node. Its clock stands still, so no lease ends. */
+async function start() {
+  const state = new OwnersState()
+  const context = new ClusterContext()
+  const timers = { ...context.timers, now: () => 0 }
+  let inFlight = 0
+  let onEvent = (_: GroupEvent): void => {}
+  const group = { members: [OBSERVER] as readonly Member[], send: async () => inFlight++ }
+  const join = async (_: string, options: { onEvent: typeof onEvent }) => {
+    onEvent = options.onEvent
+    return group
+  }
+  const empty = { get: async () => undefined }
+  const cluster = { nodeId: 1, context, cpg: { join }, cmap: empty, stats: empty } as unknown as ClusterHandle
+  const presence = new ReplicaPresence(cluster, 'locks')
+  await presence.join()
+  const driver = { timers, presence, algorithm: { state: 'active' } } as unknown as ReplicaDriver<unknown>
+  new Evictor(cluster, state.machine, driver, async command => state.machine.apply(command, OBSERVER))
+  const deliver = (...events: GroupEvent[]): void => {
+    for (const event of events) {
+      if (event.type === 'membership') group.members = event.members
+      onEvent(event)
+    }
+  }
+  /** The events follow the first round trip. Resolves with the number of evictions. */
+  const settle = async (...events: GroupEvent[]): Promise<number> => {
+    for (await nextTurn(); inFlight > 0; await nextTurn()) {
+      inFlight--
+      deliver({ type: 'message', ...OBSERVER, data: Uint8Array.of(0) }, ...events.splice(0))
+    }
+    return state.released.length
+  }
+  deliver(ring(1, 2))
+  return { state, deliver, settle }
+}
+
+describe('the evictor', () => {
+  it('frees the locks of a process that has exited', async () => {
+    const { state, deliver, settle } = await start()
+    deliver(JOINED, left('procdown'))
+    state.change({ left: [HOLDER] })
+    assert.equal(await settle(), 1)
+  })
+
+  it('waits for recent members, which show a process that has just started', async () => {
+    const { state, deliver, settle } = await start()
+    state.change({ left: [HOLDER] })
+    await nextTurn()
+    deliver(JOINED)
+    assert.equal(await settle(), 0)
+  })
+
+  it('forgets an exit when the log shows that process id again', async () => {
+    const { state, deliver, settle } = await start()
+    deliver(JOINED, left('procdown'), ring(1))
+    // The next process held a lock on a ring without this node.
+    state.change({ joined: [HOLDER] })
+    state.change({ left: [HOLDER] })
+    assert.equal(await settle(), 0)
+  })
+
+  it('does not take a lost node for an exit before the next ring has formed', async () => {
+    const { state, deliver, settle } = await start()
+    deliver(JOINED)
+    state.change({ left: [HOLDER] })
+    assert.equal(await settle(left('nodedown')), 0)
+  })
+})

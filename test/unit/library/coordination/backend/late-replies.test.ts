@@ -1,0 +1,139 @@
+// Grants, renewals and readings of the service time that reach a process late, on simulated hosts.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import type { Cluster } from '../../../../../src/library/cluster.js'
+import type { Lock, LockOptions } from '../../../../../src/library/coordination/locks/api.js'
+import type { Host } from '../../../../support/coordination/history/deployment.js'
+import type { Focus } from '../../../../support/coordination/history/setup.js'
+import { Stage } from '../../../../support/coordination/history/stage.js'
+
+const FOCUS: Focus = { nodes: [1, 2, 3], tokenMs: 3000, isAgreedOnly: false, isDurable: false, reusesPids: false }
+const TTL_MS = 5000
+
+/** Three clients of daemons. */
+class Scene {
+  readonly stage: Stage
+  readonly hosts: readonly [Host, Host, Host]
+
+  constructor(service: 'locks' | 'maps') {
+    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service] })
+    this.hosts = this.stage.deployment.hosts as [Host, Host, Host]
+  }
+
+  play(script: () => Promise<void>): Promise<void> {
+    const { stage } = this
+    return stage.run(async () => {
+      for (const host of this.hosts) await stage.deployment.start(host)
+      await stage.until(() => stage.deployment.isSettled, 'the services do not start')
+      await this.sleep(1000)
+      await script()
+    })
+  }
+
+  async on<Result>({ client }: Host, act: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+    let result: Result | undefined
+    await this.stage.deployment.runIn(client!.process, async () => {
+      result = await act(client!.cluster)
+    })
+    return result!
+  }
+
+  async lock(host: Host, options?: LockOptions): Promise<{ lock: Lock; grantedAt: number; lostAt: () => number }> {
+    return this.on(host, async cluster => {
+      const lock = await cluster.lock('a', options)
+      let lostAt = Number.POSITIVE_INFINITY
+      lock.signal.addEventListener('abort', () => {
+        lostAt = this.stage.now
+      })
+      return { lock, grantedAt: this.stage.now, lostAt: () => lostAt }
+    })
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.stage.scheduler.sleep(ms)
+  }
+
+  async block({ client }: Host, ms: number): Promise<void> {
+    this.stage.scheduler.block(client!.process)
+    await this.sleep(ms)
+    this.stage.scheduler.unblock(client!.process, true)
+  }
+}
+
+describe('a grant that waits for a blocked client', () => {
+  it('has its whole time to live when it arrives', () => {
+    const scene = new Scene('locks')
+    const [a, b] = scene.hosts
+    return scene.play(async () => {
+      const { lock } = await scene.lock(a)
+      const waiting = scene.lock(b, { ttlMs: TTL_MS })
+      await scene.sleep(100)
+      await Promise.all([scene.block(b, 3000), scene.on(a, () => lock.release())])
+      const { grantedAt, lostAt } = await waiting
+      await scene.sleep(2 * TTL_MS)
+      assert.equal(lostAt() - grantedAt, TTL_MS)
+    })
+  })
+})
+
+describe('a holder whose renewal is committed late', () => {
+  it('aborts before the next grant', () => {
+    const scene = new Scene('locks')
+    const [a, b] = scene.hosts
+    const { ring } = scene.stage.deployment
+    return scene.play(async () => {
+      const { lock, lostAt } = await scene.lock(a, { ttlMs: TTL_MS })
+      const waiting = scene.lock(b)
+      await scene.sleep(100)
+      ring.setFrozen(a.daemon!, true)
+      const renewing = scene.on(a, () => lock.renew())
+      await scene.sleep(2500)
+      ring.setFrozen(a.daemon!, false)
+      await renewing
+      const { grantedAt } = await waiting
+      await scene.sleep(TTL_MS)
+      assert.ok(lostAt() <= grantedAt, `the abort comes ${lostAt() - grantedAt} ms after the grant`)
+    })
+  })
+})
+
+describe('a heartbeat that is committed late', () => {
+  it('ends a lease after it was sent', () => {
+    const scene = new Scene('locks')
+    const [a] = scene.hosts
+    const { deployment, setup } = scene.stage
+    return scene.play(async () => {
+      const { lostAt, grantedAt } = await scene.lock(a)
+      // The first heartbeat follows the grant by a second. The daemon runs just long enough to commit it.
+      deployment.ring.setFrozen(a.daemon!, true)
+      await scene.sleep(2900)
+      deployment.ring.setFrozen(a.daemon!, false)
+      await scene.sleep(50)
+      deployment.ring.setFrozen(a.daemon!, true)
+      await scene.sleep(2 * setup.leaseMs)
+      assert.equal(Math.round((lostAt() - grantedAt - setup.leaseMs) / 1000), 1)
+    })
+  })
+})
+
+describe('a reading that waits for a blocked replica', () => {
+  it('is not taken for the time now', () => {
+    const scene = new Scene('maps')
+    const [a, , c] = scene.hosts
+    const { deployment } = scene.stage
+    return scene.play(async () => {
+      await scene.on(a, cluster => cluster.map('m').set('first', 1))
+      // One of these falls between the question of the new replica and the reply.
+      for (let startedMs = 1; startedMs < 30; startedMs++) {
+        deployment.killKeeper(c)
+        await deployment.start(c)
+        await scene.sleep(startedMs)
+        await scene.block(c, 3000)
+        await scene.on(c, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
+        const entry = await scene.on(a, cluster => cluster.map('m').getEntry('key'))
+        assert.ok(entry!.ttlMs! > TTL_MS - 500, `${entry!.ttlMs} ms are left after a block at ${startedMs} ms`)
+      }
+    })
+  })
+})
