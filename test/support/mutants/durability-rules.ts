@@ -1,4 +1,4 @@
-// The rules of storage, fencing tokens, the size limit and backups, each broken, and the unit test that then fails.
+// The rules of storage, backups and the coordination services, each broken, and the unit test that then fails.
 // `npm run campaign mutations` runs them (test-campaign.ts).
 
 import { fileURLToPath } from 'node:url'
@@ -311,6 +311,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'ignores an estimate after a reply': [['an estimate overrides a reply', set('estimate-only-without-reply', '$1')]],
     'is unknown at a departure': [['a departure has the time of the last command', skip('departure-has-no-time')]],
     'has returned is not evicted': [['an absence outlasts the return', set('return-ends-absence', 'undefined')]],
+  }),
+  ...caughtIn('../engine/node/exited-nodes', {
+    'has exited only if it said so': [['a silent node counts as exited', force('exit-needs-proof', true)]],
   }),
   ...caughtIn('backup/cluster', {
     'continues above a backup from a clock that is ahead': [

@@ -5,6 +5,8 @@ import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 
 const PROGRESS_SEEDS = 1000
+/** A whole history then fits in the young generation of the heap. */
+const WORKER_OPTIONS = ['--max-semi-space-size=64']
 
 export interface CampaignHistory {
   /** How often something has happened. */
@@ -47,7 +49,7 @@ function lead(program: string, count: number, first: number): void {
   let living = availableParallelism()
   const step = living
   for (let i = 0; i < step; i++) {
-    const worker = fork(program, ['work', `${first + i}`, `${first + count - 1}`, `${step}`])
+    const worker = fork(program, ['work', `${first + i}`, `${first + count - 1}`, `${step}`], { execArgv: WORKER_OPTIONS })
     worker.on('message', ({ counts, fault }: Answer) => {
       for (const [name, number] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + number
       if (fault !== undefined) {

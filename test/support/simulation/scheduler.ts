@@ -1,6 +1,6 @@
 // Runs several simulated processes in this one, in virtual time. Each task belongs to a process, and its promise
 // callbacks finish before the next task starts, so `current` is always the process whose code runs. A blocked process
-// runs no task until it continues. In: tasks with a delay. Out: calls of them, in an order that depends on nothing else.
+// runs no task until it continues. In: tasks with a delay. Out: calls of them, in a deterministic order.
 
 import { Fifo } from '../../../src/base/fifo.js'
 

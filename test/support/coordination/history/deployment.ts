@@ -1,5 +1,5 @@
 // The hosts of a history, with their daemons, coordination servers, clients and disks. In: starts, stops and faults.
-// Out: clients, each with a record of what has happened to it, from which the checks tell documented causes from others.
+// Out: clients, each with a record of what has happened to it, in which the checks look for documented causes.
 
 import type { Cluster } from '../../../../src/library/cluster.js'
 import { storageOf } from '../../../../src/library/coordination/backend/service-storage.js'

@@ -1,5 +1,5 @@
-// Producers and workers of one queue. A job is delivered until it is acknowledged or dead, and not afterwards; not before
-// its delay or backoff has passed; and again only for a documented cause (holds.ts). A repeated put adds no job.
+// Producers and workers of one queue. A job is delivered until it is acknowledged or dead, but not before its delay or
+// backoff has passed, and twice only for a documented cause (holds.ts). A repeated put adds no job.
 
 import assert from 'node:assert/strict'
 import type { Job, JobQueue } from '../../../../src/library/coordination/queues/api.js'

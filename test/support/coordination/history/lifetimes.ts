@@ -1,5 +1,5 @@
 // Entries with a time to live, and ephemeral entries. The first end neither early nor late, whatever restarts and
-// whatever the time of day says. The second last as long as their client is in the majority, and no longer than it runs.
+// whatever the time of day says. The second last while their client runs and is in the majority.
 
 import assert from 'node:assert/strict'
 import type { Client } from './deployment.js'

@@ -13,7 +13,7 @@ export type FaultName = (typeof FAULTS)[number]
 
 export interface Setup {
   readonly nodes: readonly number[]
-  /** Where the replicas run: in a client with an embedded node, in a client of a daemon, or in a coordination server. */
+  /** The replicas run in a client with an embedded node, in a client of a daemon, or in a coordination server. */
   readonly kind: 'embedded' | 'daemon' | 'server'
   readonly services: readonly (typeof SERVICES)[number][]
   readonly faults: readonly FaultName[]

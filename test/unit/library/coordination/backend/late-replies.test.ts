@@ -92,8 +92,9 @@ describe('a holder whose renewal is committed late', () => {
       ring.setFrozen(a.daemon!, false)
       await renewing
       const { grantedAt } = await waiting
-      await scene.sleep(TTL_MS)
       assert.ok(lostAt() <= grantedAt, `the abort comes ${lostAt() - grantedAt} ms after the grant`)
+      // By its own timer, which also runs while its daemon is frozen.
+      assert.match(lock.signal.reason.message, /held for longer/)
     })
   })
 })

@@ -1,0 +1,16 @@
+// The locks of a node that has exited are freed at once, so a node that may still run must not be listed.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ExitedNodes } from '../../../../src/engine/node/exited-nodes.js'
+
+describe('a node that has left the ring', () => {
+  it('has exited only if it said so, and until it returns', () => {
+    const exited = new ExitedNodes()
+    const formed = { kind: 'membershipFormed', ring: { nodeId: 1, seq: 4 } } as const
+    exited.take({ ...formed, joined: [], left: [2, 3], unannounced: [3] })
+    assert.deepEqual(exited.nodeIds, [2])
+    exited.take({ ...formed, joined: [2], left: [], unannounced: [] })
+    assert.deepEqual(exited.nodeIds, [])
+  })
+})
