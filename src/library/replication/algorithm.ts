@@ -21,7 +21,10 @@ export interface AlgorithmOptions<Result> {
   /** Set if the voters follow the configuration. */
   readonly configured: { readonly lists: NodeLists | undefined } | undefined
   /** Set for a coordination service, which always runs the majority algorithm. */
-  readonly service?: Pick<ServiceOptions, 'commitsInMemory' | 'followsQuorum' | 'keepsAbsentOwners' | 'stallSeconds'>
+  readonly service?: Pick<
+    ServiceOptions,
+    'commitsInMemory' | 'followsQuorum' | 'keepsAbsentOwners' | 'stallSeconds' | 'running'
+  >
   readonly directory?: ReplicaDirectory | undefined
   /** How an administrator forces a recovery, for error messages. The default names `begin()`. */
   readonly recoveryHint?: string

@@ -7,6 +7,7 @@ import type { GroupEvent } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { includesMember } from '../../core/members.js'
 import type { Timer } from '../../core/timers.js'
+import { countVoters, majorityOf } from '../../replication/consensus/voters.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import type { Absence } from '../state/absences.js'
 import { type ConnectedMachine, controlCommand, type MachineObserver } from '../state/connections.js'
@@ -106,6 +107,10 @@ export class Evictor implements MachineObserver {
     // The events of that group may be behind those of the log.
     // rule: evict-by-recent-members
     if (!(await this.#driver.presence.roundTrip())) return RETRY_MS
+    // In a minority, every other process seems gone, and the command would be committed after the merge.
+    const { voters = [] } = this.#driver.algorithm
+    // rule: evict-only-from-majority
+    if (countVoters(voters, new Set(this.#driver.presence.nodes)) < majorityOf(voters)) return RETRY_MS
     const evictOne = async (absence: Absence): Promise<number> => {
       const waitMs = await this.#waitMs(absence)
       if (waitMs > 0) return waitMs

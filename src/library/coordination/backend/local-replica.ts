@@ -3,6 +3,7 @@
 
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
+import type { Member } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import { relayCommand, submitCommand, syncReplica, WAITING_COMMANDS_MAX } from '../../replication/commands.js'
@@ -65,16 +66,17 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const { isBookkeeping, ...paused } = withBackupPause(machine, isActive)
     const { keepsAbsentOwners } = machine
     const stallSeconds = (): number => LeaseLength.of(cluster).callSeconds
+    let replica: LocalReplica<Result> | undefined
+    const running = (): readonly Member[] | undefined => replica?.driver.presence.members
     const setup = {
       // With one quorate side, every acknowledged command must survive a merge.
       machine: voters.canSplit ? { ...paused, isBookkeeping } : paused,
       quorum: 'majority',
       configured: voters.configured,
       directory,
-      service: { commitsInMemory, followsQuorum: voters.followsQuorum, keepsAbsentOwners, stallSeconds },
+      service: { commitsInMemory, followsQuorum: voters.followsQuorum, keepsAbsentOwners, stallSeconds, running },
       recoveryHint: RECOVERY_HINT,
     } as const
-    let replica: LocalReplica<Result> | undefined
     let unfollow = (): void => {}
     try {
       const driver = new ReplicaDriver(cluster, group, {

@@ -44,6 +44,7 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly waitsForVoters?: boolean
   /** See `ServiceOptions`. */
   readonly commitsInMemory?: boolean | undefined
+  readonly running?: readonly ReplicaAddress[] | undefined
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   readonly isQuorate?: boolean
   /** An administrator wants to continue with what is there. */
@@ -292,6 +293,13 @@ function durableVerdict(
   if (isSwitchCommitted && !input.commitsInMemory) return undefined
   const forgetful = forgetfulMajority(best, answers)
   if (forgetful === undefined) return undefined
+  // A replica that is only busy will confirm this log, and the locks then stay with their holders.
+  const busy = forgetful.nodes.filter(node =>
+    input.running?.some(replica => replica.nodeId === node && !input.statuses.has(addressKey(replica))),
+  )
+  const hasMemory = answers.some(({ report }) => report.remembers && !report.hasRestarted)
+  // rule: recovery-waits-for-busy-replica
+  if (busy.length > 0 && hasMemory) return { kind: 'answers', nodes: busy }
   return input.commitsInMemory || votersWithout(voters, answers).length === 0 ? 'may have lost' : forgetful
 }
 

@@ -6,7 +6,7 @@ import type { CommittedEntry } from './log.js'
 import type { ReplicaMemory } from './memory.js'
 import type { AnyGroupMessage, StatusReport } from './messages.js'
 import type { PendingCommands } from './pending-commands.js'
-import type { ReplicaId } from './replica-id.js'
+import type { ReplicaAddress, ReplicaId } from './replica-id.js'
 
 export interface ConsensusOutput {
   /** A new state begins, with that of this replica's program as it is. */
@@ -69,6 +69,8 @@ export interface ServiceOptions {
   readonly keepsAbsentOwners?: boolean | undefined
   /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */
   readonly stallSeconds?: (() => number) | undefined
+  /** The processes on this ring that run a replica, including those that are left out. */
+  readonly running?: (() => readonly ReplicaAddress[] | undefined) | undefined
   /** A snapshot that replicas without feature levels reject with a clear error. */
   readonly refusal?: Uint8Array | undefined
 }

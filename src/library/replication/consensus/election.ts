@@ -122,6 +122,7 @@ export class Election {
       isQuorate: this.#context.isQuorate,
       isService: service !== undefined,
       commitsInMemory: service?.commitsInMemory,
+      running: service?.running?.(),
       followsQuorum: service?.followsQuorum,
       isOrdered: this.#isOrdered,
       term: this.#nextTerm,
