@@ -1,6 +1,10 @@
 // A replicated state at feature level 3 in which every owner holds a lock. It records the time and the releases.
 
-import { ConnectedMachine, type OwnedMachine, TIMED_LEVEL } from '../../../src/library/coordination/state/connections.js'
+import {
+  ConnectedMachine,
+  type OwnedMachine,
+  TIMED_LEVEL,
+} from '../../../src/library/coordination/state/connections.js'
 import type { ReplicaId } from '../../../src/library/replication/consensus/replica-id.js'
 
 export const OBSERVER: ReplicaId = { nodeId: 1, pid: process.pid, incarnation: 1 }

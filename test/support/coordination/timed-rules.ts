@@ -31,6 +31,13 @@ const WRONG_CLOCKS: Focus = { hasWrongClocks: true }
 export const TIMED_RULES: readonly BrokenRule[] = [
   ...rulesOf('locks', [
     [
+      'locks are dropped when a node restarts beside a busy one',
+      skip('recovery-waits-for-busy-replica'),
+      NO_CAUSE,
+      ['blockInRestart'],
+      { kind: 'embedded', isDurable: true },
+    ],
+    [
       'a replica that is left out loses its locks',
       force('absent-owners-keep-their-stakes', false),
       NO_CAUSE,

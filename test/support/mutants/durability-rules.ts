@@ -296,6 +296,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('coordination/backend/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
+    'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
     'forgets an exit': [['an earlier exit counts for a later absence', skip('return-forgets-exit')]],
     'does not take a lost node for an exit': [
       ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],

@@ -49,7 +49,9 @@ function lead(program: string, count: number, first: number): void {
   let living = availableParallelism()
   const step = living
   for (let i = 0; i < step; i++) {
-    const worker = fork(program, ['work', `${first + i}`, `${first + count - 1}`, `${step}`], { execArgv: WORKER_OPTIONS })
+    const worker = fork(program, ['work', `${first + i}`, `${first + count - 1}`, `${step}`], {
+      execArgv: WORKER_OPTIONS,
+    })
     worker.on('message', ({ counts, fault }: Answer) => {
       for (const [name, number] of Object.entries(counts)) sums[name] = (sums[name] ?? 0) + number
       if (fault !== undefined) {

@@ -34,6 +34,7 @@ export class Client {
   readonly stalled: Periods
   /** Its daemon or its coordination server is frozen. */
   readonly unserved: Periods
+  readonly serverBlocked: Periods
   readonly blocked: Periods
   /** The replica of another node is blocked. */
   readonly peerBlocked: Periods
@@ -51,6 +52,7 @@ export class Client {
     this.cluster = cluster
     this.cutOff = new Periods(scheduler)
     this.stalled = new Periods(scheduler)
+    this.serverBlocked = new Periods(scheduler)
     this.unserved = new Periods(scheduler)
     this.peerBlocked = new Periods(scheduler)
     this.blocked = new Periods(scheduler)
@@ -318,9 +320,13 @@ export class Deployment {
           (keeper.process === client.process || !keeper.process.isBlocked),
       )
       const isServed = keeper !== undefined && working.includes(client.host)
-      client.unserved.set(daemon.isFrozen || (keeper?.server !== undefined && keeper.process.isBlocked))
+      client.serverBlocked.set(keeper?.server !== undefined && keeper.process.isBlocked)
+      client.unserved.set(daemon.isFrozen || client.serverBlocked.holds)
       client.peerBlocked.set(this.hosts.some(host => host !== client.host && host.keeper?.process.isBlocked))
-      client.cutOff.set(client.isEnding || ring.length < majority)
+      // Locks on disk are dropped when too many nodes of a ring have restarted.
+      const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
+      const mayDropLocks = this.#setup.isDurable && knowing.length < majority
+      client.cutOff.set(client.isEnding || ring.length < majority || mayDropLocks)
       client.stalled.set(!isServed || working.length < majority || this.ring.isStalled(daemon.node))
     }
     for (const { blocked, process } of this.clients) blocked.set(process.isBlocked)

@@ -35,6 +35,7 @@ export class Faults {
       block: () => this.#block(host.client?.process),
       blockReplica: () => this.#block(host.keeper?.process),
       blockInRingChange: () => this.#blockInRingChange(host),
+      blockInRestart: () => this.#blockInRestart(host),
       overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
       freeze: () => this.#freeze(host),
       partition: () => this.#partition(),
@@ -82,6 +83,13 @@ export class Faults {
     const { prng, setup, deployment } = this.#stage
     const other = prng.pick(deployment.hosts.filter(other => other !== host))
     await Promise.all([this.#block(host.client?.process), this.#split([[other.nodeId]], prng.int(setup.tokenMs))])
+  }
+
+  async #blockInRestart(host: Host): Promise<void> {
+    const { prng, deployment } = this.#stage
+    const other = prng.pick(deployment.hosts.filter(other => other !== host))
+    const stop = (): Promise<void> => (prng.chance(0.5) ? this.#kill(other) : deployment.stop(other))
+    await Promise.all([this.#block(host.keeper?.process), this.#restart(other, stop)])
   }
 
   async #overflow(host: Host): Promise<void> {

@@ -119,7 +119,8 @@ export class JobWorkload implements Workload {
     }
     this.#holds.end(hold)
     const calledAt = stage.now
-    const outcome = job.attempts > RETRIES_MAX ? 'done' : prng.pick(['done', 'done', 'done', 'fail', 'putBack'] as const)
+    const outcome =
+      job.attempts > RETRIES_MAX ? 'done' : prng.pick(['done', 'done', 'done', 'fail', 'putBack'] as const)
     if (outcome === 'putBack') await stage.call(client, outcome, job.putBack())
     else if (outcome === 'done') await stage.call(client, outcome, acknowledge(job, tracked))
     else {

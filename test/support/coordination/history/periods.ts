@@ -28,11 +28,9 @@ export class Periods {
     return this.holds && this.#periods.at(-1)!.from <= this.#clock.now - ms
   }
 
-  /** The longest time since then in which it has neither begun nor ended. */
-  longestUnchangedMs(time: number): number {
-    const { now } = this.#clock
-    const changes = this.#periods.flatMap(({ from, to }) => [from, to]).filter(at => at > time && at < now)
-    return Math.max(...[...changes, now].map((at, i) => at - (changes[i - 1] ?? time)))
+  /** When it has begun or ended since that time. */
+  changesSince(time: number): readonly number[] {
+    return this.#periods.flatMap(({ from, to }) => [from, to]).filter(at => at > time && at < this.#clock.now)
   }
 
   /** For how long it has held since that time, in total. */

@@ -5,7 +5,7 @@ import type { Prng } from '../../../../src/sim/prng.js'
 const SERVICES = ['locks', 'maps', 'queues'] as const
 /** Those that appear twice are twice as likely. */
 const FAULTS = [
-  ...['block', 'block', 'blockReplica', 'blockInRingChange', 'overflow', 'freeze', 'freeze'],
+  ...['block', 'block', 'blockReplica', 'blockInRingChange', 'blockInRestart', 'overflow', 'freeze', 'freeze'],
   ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'stopAll', 'stopMajority'],
 ] as const
 

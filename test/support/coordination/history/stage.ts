@@ -133,7 +133,9 @@ export class Stage {
       throw error
     } finally {
       const start = Math.max(calledAt, client.blocked.last)
-      const ms = waitMs ? this.now - start : client.unserved.longestUnchangedMs(start)
+      const changes = waitMs ? [] : [client.unserved, client.serverBlocked].flatMap(each => each.changesSince(start))
+      const ends = [...changes.sort((a, b) => a - b), this.now]
+      const ms = Math.max(...ends.map((end, i) => end - (ends[i - 1] ?? start)))
       assert.ok(ms <= limitMs, `${name} of ${client.name} at ${calledAt} ms takes ${ms} ms, not at most ${limitMs}`)
     }
   }

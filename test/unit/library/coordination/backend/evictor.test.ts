@@ -40,7 +40,11 @@ async function start() {
   const cluster = { nodeId: 1, context, cpg: { join }, cmap: empty, stats: empty } as unknown as ClusterHandle
   const presence = new ReplicaPresence(cluster, 'locks')
   await presence.join()
-  const driver = { timers, presence, algorithm: { state: 'active' } } as unknown as ReplicaDriver<unknown>
+  const driver = {
+    timers,
+    presence,
+    algorithm: { state: 'active', voters: [1, 2, 3] },
+  } as unknown as ReplicaDriver<unknown>
   new Evictor(cluster, state.machine, driver, async command => state.machine.apply(command, OBSERVER))
   const deliver = (...events: GroupEvent[]): void => {
     for (const event of events) {
@@ -56,7 +60,7 @@ async function start() {
     }
     return state.released.length
   }
-  deliver(ring(1, 2))
+  deliver(ring(1, 2, 3))
   return { state, deliver, settle }
 }
 
@@ -76,9 +80,16 @@ describe('the evictor', () => {
     assert.equal(await settle(), 0)
   })
 
-  it('forgets an exit when the log shows that process id again', async () => {
+  it('decides nothing in a minority, where every process seems gone', async () => {
     const { state, deliver, settle } = await start()
     deliver(JOINED, left('procdown'), ring(1))
+    state.change({ left: [HOLDER] })
+    assert.equal(await settle(), 0)
+  })
+
+  it('forgets an exit when the log shows that process id again', async () => {
+    const { state, deliver, settle } = await start()
+    deliver(JOINED, left('procdown'), ring(1, 3))
     // The next process held a lock on a ring without this node.
     state.change({ joined: [HOLDER] })
     state.change({ left: [HOLDER] })

@@ -2,7 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { controlCommand, directCommand, stampedCommand } from '../../../../../src/library/coordination/state/connections.js'
+import {
+  controlCommand,
+  directCommand,
+  stampedCommand,
+} from '../../../../../src/library/coordination/state/connections.js'
 import type { ControlCommand } from '../../../../../src/library/coordination/state/control-commands.js'
 import { HOLDER, OBSERVER, OwnersState } from '../../../../support/coordination/owners-state.js'
 
