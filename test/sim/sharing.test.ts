@@ -9,7 +9,7 @@ const HISTORIES = 80
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
   ...['blocks', 'freezes', 'overflows', 'partitions', 'kills', 'clean stops', 'stops of all nodes', 'clock steps'],
-  ...['grants', 'fenced writes', 'losses by time to live', 'losses by partition', 'followers without a majority'],
+  ...['grants', 'fenced writes', 'losses by time to live', 'losses by partition'],
   ...['transactions', 'failed conditions', 'linearizable objects', 'watched changes', 'resumed watches'],
   ...['remaining times', 'expired entries', 'redeliveries', 'backoffs', 'repeated puts', 'dead letters'],
 ]

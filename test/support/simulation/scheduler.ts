@@ -11,7 +11,7 @@ export interface SimulatedHost {
 }
 
 export interface Task {
-  readonly at: number
+  at: number
   readonly process: SimulatedProcess | undefined
   readonly act: () => void
   readonly isTimer: boolean
@@ -21,7 +21,8 @@ export interface Task {
 export class SimulatedProcess {
   readonly pid: number
   readonly host: SimulatedHost
-  readonly startedAt: number
+  /** When its monotonic clock was 0. */
+  startedAt: number
   readonly exitListeners: (() => void)[] = []
   /** Tasks that became due while it was blocked. */
   readonly backlog: Task[] = []
@@ -70,6 +71,13 @@ export class Scheduler {
   block(process: SimulatedProcess): void {
     process.isBlocked = true
     process.stall = { from: this.now, to: Number.POSITIVE_INFINITY }
+  }
+
+  /** The monotonic clock of this process, which is blocked, stands still for that time. */
+  holdClock(process: SimulatedProcess, ms: number): void {
+    process.startedAt += ms
+    for (const task of this.#later) if (task.process === process && task.isTimer) task.at += ms
+    this.#later.sort((a, b) => b.at - a.at)
   }
 
   /** Node.js may run the timers that are due before it reads what has arrived, or afterwards. */

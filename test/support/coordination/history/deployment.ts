@@ -36,8 +36,8 @@ export class Client {
   readonly unserved: Periods
   readonly serverBlocked: Periods
   readonly blocked: Periods
-  /** The replica of another node is blocked. */
-  readonly peerBlocked: Periods
+  /** Its daemon or server is frozen, or its ring is stalled or lacks a majority. */
+  readonly unreachable: Periods
   /** Differs for all clients of a history, unlike the process id. */
   readonly number: number
   /** It closes its cluster, or its daemon has exited. */
@@ -54,7 +54,7 @@ export class Client {
     this.stalled = new Periods(scheduler)
     this.serverBlocked = new Periods(scheduler)
     this.unserved = new Periods(scheduler)
-    this.peerBlocked = new Periods(scheduler)
+    this.unreachable = new Periods(scheduler)
     this.blocked = new Periods(scheduler)
   }
 
@@ -85,6 +85,8 @@ export class Host implements SimulatedHost {
   readonly listed: ListedNodesMap
   readonly disks = new Map<string, SimulatedFiles>()
   clockStartMs = START_OF_TIME
+  /** Until then, its processes may not have noticed that their monotonic clocks have stood still. */
+  suspendedUntil = Number.NEGATIVE_INFINITY
   daemon: SimulatedDaemon | undefined
   /** The nodes of its last ring. A node that has restarted is another one. */
   ringNodes: readonly FakeNode[] = []
@@ -322,7 +324,7 @@ export class Deployment {
       const isServed = keeper !== undefined && working.includes(client.host)
       client.serverBlocked.set(keeper?.server !== undefined && keeper.process.isBlocked)
       client.unserved.set(daemon.isFrozen || client.serverBlocked.holds)
-      client.peerBlocked.set(this.hosts.some(host => host !== client.host && host.keeper?.process.isBlocked))
+      client.unreachable.set(client.unserved.holds || ring.length < majority || this.ring.isStalled(daemon.node))
       // Locks on disk are dropped when too many nodes of a ring have restarted.
       const knowing = this.hosts.filter(({ nodeId, keeper }) => ring.includes(nodeId) && keeper?.isSettled)
       const mayDropLocks = this.#setup.isDurable && knowing.length < majority

@@ -18,6 +18,7 @@ export class Faults {
   /** Hosts that a fault is restarting. */
   readonly #restarting = new Set<Host>()
   #partitions = 0
+  #active = 0
 
   /** `stoppedAll`: all replicas have stopped. */
   constructor(stage: Stage, stoppedAll: () => void) {
@@ -26,7 +27,7 @@ export class Faults {
   }
 
   /** Some faults do nothing if their host is not in the right condition. */
-  inject(): Promise<void> {
+  async inject(): Promise<void> {
     const { prng, setup, deployment } = this.#stage
     const host = prng.pick(deployment.hosts)
     if (setup.hasWrongClocks && prng.chance(0.5)) this.stepClock(prng.pick(deployment.hosts))
@@ -38,13 +39,17 @@ export class Faults {
       blockInRestart: () => this.#blockInRestart(host),
       overflow: () => (setup.kind === 'server' && prng.chance(0.4) ? this.#overflowClient(host) : this.#overflow(host)),
       freeze: () => this.#freeze(host),
+      suspend: () => (`${setup.services}` === 'maps' ? this.#suspend(host) : this.#freeze(host)),
       partition: () => this.#partition(),
       kill: () => this.#restart(host, () => this.#kill(host)),
       rollingRestart: () => this.#rollingRestart(),
       stopAll: () => this.#stopAll(),
       stopMajority: () => this.#stopAllBut(host),
     }
-    return faults[prng.pick(setup.faults)]()
+    if (deployment.hosts.some(({ suspendedUntil }) => suspendedUntil > this.#stage.now)) this.#stage.isTimeExact = false
+    this.#active++
+    await faults[prng.pick(setup.faults)]()
+    this.#active--
   }
 
   stepClock(host: Host): void {
@@ -120,6 +125,22 @@ export class Faults {
     deployment.ring.setFrozen(daemon, true)
     const blocking = setup.kind === 'embedded' ? this.#block(client?.process, ms) : undefined
     await Promise.all([blocking, this.#lasting(ms, () => deployment.ring.setFrozen(daemon, false))])
+  }
+
+  /** The monotonic clocks of the host stand still, until the others have noticed. Only fencing protects locks then. */
+  async #suspend(host: Host): Promise<void> {
+    const { deployment, scheduler, setup } = this.#stage
+    const { daemon, client, keeper, nodeId } = host
+    if (client === undefined || keeper === undefined || this.#active > 1) return
+    if (deployment.disturbed.holds || !deployment.isSettled) return
+    const processes = [...new Set([client.process, keeper.process])]
+    const ms = 3 * setup.tokenMs + this.#durationMs()
+    this.#stage.report('suspensions', `the host of node ${nodeId} is suspended for ${ms} ms`)
+    deployment.ring.setFrozen(daemon!, true)
+    host.suspendedUntil = scheduler.now + ms + setup.tokenMs + setup.consensusMs
+    for (const process of processes) scheduler.holdClock(process, ms)
+    const blocks = processes.map(process => this.#block(process, ms))
+    await Promise.all([...blocks, this.#lasting(ms, () => deployment.ring.setFrozen(daemon!, false))])
   }
 
   #partition(): Promise<void> {

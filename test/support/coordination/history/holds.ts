@@ -4,14 +4,13 @@
 
 import assert, { AssertionError } from 'node:assert/strict'
 import type { Client } from './deployment.js'
+import type { Periods } from './periods.js'
 import type { Stage } from './stage.js'
 
 /** For messages in flight. */
 const SLACK_MS = 100
-/** A holder renews its lease once a second, and the replicas need a moment to continue after a fault. */
-const RENEWAL_MS = 2500
-/** A replica that was left out returns this much later if the one that should admit it is busy. */
-const RETURN_MS = 4000
+/** A holder renews its lease about once a second. */
+const RENEWAL_MS = 2000
 
 export interface Grant {
   readonly client: Client
@@ -105,14 +104,17 @@ export class Holds {
 
   /** The documented causes. A blocked event loop is none of them. */
   #causeOfLoss({ client, ttlMs, ttlStart, askedAt }: Hold): string | undefined {
-    const { now, setup } = this.#stage
-    const { leaseMs } = setup
-    const { stall } = client.process
+    const { now } = this.#stage
     if (ttlMs !== undefined && now >= ttlStart.earliest + ttlMs - 1) return 'time to live'
     if (client.cutOff.last >= askedAt) return 'partition'
-    const lastRenewal = (stall.to < askedAt ? now : stall.from) - leaseMs
-    const returnMs = Math.min(RETURN_MS, client.peerBlocked.msSince(lastRenewal))
-    return client.stalled.msSince(lastRenewal) + returnMs >= leaseMs - RENEWAL_MS ? 'lease' : undefined
+    return client.unreachable.last >= now - SLACK_MS && this.#mayHaveExpired(client, now) ? 'lease' : undefined
+  }
+
+  /** The client could not renew its lease for most of its length before that time. */
+  #mayHaveExpired({ unreachable, blocked }: Client, time: number): boolean {
+    const { leaseMs } = this.#stage.setup
+    const msOf = (periods: Periods): number => periods.msSince(time - leaseMs) - periods.msSince(time)
+    return msOf(unreachable) + msOf(blocked) >= leaseMs - RENEWAL_MS
   }
 
   /** A grant that was overtaken on its way to a paused client may have expired, but only by its time to live. */
@@ -128,9 +130,11 @@ export class Holds {
     }
   }
 
-  /** After a stall, a holder checks with its node before it aborts. */
-  #isPaused({ process: { stall } }: Client): boolean {
+  /** If its lease has ended during a stall, a holder checks with its node before it aborts. */
+  #isPaused(client: Client): boolean {
     const { now, setup } = this.#stage
-    return now <= stall.to + Math.min(stall.to - stall.from, setup.leaseMs) + SLACK_MS
+    const { from, to } = client.process.stall
+    if (now <= to + SLACK_MS) return true
+    return now <= to + Math.min(to - from, setup.leaseMs) + SLACK_MS && this.#mayHaveExpired(client, to)
   }
 }

@@ -43,7 +43,8 @@ export class Lifetimes {
     const calledAt = stage.now
     await (stage.prng.chance(0.5) ? map.set(key, 1, { ttlMs }) : map.increment(key, 1, { ttlMs }))
     stage.tell(`${client.name} has set ${key} for ${ttlMs} ms, after ${stage.now - calledAt} ms`)
-    if (calledAt > this.#inexactAt) this.#expiring.add({ key, earliest: calledAt + ttlMs, latest: stage.now + ttlMs })
+    if (calledAt <= Math.max(this.#inexactAt, client.host.suspendedUntil)) return
+    this.#expiring.add({ key, earliest: calledAt + ttlMs, latest: stage.now + ttlMs })
   }
 
   /** Sometimes updates the entry first, which keeps its expiry. */
@@ -60,7 +61,7 @@ export class Lifetimes {
     const { key, earliest, latest } = expiring
     const calledAt = stage.now
     const entry = await stage.call(client, 'getEntry', client.cluster.map<number>(EXPIRING).getEntry(key))
-    if (!this.#expiring.has(expiring)) return
+    if (!this.#expiring.has(expiring) || !stage.isTimeExact) return
     stage.count(entry === undefined ? 'expired entries' : 'remaining times')
     const leftMs = entry === undefined ? 0 : (entry.ttlMs ?? Number.POSITIVE_INFINITY)
     const [earlyMs, lateMs] = [earliest - (stage.now + leftMs), calledAt + leftMs - latest]

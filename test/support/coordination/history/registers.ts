@@ -57,8 +57,12 @@ export class Registers {
         )
       case 'update': {
         // The increment comes between its read and its write.
-        const update = () => record(() => map.update(key, n => (n ?? 0) + 1), countStep)
-        return Promise.all([update(), record(() => map.increment(key), countStep)]).then(() => {})
+        let incrementing: Promise<void> | undefined
+        const next = (n = 0): number => {
+          incrementing ??= record(() => map.increment(key), countStep).catch(() => {})
+          return n + 1
+        }
+        return record(() => map.update(key, next), countStep)
       }
       case 'increment':
         return record(() => stage.call(client, 'increment', map.increment(key)), countStep)

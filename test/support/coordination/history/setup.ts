@@ -6,7 +6,7 @@ const SERVICES = ['locks', 'maps', 'queues'] as const
 /** Those that appear twice are twice as likely. */
 const FAULTS = [
   ...['block', 'block', 'blockReplica', 'blockInRingChange', 'blockInRestart', 'overflow', 'freeze', 'freeze'],
-  ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'stopAll', 'stopMajority'],
+  ...['partition', 'partition', 'kill', 'kill', 'rollingRestart', 'suspend', 'stopAll', 'stopMajority'],
 ] as const
 
 export type FaultName = (typeof FAULTS)[number]

@@ -39,6 +39,8 @@ export class Stage {
   readonly prng: Prng
   readonly setup: Setup
   readonly deployment: Deployment
+  /** False once every replica that knew the service time may have been suspended or lost. */
+  isTimeExact = true
   readonly #tell: ((line: string) => void) | undefined
   readonly #idle = new Map<() => void, SimulatedProcess>()
   #busyUntil = 0

@@ -29,16 +29,16 @@ async function start() {
   const state = new OwnersState()
   const context = new ClusterContext()
   const timers = { ...context.timers, now: () => 0 }
-  let inFlight = 0
+  const inFlight: Uint8Array[] = []
   let onEvent = (_: GroupEvent): void => {}
-  const group = { members: [OBSERVER] as readonly Member[], send: async () => inFlight++ }
+  const group = { members: [OBSERVER] as readonly Member[], send: async (data: Uint8Array) => inFlight.push(data) }
   const join = async (_: string, options: { onEvent: typeof onEvent }) => {
     onEvent = options.onEvent
     return group
   }
   const empty = { get: async () => undefined }
   const cluster = { nodeId: 1, context, cpg: { join }, cmap: empty, stats: empty } as unknown as ClusterHandle
-  const presence = new ReplicaPresence(cluster, 'locks')
+  const presence = new ReplicaPresence(cluster, 'locks', () => {})
   await presence.join()
   const driver = {
     timers,
@@ -54,9 +54,8 @@ async function start() {
   }
   /** The events follow the first round trip. Resolves with the number of evictions. */
   const settle = async (...events: GroupEvent[]): Promise<number> => {
-    for (await nextTurn(); inFlight > 0; await nextTurn()) {
-      inFlight--
-      deliver({ type: 'message', ...OBSERVER, data: Uint8Array.of(0) }, ...events.splice(0))
+    for (await nextTurn(); inFlight.length > 0; await nextTurn()) {
+      deliver({ type: 'message', ...OBSERVER, data: inFlight.shift()! }, ...events.splice(0))
     }
     return state.released.length
   }
