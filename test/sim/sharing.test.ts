@@ -2,9 +2,12 @@
 // can happen does. What breaks when a rule is missing: unit/library/coordination/rules.test.ts.
 
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { SharingHistory } from '../support/coordination/sharing-history.js'
 
+const CAMPAIGN = fileURLToPath(new URL('../support/coordination/sharing-campaign.js', import.meta.url))
 const HISTORIES = 80
 /** Each of these must occur, or its checks have not run. */
 const EVENTS = [
@@ -15,17 +18,11 @@ const EVENTS = [
 ]
 
 describe('programs that share things', () => {
-  it('keep what they were promised while nodes die and rings break', async () => {
-    const sums = new Map<string, number>()
-    for (let seed = 1; seed <= HISTORIES; seed++) {
-      const history = new SharingHistory(seed)
-      await history.run().catch((error: Error) => {
-        error.message = `seed ${seed}: ${error.message}`
-        throw error
-      })
-      for (const [name, count] of Object.entries(history.counts)) sums.set(name, (sums.get(name) ?? 0) + count)
-    }
-    for (const name of EVENTS) assert.ok(sums.has(name), `no history has ${name}`)
+  it('keep what they were promised while nodes die and rings break', () => {
+    // In processes of their own, because the test runner's hooks make promises several times slower.
+    const { status, stdout } = spawnSync(process.execPath, [CAMPAIGN, `${HISTORIES}`], { encoding: 'utf8' })
+    assert.equal(status, 0, stdout)
+    for (const name of EVENTS) assert.match(stdout, new RegExp(`[:,] ${name} \\d`))
   })
 
   it('have the same history for the same seed', async () => {

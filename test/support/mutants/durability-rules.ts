@@ -142,6 +142,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
       ['a ceiling counts before it is on disk', force('ceiling-on-disk-first', true)],
     ],
   }),
+  ...caughtIn('coordination/maps/state', {
+    'changes an entry only if it is the one that was seen': [['a write ignores its version', skip('compare-version')]],
+  }),
   ...caughtIn('coordination/maps/revisions', {
     'with a revision of its own': [['a delete takes no revision', skip('deletes-have-revisions')]],
     'the same changes from a snapshot': [['a snapshot is always a resync', set('watch-replays-history', 'undefined')]],

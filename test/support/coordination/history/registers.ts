@@ -1,5 +1,6 @@
 // Reads and writes of single keys: get, set, delete, compareAndSet, update and increment. Each key is linearizable.
 
+import { ClusterError } from '../../../../src/library/core/errors.js'
 import type { ObjectStep } from '../../../../src/sim/checker/linearizable.js'
 import { Calls } from './calls.js'
 import type { Client } from './deployment.js'
@@ -9,6 +10,10 @@ const MAP = 'registers'
 
 /** Most calls are for one key, so that they overlap. */
 const KEYS = ['x', 'x', 'x', 'y'] as const
+
+function ignoreClusterError(error: unknown): void {
+  if (!(error instanceof ClusterError)) throw error
+}
 
 const textOf = (value: number | undefined): string => `${value ?? ''}`
 const countStep: ObjectStep = state => ({ state: `${Number(state) + 1}`, output: `${Number(state) + 1}` })
@@ -57,9 +62,9 @@ export class Registers {
         )
       case 'update': {
         // The increment comes between its read and its write.
-        let incrementing: Promise<void> | undefined
+        let calls = 0
         const next = (n = 0): number => {
-          incrementing ??= record(() => map.increment(key), countStep).catch(() => {})
+          if (calls++ === 0) record(() => map.increment(key), countStep).catch(ignoreClusterError)
           return n + 1
         }
         return record(() => map.update(key, next), countStep)

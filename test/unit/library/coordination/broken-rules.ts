@@ -67,7 +67,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'an entry is replaced that has changed since',
-    change: skip('compare-version'),
+    change: set('transaction-checks-versions', 'true'),
     focus: MAPS,
     fault: /no order explains/,
   },
