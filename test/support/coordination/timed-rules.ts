@@ -63,16 +63,8 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       ['freeze'],
       DAEMON,
     ],
-    [
-      'the lease counts from before a snapshot',
-      skip('lease-counts-from-restore'),
-      OVERLAP,
-      ['freeze', 'partition'],
-      DAEMON,
-    ],
     ['a lost node counts as an exit', force('exit-frees-at-once', true), OVERLAP, ['freeze'], DAEMON],
     ['an exit frees a lock only after the lease', skip('exit-frees-at-once'), STAYS, ['kill'], DAEMON],
-    ['a grant needs no fresh lease', skip('grant-needs-fresh-lease'), /without a cause|before the signal/, ['block']],
     [
       'a partitioned holder waits for its lease',
       set('partition-ends-ownership', 'true'),
@@ -136,7 +128,6 @@ export const TIMED_RULES: readonly BrokenRule[] = [
       /was left out/,
       ['blockInRingChange'],
     ],
-    ['a replica still votes after an overflow', skip('overflow-forgets'), /./, ['overflow', 'partition', 'kill']],
     [
       'a watch skips what it has missed',
       set('watch-replays-history', 'undefined'),
@@ -153,6 +144,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     ['an update clears the expiry', force('write-keeps-expiry', false), LATE, ['block']],
   ]),
   ...rulesOf('queues', [
+    ['a grant needs no fresh lease', skip('grant-needs-fresh-lease'), /without a cause|before the signal/, ['block']],
     [
       'a deadline starts again on each replica',
       set('deadline-travels-with-state', 'local + graceMs'),

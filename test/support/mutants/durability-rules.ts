@@ -295,11 +295,13 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'ends a lease after it was sent': [
       ['the lease runs from the reply', rewrite('lease-runs-from-sending', 'this.confirm(this.#timers.now())')],
     ],
+    'does not vote for a state that lacks them': [['an overflow forgets nothing', skip('overflow-forgets')]],
     'is not taken for the time now': [['a late reading counts', force('late-reading-is-repeated', true)]],
   }),
   ...caughtIn('coordination/backend/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],
+    'counts a lease from its last snapshot': [['a lease counts from before it', skip('lease-counts-from-restore')]],
     'forgets an exit': [['an earlier exit counts for a later absence', skip('return-forgets-exit')]],
     'does not take a lost node for an exit': [
       ['a lost node stays in the ring until the next one', skip('lost-node-leaves-with-its-members')],

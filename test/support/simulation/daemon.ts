@@ -141,7 +141,9 @@ class Membership implements MemberConnection, CpgListener {
     })
   }
 
+  /** The others have counted it as a receiver of the events that are dropped. */
   overflow(): void {
+    this.#events.length = 0
     this.connection.close()
     this.ended = true
     this.#unsent.push({ type: 'end', reason: 'slow' })

@@ -24,11 +24,12 @@ function left(reason: MemberChange['reason']): GroupEvent {
   return { type: 'membership', members: [OBSERVER], left: [{ ...HOLDER, reason }], joined: [] }
 }
 
-/** An evictor on the observer's node. Its clock stands still, so no lease ends. */
+/** An evictor on the observer's node. Its clock moves only when a test sets it. */
 async function start() {
   const state = new OwnersState()
   const context = new ClusterContext()
-  const timers = { ...context.timers, now: () => 0 }
+  const clock = { ms: 0 }
+  const timers = { ...context.timers, now: () => clock.ms }
   const inFlight: Uint8Array[] = []
   let onEvent = (_: GroupEvent): void => {}
   const group = { members: [OBSERVER] as readonly Member[], send: async (data: Uint8Array) => inFlight.push(data) }
@@ -60,7 +61,7 @@ async function start() {
     return state.released.length
   }
   deliver(ring(1, 2, 3))
-  return { state, deliver, settle }
+  return { state, clock, deliver, settle }
 }
 
 describe('the evictor', () => {
@@ -84,6 +85,19 @@ describe('the evictor', () => {
     deliver(JOINED, left('procdown'), ring(1))
     state.change({ left: [HOLDER] })
     assert.equal(await settle(), 0)
+  })
+
+  it('counts a lease from its last snapshot, which may hide requests of the holder', async () => {
+    const { state, clock, deliver, settle } = await start()
+    deliver(ring(1, 3))
+    clock.ms = 60_000
+    const donor = new OwnersState()
+    donor.change({ left: [HOLDER] })
+    state.machine.restore(donor.machine.snapshot())
+    assert.equal(await settle(), 0)
+    clock.ms = 120_000
+    deliver(ring(1, 3))
+    assert.equal(await settle(), 1)
   })
 
   it('forgets an exit when the log shows that process id again', async () => {

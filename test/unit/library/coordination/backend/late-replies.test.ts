@@ -1,4 +1,4 @@
-// Grants, renewals and readings of the service time that reach a process late, on simulated hosts.
+// Grants, renewals and readings of the service time that reach a process late, and dropped events, on simulated hosts.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -114,6 +114,27 @@ describe('a heartbeat that is committed late', () => {
       deployment.ring.setFrozen(a.daemon!, true)
       await scene.sleep(2 * setup.leaseMs)
       assert.equal(Math.round((lostAt() - grantedAt - setup.leaseMs) / 1000), 1)
+    })
+  })
+})
+
+describe('a replica whose events have overflowed', () => {
+  it('does not vote for a state that lacks them', () => {
+    const scene = new Scene('maps')
+    const [a, b, c] = scene.hosts
+    const { deployment } = scene.stage
+    return scene.play(async () => {
+      await scene.on(a, cluster => cluster.map('m').set('key', 'old'))
+      deployment.ring.partition([[c.nodeId]])
+      await scene.sleep(10_000)
+      const blocking = scene.block(b, 1000)
+      await scene.on(a, cluster => cluster.map('m').set('key', 'new'))
+      b.daemon!.overflow(b.client!.process)
+      deployment.cutPower(a)
+      deployment.ring.partition([])
+      await blocking
+      await scene.sleep(10_000)
+      await scene.on(c, cluster => assert.rejects(cluster.map('m').get('key'), { name: 'NoQuorumError' }))
     })
   })
 })
