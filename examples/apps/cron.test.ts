@@ -45,3 +45,19 @@ test('another node repeats a tick whose node is killed', async t => {
   assert.equal(runs.length, 2)
   assert.equal(runs[1]?.time, first.time)
 })
+
+test('slow ticks do not overlap', async t => {
+  const cluster = await createTestCluster()
+  t.after(() => cluster.close())
+  const events: string[] = []
+  const task = async () => {
+    events.push('start')
+    await cluster.sleep(1200)
+    events.push('end')
+  }
+  for (const node of cluster.nodes) every(node, 'report', 500, task, cluster)
+
+  await cluster.advance(4000)
+
+  assert.deepEqual(events.slice(0, 5), ['start', 'end', 'start', 'end', 'start'])
+})

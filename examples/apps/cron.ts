@@ -1,5 +1,4 @@
-// A cluster-wide cron. Every node calls `every`, and one of them runs each tick. If it fails, the tick is repeated.
-
+// A cluster-wide cron. Every node calls `every`. One tick runs at a time, and a tick that fails is repeated.
 import { setTimeout } from 'node:timers/promises'
 import { type Cluster, ClusterError } from 'corosync-ts'
 
@@ -18,8 +17,10 @@ export async function every(cluster: Cluster, name: string, periodMs: number, ta
     try {
       await scheduleAfter(0)
       for await (const tick of ticks) {
+        await using lock = await cluster.lock(`cron ${name}`) // Behind a slow tick, one waits and the rest are skipped.
+        const signal = AbortSignal.any([tick.signal, lock.signal])
         await scheduleAfter(tick.value)
-        await task(tick.value, tick.signal).then(tick.done.bind(tick), error => tick.fail(error))
+        await task(tick.value, signal).then(tick.done.bind(tick), error => tick.fail(error))
       }
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error

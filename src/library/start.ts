@@ -109,7 +109,9 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   const start: Start = { setup: setupOf(configuration, options), log, record: options.record }
   const starting = startEngine(start, options)
   preloadServices()
-  const cluster = await starting
+  const cluster = await starting.catch(error => {
+    throw withStateDirAdvice(error, configuration, options)
+  })
   const { context } = cluster
   if (typeof options.log !== 'function') context.logger = undefined
   context.isStrict = options.strict === true
@@ -153,6 +155,17 @@ export function servicesPlace(configuration: Configuration, options: StartOption
 
 function stateDirOf(configuration: Configuration, { config, stateDir }: StartOptions): string | undefined {
   return stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined)
+}
+
+/** The engine reports only the file that it could not write, and its thread passes on only the message. */
+function withStateDirAdvice(error: unknown, configuration: Configuration, options: StartOptions): unknown {
+  if (!(error instanceof EngineError) || !error.message.includes('Unable to store new ring id')) return error
+  const setting = typeof options.stateDir === 'string' ? 'stateDir' : 'the default of stateDir (system.state_dir)'
+  const [fault, remedy] = error.message.includes('ENOENT')
+    ? ['does not exist', 'create the directory or mount its volume']
+    : ['is not a writable directory', 'check its type, permissions and free space']
+  const advice = `${setting} '${stateDirOf(configuration, options)}' ${fault}: ${remedy}, or pass another stateDir`
+  return new EngineError(`${advice}. ${error.message}`, { cause: error })
 }
 
 async function startEngine(start: Start, options: StartOptions): Promise<Cluster> {

@@ -12,6 +12,9 @@ export interface Strictness {
 /** For calls that belong to no cluster. */
 export const LENIENT: Strictness = { isStrict: false }
 
+/** For mistakes that are always a TypeError. */
+export const STRICT: Strictness = { isStrict: true }
+
 /** Distinct warnings of each code. Field names may come from data, so their number has no other bound. */
 export const INPUT_WARNINGS_MAX = 256
 

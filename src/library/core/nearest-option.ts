@@ -52,6 +52,11 @@ export function nearestOption(unknown: string, valid: readonly string[]): Neares
   return { name: related ?? closest, isLikely: related !== undefined }
 }
 
+/** True if `name` is `word` with few typing errors. The first letter tells those from another word. */
+export function isMisspelling(name: string, word: string): boolean {
+  return plain(name)[0] === word[0] && difference(plain(name), plain(word)) <= 1 / 3
+}
+
 /** The edit distance, in which a swap of two neighbors is one edit, as a share of the longer word. */
 function difference(a: string, b: string): number {
   const rows = [Array.from({ length: b.length + 1 }, (_, j) => j)]

@@ -5,6 +5,7 @@
 import { asksForEncryption } from '../../engine/config/clear-text.js'
 import { findKey, meantKey, schemaOf } from '../../engine/config/keys.js'
 import type { ConfigProblem, Configuration } from '../../engine/config/types.js'
+import { isMisspelling } from '../core/nearest-option.js'
 
 const SETTINGS = ['transport', 'secauth', 'key', 'keyfile', 'crypto_cipher', 'crypto_hash', 'crypto_model'] as const
 type Setting = (typeof SETTINGS)[number]
@@ -146,6 +147,8 @@ function meaningOf(name: string, value: unknown, scope: Scope): Field['meaning']
   // The first letter tells a typing error from another word, such as useAuth.
   const misspelled = SETTINGS.find(setting => meant === `totem.${setting}` && setting[0] === plain[0])
   if (misspelled !== undefined && isAboutRing(misspelled, value, 'other')) return misspelled
+  const isLikeOption = scope === 'settings' && ['encryption', 'encrypt'].some(word => isMisspelling(name, word))
+  if (isLikeOption && (namesKey(value) || couldEncrypt(value))) return 'encryption'
   if (ASKS_FOR_ENCRYPTION.test(plain)) {
     return scope === 'settings' && couldEncrypt(value) ? 'encryption' : 'perhaps encryption'
   }
@@ -181,6 +184,11 @@ function isWordOf(setting: Setting, value: unknown): boolean {
 function isRingKey(value: unknown): boolean {
   const text = textOf(value)
   return text.length >= KEY_LENGTH_MIN && !text.includes('-----BEGIN ')
+}
+
+/** The form of the option `encryption`, whose key may be shorter than that of a ring. */
+function namesKey(value: unknown): boolean {
+  return typeof value === 'object' && value !== null && namesOf(value).some(name => /^key_?(file)?$/i.test(name))
 }
 
 /** A switch that is on, a key, the path of a file or a cipher; or an object with such a field. */

@@ -306,7 +306,10 @@ describe('a node in a program', () => {
     it(`fails to start, with the reason, when it cannot keep its ring id (${engine})`, async () => {
       const describeNode = describeNodes(1, await freeUdpPort())
       const stateDir = join(directory, 'nowhere')
-      await assert.rejects(startNode({ config: describeNode(1), engine, stateDir }), /nowhere/)
+      await assert.rejects(
+        startNode({ config: describeNode(1), engine, stateDir }),
+        /stateDir '.*nowhere' does not exist: create/,
+      )
     })
   }
 })

@@ -1,6 +1,8 @@
 // Channels on which programs publish events. In: calls. Out: events, in one order at all subscribers. They travel in a
 // process group of their own. Those that are retained are kept in a shared map, too, for subscribers that come later.
 
+// biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
+
 import { randomInt } from 'node:crypto'
 import { CHANNEL_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
 import { checkBoolean, checkFunction, U32_MAX } from '../../core/arguments.js'
@@ -11,6 +13,7 @@ import type { Member, MessageEvent } from '../../core/events.js'
 import type { Group, JoinOptions } from '../../core/group.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
+import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { ValueFormat } from '../../core/values.js'
 import { type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { checkTime } from '../../core/wait-options.js'
@@ -177,6 +180,7 @@ export class EventChannel<Value> {
    * retained is committed before.
    */
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
+    checkSurplusArguments('channel.publish', arguments, ['value', 'options'], this.#channels.context)
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#channels.context)
     // As it is now: the program may change it while this waits.
     const event = this.#channels.next(this.#format.encode(value))
@@ -192,6 +196,7 @@ export class EventChannel<Value> {
 
   /** Events in the order that all subscribers see. The program's own are among them. */
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
+    checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
     await this.#open()
     const { subscribers, streams } = this.#group
@@ -229,6 +234,7 @@ export class EventChannel<Value> {
 
   /** Nobody gets the events any more that are retained. */
   async clear(): Promise<void> {
+    checkSurplusArguments('channel.clear', arguments, [], this.#channels.context, 'It deletes all retained events.')
     await this.#channels.retained.clear(this.name)
   }
 

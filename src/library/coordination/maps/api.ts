@@ -1,13 +1,18 @@
 // The API of replicated maps. It checks arguments and converts values. A write submits a command to the state machine
 // (state.ts); a read waits until the local copy is up to date, and then reads that (service.ts).
 
+// biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
+
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import { checkFunction, checkWhole } from '../../core/arguments.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks } from '../../core/options.js'
+import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { checkName, type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
+import { unlessAborted } from '../../core/wait-options.js'
 import { TIMED_LEVEL } from '../state/connections.js'
 import { incrementCommand, transactCommand } from './commands.js'
 import {
@@ -79,15 +84,18 @@ export class SharedMap<Value> {
 
   /** Undefined if there is no such entry. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
+    checkSurplusArguments('map.get', arguments, ['key', 'options'], this.#maps.strictness)
     return this.#valueOf(await this.#find('map.get', key, options))
   }
 
   async has(key: string, options: ReadOptions = {}): Promise<boolean> {
+    checkSurplusArguments('map.has', arguments, ['key', 'options'], this.#maps.strictness)
     return (await this.#find('map.has', key, options)) !== undefined
   }
 
   /** The value with its version and its remaining time to live. Undefined if there is no such entry. */
   async getEntry(key: string, options: ReadOptions = {}): Promise<EntryInfo<Value> | undefined> {
+    checkSurplusArguments('map.getEntry', arguments, ['key', 'options'], STRICT)
     const entry = await this.#find('map.getEntry', key, options)
     this.#checkLevel('getEntry')
     if (entry === undefined) return undefined
@@ -100,6 +108,7 @@ export class SharedMap<Value> {
 
   /** All entries with that key prefix, in the order in which they were first set. */
   async entries(prefix = '', options: ReadOptions = {}): Promise<ReadonlyMap<string, Value>> {
+    checkSurplusArguments('map.entries', arguments, ['prefix', 'options'], this.#maps.strictness)
     checkName('prefix', prefix)
     this.#check('map.entries', options, READ_CHECKS)
     return this.#valuesOf(await this.#maps.entries(this.name, prefix, options.local === true))
@@ -107,6 +116,7 @@ export class SharedMap<Value> {
 
   /** The next entries with a key prefix, in key order. Each page is a separate read. */
   async page(options: PageOptions = {}): Promise<MapPage<Value>> {
+    checkSurplusArguments('map.page', arguments, ['options'], STRICT)
     this.#check('map.page', options, PAGE_CHECKS)
     const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
     const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
@@ -127,6 +137,7 @@ export class SharedMap<Value> {
 
   /** Replaces the entry, with its expiry. Resolves when the change is committed. */
   async set(key: string, value: Value, options: EntryOptions = {}): Promise<void> {
+    checkSurplusArguments('map.set', arguments, ['key', 'value', 'options'], this.#maps.strictness)
     checkName('key', key)
     this.#check('map.set', options, ENTRY_CHECKS)
     const { ttlMs } = options
@@ -141,12 +152,26 @@ export class SharedMap<Value> {
 
   /** True if there was such an entry. */
   async delete(key: string): Promise<boolean> {
+    checkSurplusArguments(
+      'map.delete',
+      arguments,
+      ['key'],
+      this.#maps.strictness,
+      'For a conditional delete, use transaction or compareAndSet.',
+    )
     checkName('key', key)
     return this.#maps.change(this.name, key, undefined, 'any')
   }
 
   /** Deletes all entries. */
-  clear(): Promise<void> {
+  async clear(): Promise<void> {
+    checkSurplusArguments(
+      'map.clear',
+      arguments,
+      [],
+      this.#maps.strictness,
+      'It deletes all entries, whatever their prefix.',
+    )
     return this.#maps.clear(this.name)
   }
 
@@ -155,6 +180,7 @@ export class SharedMap<Value> {
    * change if the value or the sum is not a safe integer.
    */
   async increment(key: string, by = 1, options: IncrementOptions = {}): Promise<number> {
+    checkSurplusArguments('map.increment', arguments, ['key', 'by', 'options'], STRICT)
     checkName('key', key)
     checkWhole('by', by, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
     this.#check('map.increment', options, INCREMENT_CHECKS)
@@ -172,7 +198,8 @@ export class SharedMap<Value> {
 
   /** Applies all writes in one step if all conditions hold, and otherwise none. */
   async transaction(transaction: MapTransaction<Value>): Promise<TransactionResult> {
-    const { conditions, writes } = checkedTransaction(transaction, this.#format, this.#maps.strictness)
+    checkSurplusArguments('map.transaction', arguments, ['transaction'], STRICT)
+    const { conditions, writes } = checkedTransaction(transaction, this.#format)
     const answer = await this.#maps.submitTimed('transaction', transactCommand(this.name, conditions, writes))
     return { succeeded: answer.isDone, versions: answer.versions! }
   }
@@ -187,6 +214,12 @@ export class SharedMap<Value> {
     value: Value | undefined,
     options: EntryOptions = {},
   ): Promise<boolean> {
+    checkSurplusArguments(
+      'map.compareAndSet',
+      arguments,
+      ['key', 'expected', 'value', 'options'],
+      this.#maps.strictness,
+    )
     checkName('key', key)
     this.#check('map.compareAndSet', options, ENTRY_CHECKS)
     // Compared after a round trip through the value format.
@@ -197,8 +230,8 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Replaces a value by one that follows from it. `next` gets undefined if there is no entry, and may return that to
-   * have none. It is called again if another change comes in between. Resolves with the new value. The entry keeps its
+   * Replaces a value by one that follows from it. `next` gets undefined if there is no entry, and a result of undefined
+   * deletes the entry. It is called again if another change comes in between. Resolves with the new value. The entry keeps its
    * expiry unless an option changes it.
    */
   async update(
@@ -206,6 +239,7 @@ export class SharedMap<Value> {
     next: (value: Value | undefined) => Value | undefined,
     options: EntryOptions = {},
   ): Promise<Value | undefined> {
+    checkSurplusArguments('map.update', arguments, ['key', 'next', 'options'], this.#maps.strictness)
     checkName('key', key)
     checkFunction('next', next)
     this.#check('map.update', options, ENTRY_CHECKS)
@@ -223,12 +257,25 @@ export class SharedMap<Value> {
    * with a RevisionUnavailableError if changes are missing; without it, the changes are marked as a resync.
    */
   async watch(prefix = '', options: MapWatchOptions = {}): Promise<MapTracking<Value>> {
+    checkSurplusArguments('map.watch', arguments, ['prefix', 'options'], this.#maps.strictness)
     checkName('prefix', prefix)
     this.#check('map.watch', options, WATCH_CHECKS)
     const afterRevision = options.afterRevision ?? undefined
-    const table = await this.#maps.settled(table => withPrefix(table, this.name, prefix))
+    const signal = options.signal ?? undefined
+    const requireQuorum = options.requireQuorum === true
+    signal?.throwIfAborted()
+    const reading = this.#maps.settled(table => withPrefix(table, this.name, prefix))
+    const table = await (signal === undefined ? reading : unlessAborted(signal, reading))
+    signal?.throwIfAborted()
     if (afterRevision !== undefined) this.#checkLevel('watch with afterRevision')
-    return this.#maps.watchers.open(table, { map: this.name, prefix, afterRevision, format: this.#format })
+    return this.#maps.watch(table, {
+      map: this.name,
+      prefix,
+      afterRevision,
+      format: this.#format,
+      requireQuorum,
+      signal,
+    })
   }
 
   async #find(call: string, key: string, options: ReadOptions): Promise<SharedEntry | undefined> {

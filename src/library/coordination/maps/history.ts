@@ -1,9 +1,14 @@
 // The latest changes of all maps. They are part of the replicated state, so that a watch can continue after a snapshot
 // and resume on any node. In: changes in order. Out: the changes after a revision, if none of them has been dropped.
+//
+// A busy map pushes the changes of the others out. The history therefore also has the revision of the last dropped
+// change of each map, from which a watch of that map can still resume.
 
 /** Bounds the memory, and the size of a snapshot. Both are well below what a watch may leave unread. */
 export const HISTORY_CHANGES_MAX = 10_000
 export const HISTORY_BYTES_MAX = 16 * 2 ** 20
+/** A map with a longer name has no revision of its own, which bounds the memory for names. */
+const MAP_NAME_MAX = 128
 
 export interface VersionedValue {
   readonly version: number
@@ -21,6 +26,14 @@ export interface StoredChange {
   readonly bytes: number
 }
 
+/** What the history knows of the changes that it has dropped. */
+export interface DroppedChanges {
+  /** The revision at which the history began. Undefined if `maps` is no longer complete. */
+  readonly origin: number | undefined
+  /** The revision of the last dropped change of each map. */
+  readonly maps: readonly { readonly map: string; readonly revision: number }[]
+}
+
 export class ChangeHistory {
   readonly #changesMax: number
   /** The slots before `#first` are empty. */
@@ -28,6 +41,9 @@ export class ChangeHistory {
   #first = 0
   #bytes = 0
   #floor = 0
+  #origin: number | undefined = 0
+  /** At most twice as many maps as changes. */
+  #lastDropped = new Map<string, number>()
 
   constructor(changesMax: number) {
     this.#changesMax = changesMax
@@ -42,6 +58,10 @@ export class ChangeHistory {
     return this.#changes.slice(this.#first) as StoredChange[]
   }
 
+  get dropped(): DroppedChanges {
+    return { origin: this.#origin, maps: Array.from(this.#lastDropped, ([map, revision]) => ({ map, revision })) }
+  }
+
   /** Drops the oldest changes until the rest is within the bounds, and within `freeBytes`. */
   add(change: StoredChange, freeBytes: number): void {
     const changes = this.#changes
@@ -54,6 +74,7 @@ export class ChangeHistory {
       this.#bytes -= oldest.bytes
       // rule: history-floor-follows
       this.#floor = oldest.revision
+      this.#noteDropped(oldest)
     }
     if (this.#first > HISTORY_CHANGES_MAX) {
       this.#changes = changes.slice(this.#first)
@@ -61,11 +82,40 @@ export class ChangeHistory {
     }
   }
 
-  reset(floor: number, changes: readonly StoredChange[] = []): void {
+  #noteDropped({ map, revision }: StoredChange): void {
+    if (map.length > MAP_NAME_MAX) return
+    const maps = this.#lastDropped.set(map, revision)
+    if (maps.size <= 2 * this.#changesMax) return
+    maps.delete(maps.keys().next().value!)
+    this.#origin = undefined
+  }
+
+  reset(floor: number, changes: readonly StoredChange[] = [], dropped?: DroppedChanges): void {
+    this.#origin = dropped === undefined ? floor : dropped.origin
+    this.#lastDropped = new Map(dropped?.maps.map(({ map, revision }) => [map, revision]))
     this.#floor = floor
     this.#changes = [...changes]
     this.#first = 0
     this.#bytes = changes.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /**
+   * The revision of the last change of a map, or the origin if it has had none. Undefined if it is unknown, or could be
+   * forgotten sooner than the latest revision of all maps.
+   */
+  revisionOf(map: string): number | undefined {
+    if (map.length > MAP_NAME_MAX || this.#lastDropped.size > this.#changesMax) return undefined
+    return this.#changes.findLast(change => change?.map === map)?.revision ?? this.#floorOf(map)
+  }
+
+  /** Like `after`, for the changes of one map. */
+  ofMapAfter(map: string, revision: number): readonly StoredChange[] | undefined {
+    const changes = revision === this.#floorOf(map) ? this.changes : this.after(revision)
+    return changes?.filter(change => change.map === map)
+  }
+
+  #floorOf(map: string): number | undefined {
+    return map.length > MAP_NAME_MAX ? undefined : (this.#lastDropped.get(map) ?? this.#origin)
   }
 
   /**

@@ -1,11 +1,11 @@
 // The options of the calls of a map, and their checks. In: what the application passes. Out: requests for commands, or
 // a TypeError that names the argument.
 
-import { checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/arguments.js'
-import type { Strictness } from '../../core/ignored-input.js'
+import { ArgumentError, checkBoolean, checkObject, checkWhole, wrongArgument } from '../../core/arguments.js'
+import { STRICT } from '../../core/ignored-input.js'
 import { checkOptions, type OptionChecks, unchecked } from '../../core/options.js'
 import { checkName, type ValueFormat } from '../../core/values.js'
-import { checkTime } from '../../core/wait-options.js'
+import { checkTime, WAIT_CHECKS } from '../../core/wait-options.js'
 import type { MapWriteRequest, VersionCondition } from './commands.js'
 
 export interface EntryOptions {
@@ -42,6 +42,10 @@ export interface PageOptions extends ReadOptions {
 export interface MapWatchOptions {
   /** Resumes after the change with this revision. */
   readonly afterRevision?: number | undefined
+  /** The loop throws a NoQuorumError when this node loses the majority. By default it waits until the node is back. */
+  readonly requireQuorum?: boolean
+  /** Stops the watch when it aborts. The call or the loop then throws its reason. */
+  readonly signal?: AbortSignal
 }
 
 export type TransactionWrite<Value> =
@@ -69,7 +73,11 @@ export const PAGE_CHECKS: OptionChecks<PageOptions> = {
   after: checkName,
   limit: (name, value) => checkWhole(name, value, 1, Number.MAX_SAFE_INTEGER),
 }
-export const WATCH_CHECKS: OptionChecks<MapWatchOptions> = { afterRevision: checkRevision }
+export const WATCH_CHECKS: OptionChecks<MapWatchOptions> = {
+  afterRevision: checkRevision,
+  requireQuorum: checkBoolean,
+  signal: WAIT_CHECKS.signal,
+}
 
 const TRANSACTION_CHECKS = { conditions: checkItems, writes: checkItems }
 const CONDITION_CHECKS = { key: unchecked, version: unchecked }
@@ -85,14 +93,13 @@ export function commandTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined
 export function checkedTransaction<Value>(
   transaction: MapTransaction<Value>,
   format: ValueFormat<Value>,
-  strictness: Strictness,
 ): { readonly conditions: readonly VersionCondition[]; readonly writes: readonly MapWriteRequest[] } {
   checkObject('transaction', transaction)
-  // A misspelled `conditions` must not make the writes unconditional.
-  checkOptions(transaction, TRANSACTION_CHECKS, 'map.transaction', { isStrict: true })
+  // A misspelled or misplaced condition must not make the writes unconditional.
+  checkOptions(transaction, TRANSACTION_CHECKS, 'map.transaction', STRICT)
   const conditions = Array.from(transaction.conditions ?? [], (condition, index) => {
     checkObject(`conditions[${index}]`, condition)
-    checkOptions(condition, CONDITION_CHECKS, 'a condition of map.transaction', { isStrict: true })
+    checkOptions(condition, CONDITION_CHECKS, 'a condition of map.transaction', STRICT)
     const { key, version } = condition
     checkName(`conditions[${index}].key`, key)
     checkRevision(`conditions[${index}].version`, version)
@@ -100,7 +107,7 @@ export function checkedTransaction<Value>(
   })
   const keys = new Set<string>()
   const writes = Array.from(transaction.writes ?? [], (write, index) => {
-    const request = checkedWrite(`writes[${index}]`, write, format, strictness)
+    const request = checkedWrite(`writes[${index}]`, write, format)
     if (keys.has(request.key)) throw wrongArgument(`writes[${index}].key`, 'a key that no other write has', request.key)
     keys.add(request.key)
     return request
@@ -112,17 +119,19 @@ function checkedWrite<Value>(
   name: string,
   write: EntryOptions & { readonly key: string; readonly value?: Value; readonly delete?: boolean },
   format: ValueFormat<Value>,
-  strictness: Strictness,
 ): MapWriteRequest {
   checkObject(name, write)
   const { key, value, ttlMs, ephemeral } = write
   checkName(`${name}.key`, key)
+  if ((write as Partial<VersionCondition>).version !== undefined) {
+    throw new ArgumentError(`${name}.version is not a field of a write: pass conditions: [{ key, version }]`)
+  }
   if (write.delete === true) {
     if (value !== undefined) throw wrongArgument(`${name}.value`, 'absent in a delete', value)
-    checkOptions<{ key: string }>(write, DELETE_CHECKS, 'a delete of map.transaction', strictness)
+    checkOptions<{ key: string }>(write, DELETE_CHECKS, 'a delete of map.transaction', STRICT)
     return { key, value: undefined, isEphemeral: false, ttlMs: 0 }
   }
-  checkOptions(write, WRITE_CHECKS, 'a write of map.transaction', strictness)
+  checkOptions(write, WRITE_CHECKS, 'a write of map.transaction', STRICT)
   if (value === undefined) throw wrongArgument(`${name}.value`, 'given unless the write has delete: true', value)
   return { key, value: format.encode(value), isEphemeral: ephemeral === true, ttlMs: commandTtlOf(ttlMs) }
 }

@@ -7,6 +7,7 @@ import type { Strictness } from '../../core/ignored-input.js'
 import { includesMember } from '../../core/members.js'
 import { clock } from '../backend/clock.js'
 import { ExpiryWatch } from '../backend/expiry.js'
+import { Lease } from '../backend/lease.js'
 import { ServiceReplica } from '../backend/service-replica.js'
 import { TIMED_LEVEL } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
@@ -22,7 +23,7 @@ import {
 import { KeyTurns } from './key-turns.js'
 import { commandTtlOf, type EntryOptions } from './options.js'
 import { type MapAnswer, MapTable, type SharedEntry } from './state.js'
-import { MapWatchers } from './watchers.js'
+import { type MapTracking, MapWatchers, type WatchRequest } from './watchers.js'
 
 /** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
 const OWNER_FIRST_MS = 1000
@@ -37,6 +38,8 @@ export class MapService {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly watchers = new MapWatchers()
   readonly #expiry: ExpiryWatch<SharedEntry>
+  /** Kept while a watch requires a quorum. It notices a frozen daemon, which reports no membership change. */
+  readonly #lease: Lease
   readonly #turns = new KeyTurns()
   /** Pending while the entries that expired during a stop of all nodes are deleted. */
   #purging: Promise<void> | undefined
@@ -47,6 +50,13 @@ export class MapService {
       () => this.replica.now(),
       cluster.context.timers,
     )
+    this.#lease = new Lease(cluster, {
+      heartbeat: () => this.replica.sync(),
+      isNeeded: () => this.watchers.requiresQuorum,
+      changed: isValid => {
+        if (!isValid) this.watchers.quorumLost(this.replica.blockingReason ?? 'the daemon or the server does not reply')
+      },
+    })
     const options = {
       restarted: (replicas: readonly Owner[]) => this.#restarted(replicas),
       observer: this.watchers,
@@ -56,7 +66,9 @@ export class MapService {
     const create = (): MapTable => new MapTable((before, after) => this.#changed(before, after), options)
     this.replica = new ServiceReplica(cluster, kind, create, {
       replaced: () => {},
-      activeChanged: isActive => {
+      activeChanged: (isActive, reason, keepsOwnership) => {
+        // Deferred: if the service closes, the watches end with that cause.
+        if (!isActive && !keepsOwnership) queueMicrotask(() => this.watchers.quorumLost(reason))
         // Any command gives deadlines to the entries from before the switch.
         if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
       },
@@ -102,6 +114,16 @@ export class MapService {
   async entries(map: string, prefix = '', isLocal = false): Promise<readonly SharedEntry[]> {
     const table = await this.settled(table => withPrefix(table, map, prefix), isLocal)
     return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
+  }
+
+  /** `table` must be up to date. */
+  watch<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
+    const watch = this.watchers.open(table, request)
+    if (request.requireQuorum === true) {
+      this.#lease.confirm(this.replica.timers.now())
+      this.#lease.keep()
+    }
+    return watch
   }
 
   /** Replaces the entry with its expiry. False if it is not the expected one. */

@@ -6,7 +6,7 @@
 import { BYTES, encodeWith, listOf, optional, recordOf, TEXT, U53 } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import type { Owner, Ticket } from '../state/tickets.js'
-import type { StoredChange } from './history.js'
+import type { DroppedChanges, StoredChange } from './history.js'
 
 export interface SharedEntry extends Ticket {
   readonly map: string
@@ -26,6 +26,7 @@ export interface SharedEntry extends Ticket {
 export interface SavedHistory {
   readonly floor: number
   readonly changes: readonly Omit<StoredChange, 'bytes'>[]
+  readonly dropped: DroppedChanges
 }
 
 export interface DecodedMaps {
@@ -40,6 +41,7 @@ const VALUE = optional(recordOf({ version: U53, value: BYTES }))
 const HISTORY = recordOf({
   floor: U53,
   changes: listOf(recordOf({ revision: U53, map: TEXT, key: TEXT, before: VALUE, after: VALUE })),
+  dropped: recordOf({ origin: optional(U53), maps: listOf(recordOf({ map: TEXT, revision: U53 })) }),
 })
 /** The format, the last version of an entry, and the number of entries. */
 const HEADER_BYTES = 16
@@ -94,7 +96,9 @@ export function decodeMaps(snapshot: Uint8Array): DecodedMaps {
   const lastVersion = fields.u53()
   const shared = new SharedParts()
   const entries = fields.list(ENTRY_FIXED_BYTES, () => new DecodedEntry(fields, shared, isTimed))
-  const history = isTimed ? HISTORY.read(fields) : { floor: lastVersion, changes: [] }
+  const history = isTimed
+    ? HISTORY.read(fields)
+    : { floor: lastVersion, changes: [], dropped: { origin: lastVersion, maps: [] } }
   checkRead(fields)
   return { lastVersion, entries, history }
 }

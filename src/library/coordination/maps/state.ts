@@ -38,10 +38,12 @@ export type MapOutput = (before: SharedEntry | undefined, after: SharedEntry | u
 export interface MapObserver {
   /** While it is false, nothing is reported. */
   readonly isWatching: boolean
+  /** The names of the watched maps. */
+  readonly maps: ReadonlySet<string>
   /** Called for each change, in order. */
   changed(change: StoredChange): void
-  /** A snapshot has replaced the state, and the changes between the two revisions are unknown. */
-  skipped(differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void
+  /** A snapshot has replaced the state, and the changes of a map between the two revisions are unknown. */
+  skipped(map: string, differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void
 }
 
 export interface MapTableOptions {
@@ -116,9 +118,14 @@ export class MapTable {
     return expiresAt !== 0 && expiresAt <= this.#time
   }
 
-  /** The changes of all maps after that revision. Undefined if the history does not have the revision. */
-  changesAfter(revision: number): readonly StoredChange[] | undefined {
-    return this.#history.after(revision)
+  /** A revision at which the map had its current entries, and that changes of other maps do not invalidate. */
+  revisionOf(map: string): number {
+    return this.#isTimed ? (this.#history.revisionOf(map) ?? this.#version) : 0
+  }
+
+  /** The changes of a map after that revision. Undefined if the history does not have all of them. */
+  changesAfter(map: string, revision: number): readonly StoredChange[] | undefined {
+    return this.#history.ofMapAfter(map, revision)
   }
 
   featureLevelChanged(level: number): void {
@@ -390,14 +397,17 @@ export class MapTable {
   /** Replaces the whole state. It reports every entry that differs, and the changes in between if it can. */
   restore(snapshot: Uint8Array): void {
     const { lastVersion, entries, history } = decodeMaps(snapshot)
-    const [old, oldVersion] = [this.#maps, this.#version]
+    const old = this.#maps
+    const { observer } = this.#options
+    const watched = new Map<string, number>()
+    for (const map of observer?.maps ?? []) watched.set(map, this.#isTimed ? this.revisionOf(map) : this.#version)
     this.#version = lastVersion
     this.#maps = new Map()
     this.#sorted.clear()
     this.#ephemeral.clear()
     this.#undated = 0
     this.stored.bytes = 0
-    this.#history.reset(history.floor, history.changes.map(withSize))
+    this.#history.reset(history.floor, history.changes.map(withSize), history.dropped)
     const added: SharedEntry[] = []
     for (const entry of entries) {
       const known = old.get(entry.map)?.get(entry.key)
@@ -412,17 +422,22 @@ export class MapTable {
         if (this.find(entry.map, entry.key) === undefined) this.#changed(entry, undefined)
     }
     for (const entry of added) this.#changed(old.get(entry.map)?.get(entry.key), entry)
-    const { observer } = this.#options
-    if (observer?.isWatching) this.#catchUp(observer, old, oldVersion)
+    if (observer?.isWatching) this.#catchUp(observer, old, watched)
   }
 
-  #catchUp(observer: MapObserver, old: EntriesByMap, oldVersion: number): void {
-    const differences = differencesOf(old, this.#maps)
-    // rule: watch-replays-history
-    const missed = this.#history.after(oldVersion)
-    if (missed !== undefined && /* rule: history-must-match-state */ accountsFor(missed, old, differences)) {
-      for (const change of missed) observer.changed(change)
-    } else observer.skipped(differences, this.#isTimed && missed === undefined ? oldVersion : 0, this.revision)
+  /** `watched`: the revision of each watched map in the `old` state. */
+  #catchUp(observer: MapObserver, old: EntriesByMap, watched: ReadonlyMap<string, number>): void {
+    for (const [map, revision] of watched) {
+      const only = (maps: EntriesByMap): EntriesByMap => new Map([[map, maps.get(map) ?? new Map()]])
+      const differences = differencesOf(only(old), only(this.#maps))
+      // rule: watch-replays-history
+      const missed = this.#history.ofMapAfter(map, revision)
+      if (missed !== undefined && /* rule: history-must-match-state */ accountsFor(missed, old, differences)) {
+        for (const change of missed) observer.changed(change)
+      } else {
+        observer.skipped(map, differences, this.#isTimed && missed === undefined ? revision : 0, this.revisionOf(map))
+      }
+    }
   }
 }
 

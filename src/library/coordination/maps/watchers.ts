@@ -2,7 +2,7 @@
 // watch. A gap is never silent: it marks changes as a resync, or ends a watch that began at an explicit revision.
 
 import { CsError } from '../../../base/cs-errors.js'
-import { ClusterError } from '../../core/errors.js'
+import { ClusterError, NoQuorumError } from '../../core/errors.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ValueFormat } from '../../core/values.js'
 import type { EntryDifference } from './catch-up.js'
@@ -47,6 +47,8 @@ export interface WatchRequest<Value> {
   readonly prefix: string
   readonly afterRevision: number | undefined
   readonly format: ValueFormat<Value>
+  readonly requireQuorum?: boolean
+  readonly signal?: AbortSignal | undefined
 }
 
 export class MapWatchers implements MapObserver {
@@ -56,14 +58,21 @@ export class MapWatchers implements MapObserver {
     return this.#watchers.size > 0
   }
 
+  get maps(): ReadonlySet<string> {
+    return new Set(Array.from(this.#watchers, ({ request }) => request.map))
+  }
+
+  get requiresQuorum(): boolean {
+    return [...this.#watchers].some(({ request }) => request.requireQuorum === true)
+  }
+
   /** Throws a RevisionUnavailableError, or the format's error for a value that it cannot decode. */
   open<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
     const { map, prefix, afterRevision, format } = request
-    const revision = afterRevision ?? table.revision
-    const missed = afterRevision === undefined ? [] : table.changesAfter(afterRevision)
+    const revision = afterRevision ?? table.revisionOf(map)
+    const missed = afterRevision === undefined ? [] : table.changesAfter(map, afterRevision)
     if (missed === undefined) throw new RevisionUnavailableError(map, revision)
-    const watcher: Watcher<Value> = new Watcher(request, () => this.#watchers.delete(watcher))
-    const changes = missed.filter(change => watcher.covers(change))
+    const changes = missed.filter(({ key }) => key.startsWith(prefix))
     const stored = new Map<string, VersionedValue>()
     for (const [key, entry] of table.entries(map)) if (key.startsWith(prefix)) stored.set(key, entry)
     for (const { key, before } of changes.toReversed()) {
@@ -72,6 +81,7 @@ export class MapWatchers implements MapObserver {
     }
     const entries = new Map<string, Value>()
     for (const [key, { value }] of stored) entries.set(key, format.decode(value))
+    const watcher: Watcher<Value> = new Watcher(request, () => this.#watchers.delete(watcher))
     this.#watchers.add(watcher)
     // rule: resume-replays-history
     for (const change of changes) watcher.changed(change)
@@ -82,8 +92,17 @@ export class MapWatchers implements MapObserver {
     for (const watcher of this.#watchers) if (watcher.covers(change)) watcher.changed(change)
   }
 
-  skipped(differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
-    for (const watcher of this.#watchers) watcher.skipped(differences, fromRevision, toRevision)
+  skipped(map: string, differences: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
+    for (const watcher of this.#watchers) {
+      if (watcher.request.map === map) watcher.skipped(differences, fromRevision, toRevision)
+    }
+  }
+
+  /** Ends the watches that require a quorum. */
+  quorumLost(reason: string): void {
+    for (const watcher of this.#watchers) {
+      if (watcher.request.requireQuorum === true) watcher.end(new NoQuorumError(0, 0, reason))
+    }
   }
 
   end(error: Error): void {
@@ -93,19 +112,25 @@ export class MapWatchers implements MapObserver {
 
 class Watcher<Value> {
   readonly stream: EventStream<EntryChange<Value>>
-  readonly #request: WatchRequest<Value>
+  readonly request: WatchRequest<Value>
   readonly #remove: () => void
   /** A gap has left no difference that could carry the mark, so the next change does. */
   #isAfterGap = false
 
   constructor(request: WatchRequest<Value>, remove: () => void) {
-    this.stream = new EventStream(`the map '${request.map}'`, async () => remove())
-    this.#request = request
-    this.#remove = remove
+    const { map, signal } = request
+    const abort = (): void => this.end(signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.request = request
+    this.#remove = () => {
+      signal?.removeEventListener('abort', abort)
+      remove()
+    }
+    this.stream = new EventStream(`the map '${map}'`, async () => this.#remove())
   }
 
   covers({ map, key }: EntryDifference): boolean {
-    return map === this.#request.map && key.startsWith(this.#request.prefix)
+    return map === this.request.map && key.startsWith(this.request.prefix)
   }
 
   changed(change: StoredChange): void {
@@ -114,7 +139,7 @@ class Watcher<Value> {
   }
 
   skipped(all: readonly EntryDifference[], fromRevision: number, toRevision: number): void {
-    const { map, afterRevision } = this.#request
+    const { map, afterRevision } = this.request
     // rule: gap-ends-resumed-watch
     if (afterRevision !== undefined) this.end(new RevisionUnavailableError(map, fromRevision))
     const differences = all.filter(difference => this.covers(difference))
@@ -135,7 +160,7 @@ class Watcher<Value> {
 
   /** An exception must not reach the state machine, or the replicas would diverge. */
   #push({ key, before, after }: EntryDifference, revision: number, isResync: boolean): void {
-    const { format } = this.#request
+    const { format } = this.request
     try {
       const [value, previous] = [after && format.decode(after.value), before && format.decode(before.value)]
       const bytes = (after?.value.length ?? 0) + (before?.value.length ?? 0)

@@ -40,6 +40,14 @@ async function refusalOf(fields: object, options: object = {}): Promise<string> 
 }
 
 describe('an encryption setting that would have no effect', () => {
+  it('is refused if the option is misspelled or misplaced, even with a short key', async () => {
+    const value = { key: key.slice(0, 32) }
+    for (const name of ['encrytion', 'encyrption', 'Encryption', 'encrypt', 'enrcypt']) {
+      assert.match(await refusalOf({}, { [name]: value }), new RegExp(`${name} is not a setting of startNode`))
+    }
+    assert.match(await refusalOf({ encryption: value }), /config.encryption is not a setting/)
+  })
+
   const cases: readonly (readonly [path: string, setting: string, fields: object, options?: object])[] = [
     ['config.transport', 'transport', { transport: 'knet' }],
     ['config.secauth', 'secauth', { secauth: true }],

@@ -99,6 +99,37 @@ describe('a watch', () => {
     assert.throws(() => behind.watch(version), RevisionUnavailableError)
   })
 
+  it('of a quiet map continues and resumes, whatever other maps drop from the history', async () => {
+    const [maps, behind] = [new TimedMaps(3, 2), new TimedMaps(3, 2)]
+    const flood = () => {
+      for (let i = 0; i < 3; i++) maps.set('n', i, { map: 'busy' })
+    }
+    flood()
+    const unwritten = maps.watch().revision
+    flood()
+    assert.equal(maps.watch(unwritten).entries.size, 0)
+    const { version } = maps.set('a', 1)
+    flood()
+    const { revision } = maps.watch()
+    const open = behind.copyFrom(maps).watch(revision)
+    flood()
+    maps.set('b', 1)
+    behind.copyFrom(maps)
+    for (const watch of [open, behind.watch(revision), behind.watch(version)]) {
+      assert.equal(textOf(await changesOf(watch)), 'b:>1')
+    }
+    for (const lost of [unwritten, version + 1]) assert.throws(() => behind.watch(lost), RevisionUnavailableError)
+  })
+
+  it('does not resume in a map that the history has forgotten', () => {
+    const maps = new TimedMaps(3, 2)
+    const { version } = maps.set('a', 1)
+    for (let i = 0; i < 6; i++) maps.set('n', i, { map: `other ${i}` })
+    const copy = new TimedMaps(3, 2).copyFrom(maps)
+    for (const lost of [0, version]) assert.throws(() => copy.watch(lost), RevisionUnavailableError)
+    assert.equal(copy.watch(copy.watch().revision).entries.size, 1)
+  })
+
   it('does not continue in a state that has discarded its changes', async () => {
     const [loser, winner] = [new TimedMaps(), new TimedMaps()]
     winner.set('common', 1)
@@ -158,8 +189,8 @@ describe('the history', () => {
   it('keeps a bounded number of changes', () => {
     const maps = new TimedMaps()
     const versions = Array.from({ length: 2 * HISTORY_CHANGES_MAX + 5 }, () => maps.increment('n').version)
-    assert.equal(maps.table.changesAfter(versions.at(-HISTORY_CHANGES_MAX - 1)!)?.length, HISTORY_CHANGES_MAX)
-    assert.equal(maps.table.changesAfter(versions.at(-HISTORY_CHANGES_MAX - 2)!), undefined)
+    assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 1)!)?.length, HISTORY_CHANGES_MAX)
+    assert.equal(maps.table.changesAfter('m', versions.at(-HISTORY_CHANGES_MAX - 2)!), undefined)
   })
 
   it('keeps a bounded number of bytes', () => {
@@ -167,9 +198,9 @@ describe('the history', () => {
     const value = new Uint8Array(HISTORY_BYTES_MAX / 2 - 130)
     const { version } = maps.set('a', 0, { value })
     maps.set('b', 0, { value })
-    assert.equal(maps.table.changesAfter(0)?.length, 2)
+    assert.equal(maps.table.changesAfter('m', 0)?.length, 2)
     maps.set('c', 0)
-    assert.deepEqual([maps.table.changesAfter(0), maps.table.changesAfter(version)?.length], [undefined, 2])
+    assert.deepEqual([maps.table.changesAfter('m', 0), maps.table.changesAfter('m', version)?.length], [undefined, 2])
   })
 
   it('gives way to data at the size limit', () => {
@@ -177,6 +208,6 @@ describe('the history', () => {
     maps.set('a', 1)
     maps.table.stored.bytes = STATE_BYTES_MAX
     const { version } = maps.set('a', 2)
-    assert.deepEqual([maps.table.changesAfter(0), maps.table.changesAfter(version)], [undefined, []])
+    assert.deepEqual([maps.table.changesAfter('m', 0), maps.table.changesAfter('m', version)], [undefined, []])
   })
 })
