@@ -4,7 +4,7 @@
 import { reportIgnored, type Strictness } from './ignored-input.js'
 
 /**
- * `parameters`: the names of those that `call` takes. `advice`: a sentence that says what the call does, or what to use.
+ * `parameters`: the names of those that `call` takes. `advice`: a sentence on what it does, or what to use.
  * `undefined`, `null` and what `forEach` or `map` adds for a callback are not reported.
  */
 export function checkSurplusArguments(

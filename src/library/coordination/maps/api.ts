@@ -231,8 +231,8 @@ export class SharedMap<Value> {
 
   /**
    * Replaces a value by one that follows from it. `next` gets undefined if there is no entry, and a result of undefined
-   * deletes the entry. It is called again if another change comes in between. Resolves with the new value. The entry keeps its
-   * expiry unless an option changes it.
+   * deletes the entry. It is called again if another change comes in between. Resolves with the new value. The entry
+   * keeps its expiry unless an option changes it.
    */
   async update(
     key: string,

@@ -26,7 +26,7 @@ export interface StoredChange {
   readonly bytes: number
 }
 
-/** What the history knows of the changes that it has dropped. */
+/** A summary of the changes that the history has dropped. */
 export interface DroppedChanges {
   /** The revision at which the history began. Undefined if `maps` is no longer complete. */
   readonly origin: number | undefined
