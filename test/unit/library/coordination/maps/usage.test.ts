@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners, once } from 'node:events'
 import { after, before, describe, it } from 'node:test'
+import { mapServiceOf } from '../../../../../src/library/coordination/maps/api.js'
 import { LENIENT } from '../../../../../src/library/core/ignored-input.js'
 import { checkSurplusArguments } from '../../../../../src/library/core/surplus-arguments.js'
 import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
@@ -79,6 +80,14 @@ describe('a watch', () => {
     await cluster.node(2).close()
     assert.equal((await ended).done, true)
     await cluster.restart(2)
+  })
+
+  it('that requires a quorum fails after a lease without a reply', async t => {
+    const waiting = next(await mapOn(3, 'cache').watch('', { requireQuorum: true }))
+    const start = cluster.now()
+    t.mock.method(mapServiceOf(cluster.node(3)).replica, 'sync', () => cluster.sleep(60_000))
+    await assert.rejects(cluster.advanceUntil(waiting), { name: 'NoQuorumError', message: /does not reply/ })
+    assert.ok(cluster.now() - start < 15_000)
   })
 
   it('registers an ephemeral entry again, as the manual shows', async () => {
