@@ -38,6 +38,8 @@ export interface ReplicaDriverOptions<Result> {
   readonly directory?: ReplicaDirectory | undefined
   readonly path?: string | undefined
   readonly onChange: (state: ReplicaState, members: readonly Member[]) => void
+  /** The algorithm has learned of a new ring, which may have changed neither its state nor its members. */
+  readonly onRing?: () => void
   /** The replica has left its groups. `error` is undefined after `close`. */
   readonly onEnd: (error: Error | undefined) => void
   readonly onDiscarded?: (lost: Discarded) => void
@@ -122,6 +124,10 @@ export class ReplicaDriver<Result> implements Leaver {
 
   get presence(): ReplicaPresence {
     return this.#groups.presence
+  }
+
+  ringChanged(): void {
+    this.#options.onRing?.()
   }
 
   get survivesOverflow(): boolean {

@@ -79,7 +79,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } as const
     let unfollow = (): void => {}
     try {
-      const driver = new ReplicaDriver(cluster, group, {
+      const driver: ReplicaDriver<unknown> = new ReplicaDriver(cluster, group, {
         ...callbacks,
         create: output => createAlgorithm(cluster, setup, output),
         commitsInMemory,
@@ -87,6 +87,11 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
         onChange: (state, members) => {
           onChange(state, members)
           if (replica !== undefined) replica.#review()
+        },
+        // A replica that was already blocked may now be partitioned, too.
+        onRing: () => {
+          const { state, members } = driver.algorithm
+          if (state === 'readonly' || state === 'waiting') onChange(state, members)
         },
         directory,
         path: directory?.path,

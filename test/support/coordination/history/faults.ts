@@ -237,6 +237,8 @@ export class Faults {
     const { deployment, setup } = this.#stage
     if (this.#restarting.size > 0 || !deployment.isSettled || !setup.isDurable) return
     this.#stage.report('stops of a majority', `all nodes but ${host.nodeId} lose power`)
+    // The time jumps when this host returns with the clock from before.
+    if (setup.hasWrongClocks) this.#stage.isTimeExact = false
     const freezing = setup.kind === 'server' ? this.#block(host.keeper!.process) : this.#freeze(host)
     const others = deployment.hosts.filter(other => other !== host)
     await Promise.all([freezing, this.#powerCycle(others, this.#stoppedAll)])

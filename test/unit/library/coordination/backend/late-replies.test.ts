@@ -139,6 +139,24 @@ describe('a replica whose events have overflowed', () => {
   })
 })
 
+describe('a holder whose replica is already blocked', () => {
+  it('aborts as soon as its node is partitioned', () => {
+    const scene = new Scene('locks')
+    const [a, b, c] = scene.hosts
+    const { deployment, setup } = scene.stage
+    return scene.play(async () => {
+      const { lock } = await scene.lock(a)
+      deployment.killKeeper(b)
+      deployment.killKeeper(c)
+      await scene.sleep(1000)
+      assert.equal(lock.signal.aborted, false)
+      deployment.ring.partition([[a.nodeId]])
+      await scene.sleep(setup.tokenMs + 2 * setup.consensusMs + 100)
+      assert.match(lock.signal.reason?.message, /majority$/)
+    })
+  })
+})
+
 describe('a reading that waits for a blocked replica', () => {
   it('is not taken for the time now', () => {
     const scene = new Scene('maps')
