@@ -40,10 +40,10 @@ test('another node repeats a tick whose node is killed', async t => {
   assert.ok(first)
 
   await cluster.kill(first.nodeId)
+  await cluster.advance(2 * PERIOD_MS) // The backoff after a crash, and the next tick, which overtakes it.
 
   assert.ok(first.signal.aborted)
-  assert.equal(runs.length, 2)
-  assert.equal(runs[1]?.time, first.time)
+  assert.equal(runs.filter(({ time }) => time === first.time).length, 2)
 })
 
 test('slow ticks do not overlap', async t => {

@@ -120,7 +120,7 @@ export async function startNode(options: StartOptions): Promise<Cluster> {
   context.departure.handOverMs = options.handOverMs ?? HAND_OVER_MS
   cluster.once(
     'end',
-    handOverAtSignal(() => context.departure.handOverAtSignal()),
+    handOverAtSignal(() => context.departure.handOverAtSignal(context.timers)),
   )
   const { stateDir, clusterName, nodeId } = servicesPlace(configuration, options)
   const storage = storageOf(cluster)

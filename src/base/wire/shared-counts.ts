@@ -7,6 +7,7 @@ export const SHARED_COUNTS = [
   'orphaned_locks',
   'leaders',
   'jobs',
+  'dead_letters',
   'map_entries',
   'retained_events',
   'checkpoints',

@@ -33,6 +33,7 @@ function countsOf(replicas: Replicas): SharedCounts {
   })
   read<QueueTable>('queues', table => {
     counts.jobs = table.jobs
+    counts.dead_letters = table.deadJobs
   })
   read<MapTable>('maps', table => {
     counts.map_entries = entriesOf(table)

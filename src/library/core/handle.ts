@@ -167,9 +167,10 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   async #close(): Promise<void> {
     const { departure } = this.#context
     this.#markClosed()
+    const isWithdrawing = this.#end === undefined && departure.withdraw(this.#context.timers)
     const release = departure.refuse()
     const needed = this.#end === undefined ? departure.groupNames : []
-    if (needed.length > 0) {
+    if (needed.length > 0 || isWithdrawing) {
       for (const client of this.#clientsBesideQuorum) client.close()
       this.quorum.refuse()
       this.#closeGroups(needed)

@@ -166,6 +166,7 @@ function sharedMetrics(out: Writer, { shared }: NodeSnapshot): void {
   out.gauge('corosync_shared_orphaned_locks', 'Locks that have outlived their programs.', shared.orphaned_locks)
   out.gauge('corosync_shared_leaders', 'Elections that have a leader.', shared.leaders)
   out.gauge('corosync_shared_jobs', 'Jobs in queues, with those in work.', shared.jobs)
+  out.gauge('corosync_shared_dead_letters', 'Jobs that are no longer retried.', shared.dead_letters)
   out.gauge('corosync_shared_map_entries', 'Entries of shared maps.', shared.map_entries)
   out.gauge('corosync_shared_retained_events', 'Events that channels retain.', shared.retained_events)
   out.gauge('corosync_shared_checkpoints', 'Checkpoints of the SA Forum.', shared.checkpoints)

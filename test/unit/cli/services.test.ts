@@ -140,6 +140,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       'corosync_shared_orphaned_locks 0',
       'corosync_shared_leaders 0',
       'corosync_shared_jobs 2',
+      'corosync_shared_dead_letters 0',
       'corosync_shared_map_entries 1',
       'corosync_shared_retained_events 1',
       'corosync_shared_checkpoints 0',

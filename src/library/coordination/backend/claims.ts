@@ -45,6 +45,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   #lease: Lease | undefined
   /** The number of the last claim before the latest interruption. */
   #lastBefore = 0
+  /** The process is about to leave: the application gets no further grant. */
+  #isWithdrawn = false
 
   /** Submits the request. Resolves with false if nothing is available and the request was not queued. */
   protected abstract ask(claim: Claim<Request, Held>): Promise<boolean>
@@ -124,6 +126,19 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     }
   }
 
+  /**
+   * Releases, in this tick, all claims but those that the application uses. Waiting calls stay pending until the
+   * replica closes. Undefined if there is nothing to release, or no majority.
+   */
+  protected withdrawExcept(isInUse: (claim: Claim<Request, Held>) => boolean): Promise<void> | undefined {
+    this.#isWithdrawn = true
+    const unused = [...this.#claims.values()].filter(claim => !isInUse(claim))
+    const numbers = [...this.#abandoned, ...unused.map(({ number }) => number)]
+    if (numbers.length === 0 || !(this.isActive || this.replica.keepsOwnership)) return undefined
+    this.#abandoned.clear()
+    return this.free(numbers, () => {})
+  }
+
   // The status of the replica.
 
   replaced(): void {
@@ -156,7 +171,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
    */
   closed(error: Error): void {
     for (const claim of this.#claims.values()) {
-      if (claim.number > this.#lastBefore) continue
+      if (claim.number > this.#lastBefore && !this.#isWithdrawn) continue
       this.#claims.delete(claim.number)
       claim.close(error)
     }
@@ -167,6 +182,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
 
   async #request(claim: Claim<Request, Held>): Promise<void> {
     claim.state = 'asking'
+    // After a signal, an error could end the process before its handover. After `close`, the request fails below.
+    if (this.#isWithdrawn && !this.replica.cluster.context.departure.isClosed) return
     try {
       const sentAt = this.replica.timers.now()
       const isQueued = await this.ask(claim)
@@ -203,6 +220,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   protected lookUp(number: number, isConfirmed = false): void {
     const claim = this.#claims.get(number)
     if (claim?.state === 'asking' || claim?.state === 'confirming' || claim?.state === 'over') return
+    if (this.#isWithdrawn && claim?.state === 'waiting') return
     const ticket = this.replica.machine.find(this.replica.self, number)
     if (claim === undefined) {
       // The request was in flight when the caller cancelled it.

@@ -53,8 +53,14 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
     this.startTtl(claim)
   }
 
-  protected checkHeld({ state, signal, request }: Claim<Request, Held>): void {
-    if (state !== 'held') throw signal.reason ?? new OwnershipLostError(`${this.nameOf(request)} was given back`)
+  protected checkHeld(claim: Claim<Request, Held>): void {
+    if (claim.state === 'held') return
+    throw claim.signal.reason ?? new OwnershipLostError(`${this.nameOf(claim.request)} ${this.endingOf(claim)}`)
+  }
+
+  /** For error messages: how the application released the claim. */
+  protected endingOf(_claim: Claim<Request, Held>): string {
+    return 'was already released'
   }
 
   given(ticket: Held): void {

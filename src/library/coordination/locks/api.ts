@@ -1,10 +1,13 @@
 // The API of locks and elections. Each grant has a signal that aborts when it is lost. state.ts is the state machine
 // that decides who holds what, and ../backend/claims.ts tracks the requests of this process.
 
+// biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
+
 import { checkBoolean } from '../../core/arguments.js'
 import { EventStream, type Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
+import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import type { Timer } from '../../core/timers.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
@@ -94,8 +97,10 @@ class Ownership {
   }
 
   /** Restarts its `ttlMs`. Rejects with OwnershipLostError if it is lost. */
-  renew(): Promise<void> {
-    return this.#service.renew(this.#claim)
+  async renew(): Promise<void> {
+    const advice = 'It restarts the ttlMs that was passed to lock or elect.'
+    checkSurplusArguments('renew', arguments, [], this.#service.replica.cluster.context, advice)
+    await this.#service.renew(this.#claim)
   }
 
   protected free(): Promise<void> {

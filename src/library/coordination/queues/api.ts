@@ -1,8 +1,11 @@
 // The API of job queues. Delivery is at-least-once, to one worker at a time. state.ts is the state machine that holds
 // the jobs, and service.ts tracks the jobs that this process has taken.
 
+// biome-ignore-all lint/complexity/noArguments: surplus arguments are reported, and must not appear in the signatures.
+
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkOptions } from '../../core/options.js'
+import { checkSurplusArguments } from '../../core/surplus-arguments.js'
 import { type ValueFormat, type ValueOptions, valueFormatOf } from '../../core/values.js'
 import { dateOf } from '../backend/clock.js'
 import { TIMED_LEVEL } from '../state/connections.js'
@@ -23,7 +26,7 @@ import { attemptsOf, deliveryEnd, type JobTicket, PUT_BACK, type QueuedJob } fro
 import { type JobClaim, Jobs, type ServiceClockReading } from './service.js'
 import type { QueueTable } from './state.js'
 
-const LEFT_UNFINISHED = deliveryEnd('abandoned', 'the worker left its loop or block without finishing the job')
+const LEFT_UNFINISHED = deliveryEnd('crashed', 'the worker left its loop or block without finishing the job')
 
 export interface JobInfo {
   readonly id: number
@@ -98,18 +101,32 @@ export class Job<Value> {
    * Ends this attempt. The job is retried after its backoff, or becomes a dead letter if this was its last attempt.
    * Does nothing if the job is already done or lost.
    */
-  async fail(error?: unknown, options: FailOptions = {}): Promise<void> {
+  async fail(error?: unknown, options?: FailOptions): Promise<void> {
     await this.#jobs.end(this.#claim, failureOf(error, options, this.#jobs.context))
   }
 
   /** Returns the job to the queue without a backoff, ahead of all newer jobs. The attempt counts. */
-  putBack(): Promise<void> {
-    return this.#jobs.end(this.#claim, PUT_BACK)
+  async putBack(): Promise<void> {
+    checkSurplusArguments(
+      'job.putBack',
+      arguments,
+      [],
+      this.#jobs.context,
+      'For a delay, use fail(error, { delayMs }).',
+    )
+    await this.#jobs.end(this.#claim, PUT_BACK)
   }
 
   /** Restarts its `ttlMs`. Rejects with OwnershipLostError if the job may have been redelivered. */
-  renew(): Promise<void> {
-    return this.#jobs.renew(this.#claim)
+  async renew(): Promise<void> {
+    checkSurplusArguments(
+      'job.renew',
+      arguments,
+      [],
+      this.#jobs.context,
+      'It restarts the ttlMs that was passed to take.',
+    )
+    await this.#jobs.renew(this.#claim)
   }
 
   /** Ends the attempt as a crash would, unless the job is done. */
@@ -132,6 +149,7 @@ export class JobQueue<Value> {
 
   /** Resolves with the job's id when the job is committed. For a duplicate, that is the id of the first job. */
   async put(value: Value, options: PutOptions = {}): Promise<number> {
+    checkSurplusArguments('queue.put', arguments, ['value', 'options'], this.#jobs.context)
     const settings = jobSettingsOf(options, this.#jobs.context)
     return this.#jobs.put(this.name, this.#format.encode(value), settings)
   }
@@ -165,8 +183,9 @@ export class JobQueue<Value> {
   }
 
   /** Deletes the waiting and the delayed jobs. Dead letters and jobs that workers have taken remain. */
-  clear(): Promise<void> {
-    return this.#jobs.clear(this.name)
+  async clear(): Promise<void> {
+    checkSurplusArguments('queue.clear', arguments, [], this.#jobs.context, 'It deletes all waiting and delayed jobs.')
+    await this.#jobs.clear(this.name)
   }
 
   /** The jobs that are no longer retried, ordered by id. */
@@ -183,11 +202,13 @@ export class JobQueue<Value> {
 
   /** Appends dead letters to the queue, each with all its attempts again. Resolves with the number that it found. */
   async requeueDeadLetters(ids: DeadLetterSelection): Promise<number> {
+    checkSurplusArguments('queue.requeueDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
     return this.#jobs.changeDead('requeueDead', this.name, selectedIds(ids))
   }
 
   /** Deletes dead letters. Resolves with the number that it found. */
   async removeDeadLetters(ids: DeadLetterSelection): Promise<number> {
+    checkSurplusArguments('queue.removeDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
     return this.#jobs.changeDead('removeDead', this.name, selectedIds(ids))
   }
 

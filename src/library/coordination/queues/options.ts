@@ -3,7 +3,7 @@
 
 import { inspect } from 'node:util'
 import { checkBoolean, checkWhole, U32_MAX, wrongArgument } from '../../core/arguments.js'
-import type { Strictness } from '../../core/ignored-input.js'
+import { reportIgnored, type Strictness } from '../../core/ignored-input.js'
 import { checkOptions } from '../../core/options.js'
 import { checkName } from '../../core/values.js'
 import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-options.js'
@@ -23,7 +23,7 @@ export interface PutOptions {
   readonly maxAttempts?: number
   /**
    * The delay before the second attempt; it doubles with each further one. Without this option, it is 1 s after `fail`,
-   * and there is none after a crash or a timeout.
+   * and there is none after a timeout. After a crash it is 10 s, or none for a job without any retry option.
    */
   readonly backoffMs?: number
   /** The longest backoff. The default is one hour, or `backoffMs` if that is longer. */
@@ -92,13 +92,25 @@ export function jobSettingsOf(options: PutOptions, strictness: Strictness): JobS
 }
 
 /** `error` may be anything that can be thrown. */
-export function failureOf(error: unknown, options: FailOptions, strictness: Strictness): DeliveryEnd {
+export function failureOf(error: unknown, given: FailOptions | undefined, strictness: Strictness): DeliveryEnd {
+  if (given === undefined && looksLikeFailOptions(error)) {
+    const describe = (): string =>
+      'The first argument of job.fail is the error, not the options. Call job.fail(error, options).'
+    reportIgnored('COROSYNC_UNKNOWN_OPTION', 'job.fail', strictness, describe)
+  }
+  const options = given === undefined ? {} : given
   checkOptions(options, FAIL_CHECKS, 'job.fail', strictness)
   const delayMs = wholeMs(options.delayMs)
   if (options.retry === false && delayMs !== undefined) {
     throw wrongArgument('delayMs', 'absent if retry is false', delayMs)
   }
   return deliveryEnd(options.retry === false ? 'rejected' : 'failed', jobErrorText(error), delayMs)
+}
+
+/** A thrown object with a message is an error, even if it has a field `retry`. */
+function looksLikeFailOptions(error: unknown): boolean {
+  if (typeof error !== 'object' || error === null || 'message' in error) return false
+  return Object.keys(FAIL_CHECKS).some(name => Object.hasOwn(error, name))
 }
 
 export function jobErrorText(error: unknown = 'the worker gave no reason'): string {

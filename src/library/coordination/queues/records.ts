@@ -7,6 +7,11 @@ import type { TimedTicket } from '../state/tickets.js'
 export const MICROS_PER_MS = 1000
 /** The first backoff after `fail`, if the producer has set none. */
 const DEFAULT_BACKOFF_MS = 1000
+/**
+ * The first backoff after a crash, if the job has a retry policy without one. The job may be the cause, and the worker
+ * needs time to restart before the job reaches the next one.
+ */
+const CRASH_BACKOFF_MS = 10_000
 const DEFAULT_MAX_BACKOFF_MS = 3_600_000
 /** After this many doublings, any backoff has reached its maximum. */
 const DOUBLINGS_MAX = 53
@@ -56,10 +61,10 @@ export interface RememberedId {
 
 /**
  * How a delivery ended without an acknowledgement. `unseen`: the application never got the job. `returned`: it called
- * `putBack`. `abandoned`: it crashed, timed out or left the job. `failed`: it called `fail`. `rejected`: the job must
- * not be retried.
+ * `putBack`. `abandoned`: it timed out or lost the job. `failed`: it called `fail`. `rejected`: the job must not be
+ * retried. `crashed`: it is gone, or left its loop or block, as it does with an uncaught exception.
  */
-export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected'] as const
+export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', 'rejected', 'crashed'] as const
 
 export interface DeliveryEnd {
   readonly outcome: (typeof DELIVERY_OUTCOMES)[number]
@@ -96,9 +101,14 @@ export function retryDelayMs(job: QueuedJob, { outcome, delayMs }: DeliveryEnd):
   if (outcome === 'rejected' || attempts >= (job.retry?.maxAttempts ?? Number.POSITIVE_INFINITY)) return undefined
   if (outcome === 'unseen' || outcome === 'returned') return 0
   if (delayMs !== undefined) return delayMs
-  const firstMs = job.retry?.backoffMs ?? (outcome === 'failed' ? DEFAULT_BACKOFF_MS : 0)
+  const firstMs = job.retry?.backoffMs ?? defaultBackoffMs(job, outcome)
   const maxMs = job.retry?.maxBackoffMs ?? Math.max(firstMs, DEFAULT_MAX_BACKOFF_MS)
   return Math.min(firstMs * 2 ** Math.min(attempts - 1, DOUBLINGS_MAX), maxMs)
+}
+
+function defaultBackoffMs({ retry }: QueuedJob, outcome: DeliveryEnd['outcome']): number {
+  if (outcome === 'failed') return DEFAULT_BACKOFF_MS
+  return outcome === 'crashed' && retry !== undefined ? CRASH_BACKOFF_MS : 0
 }
 
 /** Includes the deduplication id, so that finishing a job never makes the state grow. */

@@ -4,6 +4,7 @@
 import { CsError } from '../../../base/cs-errors.js'
 import { escapeControls } from '../../../base/printable.js'
 import type { ClusterContext } from '../../core/context.js'
+import type { Requester } from '../../core/departure.js'
 import { ClusterError, OwnershipLostError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
@@ -57,11 +58,13 @@ interface Delivery {
   end: DeliveryEnd | undefined
 }
 
-export class Jobs extends ExpiringClaims<Request, JobTicket> {
+export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requester {
   readonly replica: ServiceReplica<QueueTable, QueueAnswer>
   readonly context: ClusterContext
   /** Grants that have reached the application, by claim number, until the replicated state knows how they ended. */
   readonly #deliveries = new Map<number, Delivery>()
+  /** Claims for which the application has called `done`. */
+  readonly #acknowledged = new WeakSet<JobClaim>()
   readonly #wakeTimers: WakeTimers
   readonly #setAside: JobClaim[] = []
   #setAsideTimer: Timer | undefined
@@ -74,6 +77,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> {
     this.#wakeTimers = new WakeTimers(this.replica, queues =>
       this.replica.submitIfOpen(wakeQueuesCommand(queues, this.#clock())),
     )
+    this.context.departure.requesters.add(this)
   }
 
   async put(queue: string, value: Uint8Array, settings: JobSettings): Promise<number> {
@@ -141,6 +145,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> {
   /** Rejects if the job was lost before. */
   async acknowledge(claim: JobClaim): Promise<void> {
     this.checkHeld(claim)
+    this.#acknowledged.add(claim)
     const { state } = await this.finish(claim, () => this.replica.submit(doneCommand(claim.number)))
     this.#deliveries.delete(claim.number)
     if (state === 'gone') throw new OwnershipLostError(`${this.nameOf(claim.request)} was lost before`)
@@ -171,6 +176,11 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> {
     })
     if (answer.state !== 'changed') throw noAnswer(queue)
     return answer.count
+  }
+
+  /** To the other nodes, a job that was in flight to a departed worker looks like one that it has run. */
+  withdraw(): Promise<void> | undefined {
+    return this.withdrawExcept(({ number }) => this.#deliveries.has(number))
   }
 
   serviceClock(): ServiceClockReading {
@@ -238,6 +248,11 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> {
 
   protected nameOf({ queue }: Request): string {
     return `a job of '${queue}'`
+  }
+
+  protected override endingOf(claim: JobClaim): string {
+    if (this.#acknowledged.has(claim)) return 'is no longer held: done() was already called'
+    return 'is no longer held: fail() or putBack() was called, or its loop or block was left'
   }
 
   protected unavailable({ queue }: Request): readonly [string] {

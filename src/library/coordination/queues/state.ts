@@ -57,7 +57,7 @@ export interface QueueState {
 }
 
 const TIMED_OUT = deliveryEnd('abandoned', 'the worker held the job for longer than its ttlMs')
-const DEPARTED = deliveryEnd('abandoned', 'the worker exited or lost its connection to the cluster')
+const DEPARTED = deliveryEnd('crashed', 'the worker exited or lost its connection to the cluster')
 
 export class QueueTable {
   readonly isBookkeeping = QUEUE_COMMAND.hasKind('take', 'return', 'renew', 'expire', 'end', 'wake')
@@ -120,6 +120,13 @@ export class QueueTable {
     return jobs
   }
 
+  /** The number of dead letters in all queues. */
+  get deadJobs(): number {
+    let jobs = 0
+    for (const { dead } of this.queues()) jobs += dead.size
+    return jobs
+  }
+
   find(owner: Owner, number: number): JobTicket | undefined {
     return this.#tickets.find(owner, number)
   }
@@ -130,6 +137,12 @@ export class QueueTable {
 
   stakeOf(owner: Owner): Stake {
     return this.#tickets.stakeOf(owner, ({ job }) => job !== undefined)
+  }
+
+  /** Cancels the requests that still wait, so that other workers get the jobs. The owner repeats them later. */
+  commandAtAbsence(owner: Owner): Uint8Array | undefined {
+    const numbers = this.#tickets.of([owner]).flatMap(({ job, number }) => (job === undefined ? number : []))
+    return numbers.length === 0 ? undefined : returnCommand(numbers, this.#clock)
   }
 
   /** Throws a RangeError for a malformed command, on every replica alike and without changing the state. */

@@ -75,6 +75,8 @@ export interface OwnedMachine<Result> {
   advance?(timeMicros: number): void
   /** If present, an absent owner with a stake keeps it until it is evicted, from level 3 on. */
   stakeOf?(owner: Owner): Stake
+  /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
+  commandAtAbsence?(owner: Owner): Uint8Array | undefined
   /** Present if level 3 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }
@@ -333,6 +335,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     if (isRestart) this.recovered()
     if (isRestart) this.#stopTime()
     const keeps = this.#level >= TIMED_LEVEL && this.keepsAbsentOwners && ids !== undefined
+    if (keeps) for (const replica of ids.left) this.#applyAbsence(replica)
     // A membership change has no stamp, and the last one may be old.
     // rule: departure-has-no-time
     this.#advance(0)
@@ -340,6 +343,15 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#advance(this.#time.micros)
     if (isRestart && this.#machine.restarted?.(members)) this.#onReplaced()
     for (const observer of this.observers) observer.membersChanged?.(joined)
+  }
+
+  #applyAbsence(replica: Owner): void {
+    for (const owner of this.#ownersOf(replica)) {
+      const command = this.#machine.commandAtAbsence?.(owner)
+      if (command === undefined) continue
+      this.#machine.apply(command, owner)
+      this.#follower.applied(owner, 0, command)
+    }
   }
 
   /** Returns the replicas whose owners lose everything now. */

@@ -38,6 +38,17 @@ async function threeHosts(t: TestContext) {
 
 // A failed test leaves connections open, and they keep the process.
 describe('the host of shared services', { timeout: 60_000 }, () => {
+  it('charges no attempt for a job that is in flight to a client that closes', async t => {
+    const { program, run } = await threeHosts(t)
+    const [worker, queue] = [program(1), program(2).queue('q')]
+    await run(Promise.all([worker.queue('q'), queue, program(3).queue('q')].map(each => each.info())))
+    worker.context.departure.handOverMs = 8000
+    await run(worker.queue('q').put('x', { maxAttempts: 1 }))
+    const taking = assert.rejects(worker.queue('q').take(), { name: 'ClosedError' })
+    await run(Promise.all([worker.close(), taking]))
+    assert.equal((await run(queue.take({ waitMs: 0 }))).attempts, 1)
+  })
+
   it('keeps what programs share while none runs', async t => {
     const { program, run } = await threeHosts(t)
     const first = program(1)

@@ -1,0 +1,126 @@
+// Workers that stop, crash or are absent, and mistaken calls, on a test cluster with a virtual clock.
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { putCommand, takeCommand } from '../../../../../src/library/coordination/queues/commands.js'
+import { QueueTable } from '../../../../../src/library/coordination/queues/state.js'
+import {
+  ConnectedMachine,
+  connectionCommand,
+  directCommand,
+} from '../../../../../src/library/coordination/state/connections.js'
+import { createTestCluster, type TestCluster } from '../../../../../src/testing.js'
+import { IGNORED } from '../../../../support/coordination/served-machine.js'
+
+describe('the worker of a queue', () => {
+  let cluster: TestCluster
+  const queueOn = (nodeId: number, name: string) => cluster.node(nodeId).queue<string>(name)
+  before(async () => {
+    cluster = await createTestCluster({ nodes: 3 })
+  })
+  after(() => cluster.close())
+
+  it('uses up no attempt of a job that is in flight at close, but one of a job that it has', async () => {
+    for (const value of ['seen', 'unseen']) await queueOn(1, 'close').put(value, { maxAttempts: 1 })
+    const seen = await queueOn(2, 'close').take()
+    const taking = assert.rejects(queueOn(2, 'close').take(), { name: 'ClosedError' })
+    await cluster.node(2).close()
+    await taking
+    await cluster.restart(2)
+    assert.ok(seen.signal.aborted)
+    assert.deepEqual(
+      (await queueOn(1, 'close').deadLetters()).map(({ value }) => value),
+      ['seen'],
+    )
+    const { value, attempts } = await queueOn(1, 'close').take({ waitMs: 0 })
+    assert.deepEqual([value, attempts], ['unseen', 1])
+  })
+
+  it('gets no job after a signal, and can still finish the one that it has', async () => {
+    for (const value of ['a', 'b']) await queueOn(1, 'signal').put(value, { maxAttempts: 1 })
+    const queue = queueOn(2, 'signal')
+    const running = await queue.take()
+    const early = queue.take()
+    const { departure, timers } = cluster.node(2).context
+    departure.withdraw(timers)
+    const takes = Promise.all([early, queue.take()].map(take => assert.rejects(take, { name: 'ClosedError' })))
+    await running.done()
+    const { value, attempts } = await queueOn(1, 'signal').take({ waitMs: 0 })
+    assert.deepEqual([value, attempts], ['b', 1])
+    await cluster.node(2).close()
+    await takes
+    await cluster.restart(2)
+    assert.deepEqual(await queueOn(1, 'signal').deadLetters(), [])
+  })
+
+  it('has time to restart before the job that it exited with reaches the next one', async () => {
+    await queueOn(1, 'poison').put('x', { maxAttempts: 3 })
+    await queueOn(2, 'poison').take()
+    const start = cluster.now()
+    await cluster.node(2).close()
+    const job = await cluster.advanceUntil(queueOn(3, 'poison').take())
+    assert.deepEqual([job.attempts, Math.floor((cluster.now() - start) / 1000)], [2, 10])
+    await job.done()
+    await cluster.restart(2)
+  })
+
+  it('is notified of arguments that would be ignored, and keeps its job', async () => {
+    const queue = queueOn(1, 'mistakes')
+    await queue.put('x')
+    const job = await queue.take()
+    await using lock = await cluster.node(1).lock('mistakes')
+    await assert.rejects(job.fail({ retry: false }), /first argument of job.fail is the error/)
+    const calls = [
+      [lock, 'renew'],
+      [job, 'renew'],
+      [job, 'putBack'],
+      [queue, 'clear'],
+    ] as const
+    for (const [target, name] of calls) {
+      await assert.rejects(Reflect.get(target, name).call(target, 60_000), /got surplus arguments/)
+    }
+    await assert.rejects(Reflect.apply(queue.removeDeadLetters, queue, [1, 2]), /Pass an array of ids/)
+    await job.fail(Object.assign(new Error('busy'), { retry: true }))
+    await assert.rejects(job.done(), /fail\(\) or putBack\(\) was called/)
+  })
+
+  it('is notified of a second done', async () => {
+    await queueOn(1, 'twice').put('x')
+    const job = await queueOn(1, 'twice').take()
+    await job.done()
+    await assert.rejects(job.done(), { name: 'OwnershipLostError', message: /done\(\) was already called/ })
+  })
+})
+
+describe('an absent replica', () => {
+  it('keeps its jobs, but neither it nor its clients get new ones', () => {
+    const [table, copy] = [new QueueTable(IGNORED), new QueueTable(IGNORED)]
+    const machine = new ConnectedMachine(
+      table,
+      {
+        applied: (owner, _, command) => copy.apply(command, owner),
+        left: owners => copy.left(owners),
+        levelChanged: level => copy.featureLevelChanged(level),
+      },
+      () => {},
+    )
+    machine.featureLevelChanged(3)
+    const [absent, healthy] = [
+      { nodeId: 1, pid: 7, incarnation: 1 },
+      { nodeId: 2, pid: 7, incarnation: 1 },
+    ]
+    const take = (number: number) => takeCommand({ number, queue: 'q', mayWait: true, pid: 7, ttlMs: 0, clock: 0 })
+    const put = directCommand(putCommand('q', Uint8Array.of(1), 0))
+    machine.apply(put, healthy)
+    for (const number of [1, 2]) machine.apply(directCommand(take(number)), absent)
+    machine.apply(connectionCommand(2 ** 31, 1, take(3)), absent)
+    machine.apply(directCommand(take(4)), healthy)
+    machine.membersChanged({ members: [healthy], left: [absent], joined: [] }, { left: [absent], joined: [] })
+    machine.apply(put, healthy)
+    assert.deepEqual(
+      table.state('q').taken.map(({ number }) => number),
+      [1, 4],
+    )
+    assert.deepEqual(copy.snapshot(), table.snapshot())
+  })
+})
