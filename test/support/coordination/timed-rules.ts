@@ -103,6 +103,13 @@ export const TIMED_RULES: readonly BrokenRule[] = [
   ]),
   ...rulesOf('maps', [
     [
+      'a stamp from a disk counts as a clock',
+      skip('stored-stamps-are-no-clock'),
+      LATE,
+      ['stopAll'],
+      { kind: 'embedded', isDurable: true, hasWrongClocks: false },
+    ],
+    [
       'commands are stamped before the time is known',
       set('ask-before-stamping', 'true'),
       /ms early|ms late/,

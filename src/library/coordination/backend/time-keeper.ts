@@ -35,6 +35,7 @@ export class TimeKeeper implements MachineObserver {
   #isLive = false
   /** It has had a recent reading. Its clock may have stood still since, but is better than the time of day. */
   #hasClock = false
+  #wasKnown = false
   /** The clock is for this state. */
   #stateId: string | undefined
   #settling: Promise<void> | undefined
@@ -119,6 +120,7 @@ export class TimeKeeper implements MachineObserver {
   #know(): void {
     this.clock.observe(this.#machine.time.micros)
     this.clock.isKnown = true
+    this.#wasKnown = true
     this.#hasClock = true
   }
 
@@ -146,6 +148,9 @@ export class TimeKeeper implements MachineObserver {
       this.#hasClock = false
     }
     this.#stateId = stateId
+    // The entries before its first membership may come from a disk, and predate a stop of all nodes.
+    // rule: stored-stamps-are-no-clock
+    if (!this.#wasKnown && joined !== undefined && includesMember(joined, this.#self)) this.#hasClock = false
     if (joined === undefined || includesMember(joined, this.#self)) this.#doubt()
     this.review()
   }
