@@ -161,7 +161,7 @@ export class TimeKeeper implements MachineObserver {
     if (isRunning) return
     // The state machine finishes its command first.
     await Promise.resolve()
-    while (this.#telling === 'again') {
+    while (this.#telling === 'again' && this.#hasClock) {
       this.#telling = 'yes' as 'yes' | 'again'
       await this.#submit({ kind: 'tell' }).catch(() => {})
     }
