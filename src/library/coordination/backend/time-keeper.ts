@@ -39,7 +39,11 @@ export class TimeKeeper implements MachineObserver {
   /** The clock is for this state. */
   #stateId: string | undefined
   #settling: Promise<void> | undefined
+  /** The id of this replica's last question, and the number of replies so far. */
+  #question = 0
   #readings = 0
+  /** The questions of other replicas that the next `tell` answers. */
+  readonly #asked: number[] = []
   #onReading: (() => void) | undefined
   #telling: 'no' | 'yes' | 'again' = 'no'
 
@@ -97,7 +101,8 @@ export class TimeKeeper implements MachineObserver {
     for (let questions = 1; !this.clock.isKnown; questions++) {
       const askedAt = this.#timers.now()
       const before = this.#readings
-      await this.#submit({ kind: 'ask' })
+      this.#question = Math.max(this.#question + 1, clock(this.#timers))
+      await this.#submit({ kind: 'ask', id: this.#question })
       const { micros } = this.#machine.time
       if (this.#readings === before && this.#driver.algorithm.established.length > 1) await this.#nextReading()
       if (this.#readings === before && this.#hasClock) {
@@ -124,20 +129,23 @@ export class TimeKeeper implements MachineObserver {
     this.#hasClock = true
   }
 
-  stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined, hasStarted: boolean): void {
+  stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void {
     const now = this.#hasClock ? this.clock.lowerBound() : 0
     const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
     if (reading > 0 || hasStarted) {
       this.clock.observe(this.#machine.time.micros)
       this.#hasClock ||= this.#driver.algorithm.state === 'active'
     }
-    if ((reading > 0 && !isOwn) || hasStarted) {
+    // Any other stamp may have waited for seconds while there was no majority.
+    if ((control?.kind === 'tell' && !isOwn && control.ids.includes(this.#question)) || hasStarted) {
       this.#readings++
       this.#onReading?.()
     }
     if (hasStarted && isOwn && this.#isLive) this.#know()
     else if (!this.clock.isKnown) this.review()
-    if (!isOwn && control !== 'tell' && reading < now - LAG_MS * 1000) this.#tell()
+    if (isOwn || control?.kind === 'tell' || reading >= now - LAG_MS * 1000) return
+    if (control?.kind === 'ask') this.#asked.push(control.id)
+    this.#tell()
   }
 
   membersChanged(joined: readonly Owner[] | undefined): void {
@@ -163,7 +171,7 @@ export class TimeKeeper implements MachineObserver {
     await Promise.resolve()
     while (this.#telling === 'again' && this.#hasClock) {
       this.#telling = 'yes' as 'yes' | 'again'
-      await this.#submit({ kind: 'tell' }).catch(() => {})
+      await this.#submit({ kind: 'tell', ids: this.#asked.splice(0) }).catch(() => {})
     }
     this.#telling = 'no'
   }

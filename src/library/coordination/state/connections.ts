@@ -94,7 +94,7 @@ export interface LegacyView {
 /** Notifications for the parts of a replica that measure time. */
 export interface MachineObserver {
   /** A command had a reading, has asked for one, or has started the service time by the time of day. */
-  stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined, hasStarted: boolean): void
+  stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void
   /** An entry of a replica on that node was applied. */
   heard?(nodeId: number): void
   /** Replicas have left or joined, or the state was replaced; then `joined` is undefined. */
@@ -289,9 +289,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     }
   }
 
-  #stamp(stamp: TimeStamp, from: Owner, control: ControlCommand['kind'] | undefined): void {
+  #stamp(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined): void {
     const time = stampedTime(this.#time, stamp)
-    if (time === this.#time && control !== 'ask') return
+    if (time === this.#time && control?.kind !== 'ask') return
     const hasStarted = !this.#time.isRunning
     this.#time = time
     this.#advance(time.micros)
@@ -307,7 +307,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
   #control(command: ControlCommand, stamp: TimeStamp | undefined, from: Owner): void {
     // rule: estimate-only-without-reply
     if (command.kind === 'estimate' && command.micros === this.#time.micros) this.#stopTime()
-    if (stamp !== undefined) this.#stamp(stamp, from, command.kind)
+    if (stamp !== undefined) this.#stamp(stamp, from, command)
     if (command.kind !== 'evict') return
     // rule: evict-only-that-absence
     const absence = this.absences.list.find(({ number }) => number === command.number)

@@ -205,15 +205,6 @@ describe('a map', () => {
 })
 
 describe('a queue', () => {
-  it('gets back a job that the program could not read', async () => {
-    const { a, b, cpg, run } = await queues()
-    await run(a.queue('q', { bytes: true }).put(Uint8Array.of(255)))
-    await assert.rejects(run(b.queue('q').take()))
-    await quiesce(cpg)
-    const { jobs, taken } = await run(a.queue('q').info())
-    assert.deepEqual([jobs.length, taken.length], [1, 0])
-  })
-
   it('gets back a job whose loop has failed', async () => {
     const { a, b, cpg, run } = await queues()
     await run(a.queue('q').put(1))

@@ -26,7 +26,7 @@ describe('the service time', () => {
   it('ignores an estimate after a reply', () => {
     const state = new OwnersState()
     stamp(state, 1000, 1000)
-    stamp(state, 3000, 3000, { kind: 'tell' })
+    stamp(state, 3000, 3000, { kind: 'tell', ids: [] })
     stamp(state, 0, 90_000, { kind: 'estimate', micros: 1000 })
     assert.equal(state.time, 3000)
   })
