@@ -222,11 +222,14 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     createDisk: lyingDisk,
     *play(operator, [one, two, three]) {
       const { cluster } = operator
+      // The last batch of each disk must be one that is committed.
+      cluster.hasLoad = false
       yield* operator.expectWrites([one])
       yield* operator.wait(TURNS_PER_SECOND / 4)
       cluster.judge.excuse('forced')
       split(operator, one)
       for (const node of [two, three]) cluster.cutPower(node)
+      cluster.hasLoad = true
       operator.mayForce = true
       if ([two, three].some(({ disk }) => disk!.damage() !== 'the last batch')) return
       yield* operator.start([two, three])

@@ -130,7 +130,8 @@ export class TimeKeeper implements MachineObserver {
   }
 
   stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void {
-    const now = this.#hasClock ? this.clock.lowerBound() : 0
+    // A stamp that this replica has merely seen may have been old, so it replies only if it has known the time.
+    const now = this.#hasClock && this.#wasKnown ? this.clock.lowerBound() : 0
     const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
     if (reading > 0 || hasStarted) {
       this.clock.observe(this.#machine.time.micros)
