@@ -1,6 +1,6 @@
 // Runs tests with node's own test runner, and says what was skipped and why. Tests are named by tier (unit, sim, mixed,
-// interop), by a part of their path (engine/totem/absent), or by the source file that they check
-// (src/engine/totem/absent.ts). Without names, all but interop run. Options go to the runner. Where CI=true, an
+// mutations, interop), by a part of their path (engine/totem/absent), or by the source file that they check
+// (src/engine/totem/absent.ts). Without names, the first three tiers run. Options go to the runner. Where CI=true, an
 // interoperation test that was skipped is a failure: nobody would notice otherwise. Only tests with a peer that no
 // package installs may lack it.
 import { spawn } from 'node:child_process'

@@ -1,5 +1,5 @@
 // Applications whose programs crash, hang and refuse, on nodes that come and go: never two actives where one should be,
-// and nothing is left undone that could be done. What breaks when a rule is missing: unit/amf/rules.test.ts.
+// and nothing is left undone that could be done. What breaks when a rule is missing: mutations/availability.test.ts.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -127,8 +127,9 @@ class ModelDisk implements NodeDisk {
     const files = this.#files
     if (files === undefined) return 'nothing'
     if (!this.#wasClosedCleanly && this.#prng.chance(0.6)) {
+      const { lastEntry } = files
       this.#loseLastBatch(files)
-      return 'the last batch'
+      return files.lastEntry === lastEntry ? 'nothing' : 'the last batch'
     }
     this.#files = undefined
     this.#unreadable = undefined

@@ -3,14 +3,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { askMutant } from '../../support/mutants/mutant.js'
-import { mutate } from '../../support/mutants/mutate.js'
-import type { ReplicaMutantAnswer } from '../../support/replication/replica-mutant-worker.js'
-import { BROKEN_OPERATOR_RULES } from './operator-rules.js'
-import { BROKEN_RULES } from './rules.js'
-import { BROKEN_VIEW_RULES } from './view-rules.js'
+import { BROKEN_OPERATOR_RULES } from '../sim/replica-rules/operator-rules.js'
+import { BROKEN_RULES } from '../sim/replica-rules/rules.js'
+import { BROKEN_VIEW_RULES } from '../sim/replica-rules/view-rules.js'
+import { askMutant } from '../support/mutants/mutant.js'
+import { mutate } from '../support/mutants/mutate.js'
+import type { ReplicaMutantAnswer } from '../support/replication/replica-mutant-worker.js'
 
-const WORKER = fileURLToPath(new URL('../../support/replication/replica-mutant-worker.js', import.meta.url))
+const WORKER = fileURLToPath(new URL('../support/replication/replica-mutant-worker.js', import.meta.url))
 
 /** Much more than the slowest needs on a busy machine. */
 const TIMEOUT_MS = 300_000

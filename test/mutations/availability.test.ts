@@ -1,0 +1,6 @@
+// Each rule by which the manager decides is needed: without it, a history goes wrong.
+
+import { testBrokenRules } from '../support/mutants/broken-rules.js'
+import { BROKEN_RULES } from '../unit/library/availability/manager/broken-rules.js'
+
+testBrokenRules('amf', BROKEN_RULES)

@@ -1,6 +1,0 @@
-// Each rule by which the manager decides is needed: without it, a history goes wrong.
-
-import { testBrokenRules } from '../../../../support/mutants/broken-rules.js'
-import { BROKEN_RULES } from './broken-rules.js'
-
-testBrokenRules('amf', BROKEN_RULES)

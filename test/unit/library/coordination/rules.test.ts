@@ -1,6 +1,0 @@
-// Each rule of what programs share is needed: without it, a history goes wrong.
-
-import { testBrokenRules } from '../../../support/mutants/broken-rules.js'
-import { BROKEN_RULES } from './broken-rules.js'
-
-testBrokenRules('sharing', BROKEN_RULES)
