@@ -30,6 +30,7 @@ export class Evictor implements MachineObserver {
   #restoredAt: number
   /** How processes have left the group, until the log shows them again. */
   readonly #departures = new Map<string, 'exited' | 'with its node'>()
+  #wasInMinority = false
   #run: 'idle' | 'running' | 'again' = 'idle'
   #timer: Timer | undefined
 
@@ -69,12 +70,14 @@ export class Evictor implements MachineObserver {
       this.heard(event.nodeId)
       return
     }
+    // A ring with a majority may have formed elsewhere.
+    if (this.#wasInMinority) this.#restoredAt = this.#driver.timers.now()
+    this.#wasInMinority = !this.#hasMajority
     if (event.type === 'membership') {
       for (const member of event.left) {
         this.#departures.set(ownerKey(member), member.reason === 'nodedown' ? 'with its node' : 'exited')
       }
       for (const member of event.joined) this.#departures.delete(ownerKey(member))
-      if (event.joined.some(({ reason }) => reason === 'nodeup')) this.#restoredAt = this.#driver.timers.now()
       for (const oldest of this.#departures.keys()) {
         if (this.#departures.size <= DEPARTURES_MAX) break
         this.#departures.delete(oldest)
@@ -100,6 +103,11 @@ export class Evictor implements MachineObserver {
     this.#run = 'idle'
   }
 
+  get #hasMajority(): boolean {
+    const { voters = [] } = this.#driver.algorithm
+    return countVoters(voters, new Set(this.#driver.presence.nodes)) >= majorityOf(voters)
+  }
+
   /** Returns the time until the next eviction is due. */
   async #evict(): Promise<number> {
     const absences = this.#machine.absences.list
@@ -108,9 +116,8 @@ export class Evictor implements MachineObserver {
     // rule: evict-by-recent-members
     if (!(await this.#driver.presence.roundTrip())) return RETRY_MS
     // In a minority, every other process seems gone, and the command would be committed after the merge.
-    const { voters = [] } = this.#driver.algorithm
     // rule: evict-only-from-majority
-    if (countVoters(voters, new Set(this.#driver.presence.nodes)) < majorityOf(voters)) return RETRY_MS
+    if (!this.#hasMajority) return RETRY_MS
     const evictOne = async (absence: Absence): Promise<number> => {
       const waitMs = await this.#waitMs(absence)
       if (waitMs > 0) return waitMs

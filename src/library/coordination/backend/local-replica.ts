@@ -5,6 +5,7 @@ import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.
 import { NoQuorumError, QueueFullError } from '../../core/errors.js'
 import type { Member } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
+import type { Timer } from '../../core/timers.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
 import { relayCommand, submitCommand, syncReplica, WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
@@ -23,6 +24,8 @@ import { TimeKeeper } from './time-keeper.js'
 const RECOVERY_HINT = 'force a recovery (corosync-services --begin, or cluster.beginShared())'
 /** Locks do not wait for the disk, so their writes can be collected. */
 const LOCK_BATCH_MS = 50
+/** A read that has already waited long still gives the other replicas this long to tell the service time. */
+const SETTLE_SECONDS_MIN = 5
 
 /** The state of these services belongs to running processes, and ends with them. */
 export function isLockService(service: string): boolean {
@@ -44,6 +47,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   readonly #machine: ConnectedMachine<unknown>
   /** Undefined for a service without a time. */
   readonly #time: TimeKeeper | undefined
+  readonly #lease: LeaseLength
   readonly #evictor: Evictor | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
@@ -115,6 +119,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   private constructor(cluster: ClusterHandle, machine: ConnectedMachine<unknown>, driver: ReplicaDriver<unknown>) {
     this.driver = driver
     this.#machine = machine
+    this.#lease = LeaseLength.of(cluster)
     if (machine.isTimed) this.#time = new TimeKeeper(machine, driver, { nodeId: cluster.nodeId, pid: process.pid })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
   }
@@ -178,11 +183,16 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     } catch (error) {
       // That was the error of another entry. This command has not been sent.
       if (this.driver.isClosed) throw this.driver.closeError('no')
-      throw error instanceof NoQuorumError ? error : new NoQuorumError(0, 0, (error as Error).message)
+      throw this.#noQuorum(error as Error)
     } finally {
       this.#waiting--
     }
     return send()
+  }
+
+  #noQuorum(cause: Error): NoQuorumError {
+    if (cause instanceof NoQuorumError) return cause
+    return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
   }
 
   /** It needs only the ring, so neither a state transfer nor busy replicas on other nodes can delay it. */
@@ -207,9 +217,29 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
 
   async sync(): Promise<void> {
     const time = this.#time
+    const calledAt = this.driver.timers.now()
     // The commands that wait come first.
-    if (time !== undefined && this.#waiting > 0) await time.settle()
+    if (time !== undefined && this.#waiting > 0) await this.#settleRead(time)
     await syncReplica(this.driver)
-    if (time !== undefined && !time.isReady && this.driver.algorithm.index > 0) await time.settle()
+    if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
+    await this.#settleRead(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
+  }
+
+  /** The read fails after that many seconds of a running event loop, although the clock may still be set later. */
+  #settleRead(time: TimeKeeper, seconds = Number.POSITIVE_INFINITY): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let timer: Timer | undefined
+      const fail = (error: Error): void =>
+        reject(this.driver.isClosed ? this.driver.closeError() : this.#noQuorum(error))
+      const count = (left: number): void => {
+        if (left <= 0) fail(new Error('timed out'))
+        else timer = this.driver.timers.after(1000, () => count(left - 1)).unref()
+      }
+      count(Math.max(seconds, SETTLE_SECONDS_MIN))
+      time
+        .settle()
+        .then(resolve, fail)
+        .finally(() => timer?.cancel())
+    })
   }
 }

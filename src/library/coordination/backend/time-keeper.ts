@@ -38,6 +38,8 @@ export class TimeKeeper implements MachineObserver {
   #wasKnown = false
   /** The clock is for this state. */
   #stateId: string | undefined
+  /** When it first sent a stamp without a reading. */
+  #firstBlankAt: number | undefined
   #settling: Promise<void> | undefined
   /** The id of this replica's last question, and the number of replies so far. */
   #question = 0
@@ -70,6 +72,7 @@ export class TimeKeeper implements MachineObserver {
 
   stamp(command: Uint8Array, reading = this.clock.now() ?? 0): Uint8Array {
     if (this.#machine.level < TIMED_LEVEL) return command
+    if (reading === 0) this.#firstBlankAt ??= this.#timers.now()
     return stampedCommand({ reading, timeOfDay: clock(this.#timers) }, command)
   }
 
@@ -92,6 +95,7 @@ export class TimeKeeper implements MachineObserver {
   #doubt(): void {
     this.clock.isKnown = false
     this.#isLive = false
+    this.#onReading?.()
   }
 
   async #settle(): Promise<void> {
@@ -104,7 +108,10 @@ export class TimeKeeper implements MachineObserver {
       this.#question = Math.max(this.#question + 1, clock(this.#timers))
       await this.#submit({ kind: 'ask', id: this.#question })
       const { micros } = this.#machine.time
-      if (this.#readings === before && this.#driver.algorithm.established.length > 1) await this.#nextReading()
+      const mayGetReply = this.#isLive && this.#driver.algorithm.established.length > 1
+      if (this.#readings === before && mayGetReply) await this.#nextReading()
+      // The replica was interrupted, so the question may be old, or lost.
+      if (!this.#isLive) return this.#settle()
       if (this.#readings === before && this.#hasClock) {
         this.#know()
         this.#tell()
@@ -126,10 +133,16 @@ export class TimeKeeper implements MachineObserver {
     this.clock.observe(this.#machine.time.micros)
     this.clock.isKnown = true
     this.#wasKnown = true
+    this.#firstBlankAt = undefined
     this.#hasClock = true
   }
 
-  stamped({ reading }: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void {
+  stamped(
+    { reading, timeOfDay }: TimeStamp,
+    from: Owner,
+    control: ControlCommand | undefined,
+    hasStarted: boolean,
+  ): void {
     // A stamp that this replica has merely seen may have been old, so it replies only if it has known the time.
     const now = this.#hasClock && this.#wasKnown ? this.clock.lowerBound() : 0
     const isOwn = from.nodeId === this.#self.nodeId && from.pid === this.#self.pid
@@ -142,8 +155,13 @@ export class TimeKeeper implements MachineObserver {
       this.#readings++
       this.#onReading?.()
     }
-    if (hasStarted && isOwn && this.#isLive) this.#know()
-    else if (!this.clock.isKnown) this.review()
+    if (hasStarted && isOwn && this.#isLive) {
+      // The process may have been blocked since it made the stamp. The monotonic clock limits a step of the other one.
+      const limitMicros = (this.#timers.now() - (this.#firstBlankAt ?? this.#timers.now())) * 1000
+      if (reading === 0)
+        this.clock.observe(this.#machine.time.micros + Math.min(clock(this.#timers) - timeOfDay, limitMicros))
+      this.#know()
+    } else if (!this.clock.isKnown) this.review()
     if (isOwn || control?.kind === 'tell' || reading >= now - LAG_MS * 1000) return
     if (control?.kind === 'ask') this.#asked.push(control.id)
     this.#tell()

@@ -140,7 +140,11 @@ export class LockWorkload implements Workload {
     }
     const since = calledAt - setup.leaseMs - MARGIN_MS
     const isWatched = observer.stalled.last < since && deployment.clients.every(({ blocked }) => blocked.last < since)
-    const isLost = !setup.changesVoters && holder.cutOff.lasts(now - since)
+    // A frozen coordination server keeps the locks of its node until it resumes.
+    const isFrozen = deployment.clients.some(
+      ({ host, serverBlocked }) => host === holder.host && serverBlocked.last >= since,
+    )
+    const isLost = !setup.changesVoters && !isFrozen && holder.cutOff.lasts(now - since)
     assert.ok(!isWatched || !isLost, `${name} stays locked after the lease of ${holder.name}`)
   }
 
