@@ -35,7 +35,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'runtime/executive':    `engine/totem engine/rrp engine/knet engine/config engine/services engine/node
                            runtime/log runtime/crypto runtime/net runtime/ipc runtime/recorder runtime/observe`,
   'library/codecs':       '',
-  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc',
+  'library/core':         'engine/totem engine/config engine/services runtime/log runtime/ipc library/codecs',
   'library/embedded':     `engine/config engine/services engine/node runtime/log runtime/net runtime/ipc
                            runtime/recorder runtime/executive library/core`,
   'library/remote':       'engine/totem engine/services runtime/log runtime/ipc library/core',
@@ -74,7 +74,7 @@ const PURE = [
   /^library\/codecs\//,
   /^library\/core\/(arguments|errors|events|members)$/,
   /^library\/replication\/(consensus|machine|majority|optimistic|upgrade)\//,
-  /^library\/coordination\/(state\/|maps\/(catch-up|commands|counter|history|legacy|snapshot|key-index)$)/,
+  /^library\/coordination\/(state\/|maps\/(catch-up|commands|counter|history(-slot)?|legacy|snapshot|key-index)$)/,
   /^library\/(coordination\/\w+|saforum\/\w+|evs)\/state$/,
   /^library\/saforum\/(ckpt\/(attributes|layout|sections)|evt\/(filters|messages|queue)|lck\/(commands|locks))$/,
   /^library\/coordination\/queues\/(commands|content|heap|records|snapshot)$/,

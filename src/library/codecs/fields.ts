@@ -85,7 +85,7 @@ export class FieldWriter {
 
   /** The encoded bytes. They may be a view of a pooled block: copy them to retain them. */
   finish(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length)
+    return this.#length === this.#bytes.length ? this.#bytes : this.#bytes.subarray(0, this.#length)
   }
 
   #putU32(at: number, value: number): void {

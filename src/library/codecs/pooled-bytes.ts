@@ -5,13 +5,15 @@
 const BLOCK_BYTES = 64 * 1024
 /** Larger arrays are allocated separately. */
 const PIECE_BYTES_MAX = 4 * 1024
+/** About the headers of a message. A copy would cost more than to retain them. */
+const HEADER_BYTES = 64
 
 let block = new ArrayBuffer(BLOCK_BYTES)
 let used = 0
 
-/** Prepares a view for retention: copies it unless it covers at least half of its buffer. */
+/** Prepares a view for retention: copies it unless it covers at least half of its buffer, not counting headers. */
 export function keptBytes(part: Uint8Array): Uint8Array {
-  return 2 * part.length >= part.buffer.byteLength ? part : part.slice()
+  return 2 * part.length + HEADER_BYTES >= part.buffer.byteLength ? part : part.slice()
 }
 
 /** A zero-filled array. */
@@ -24,4 +26,10 @@ export function pooledBytes(length: number): Uint8Array {
   const piece = new Uint8Array(block, used, length)
   used += length
   return piece
+}
+
+export function pooledCopy(bytes: Uint8Array): Uint8Array {
+  const copy = pooledBytes(bytes.length)
+  copy.set(bytes)
+  return copy
 }

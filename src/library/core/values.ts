@@ -1,6 +1,7 @@
 // How values and names of programs travel: as JSON, or as the bytes that they are; as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
+import { pooledCopy } from '../codecs/pooled-bytes.js'
 import { bytesOf, checkBoolean, checkText, isPromise, wrongArgument } from './arguments.js'
 import { ClusterError } from './errors.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'
@@ -20,7 +21,7 @@ export const JSON_VALUES: ValueFormat<unknown> = {
   encode(value) {
     const text = isPromise(value) ? undefined : JSON.stringify(value)
     if (text === undefined) throw wrongArgument('value', 'something that JSON has', value)
-    return new TextEncoder().encode(text)
+    return Buffer.from(text)
   },
   decode(bytes) {
     const text = new TextDecoder().decode(bytes)
@@ -33,8 +34,8 @@ export const JSON_VALUES: ValueFormat<unknown> = {
 }
 
 export const BYTE_VALUES: ValueFormat<unknown> = {
-  // Copies: the program may change its own. `slice` would copy nothing of a Buffer.
-  encode: value => new Uint8Array(bytesOf('value', value)),
+  // Copies: the program may change its own.
+  encode: value => pooledCopy(bytesOf('value', value)),
   decode: bytes => new Uint8Array(bytes),
 }
 

@@ -26,6 +26,17 @@ export function submitCommand<Result>(
   })
 }
 
+/** Like `submitCommand`, for a small command of a caller that keeps the limit by itself. */
+export function submitWithCallbacks<Result>(
+  driver: ReplicaDriver<Result>,
+  command: Uint8Array,
+  resolve: (result: Result) => void,
+  reject: (error: unknown) => void,
+): void {
+  if (driver.isClosed) reject(driver.closeError('no'))
+  else driver.algorithm.submit(command, resolve, error => rejectWith(reject, error))
+}
+
 /** Submits a command for a client of the coordination server, which limits each client by itself. */
 export async function relayCommand<Result>(driver: ReplicaDriver<Result>, command: Uint8Array): Promise<Result> {
   driver.relayedCommands++

@@ -15,7 +15,7 @@ type ReplicaLogMessages = Required<
 export function lossMessage(name: string, loss: WriteLoss): string {
   switch (loss.kind) {
     case 'discarded':
-      return `The replica '${name}' has discarded up to ${loss.entries} acknowledged writes, which the state of the other nodes lacks.`
+      return `The replica '${name}' has discarded acknowledged writes that the state of the other nodes lacks, in up to ${loss.entries} log entries.`
     case 'recovered':
       return `The replicas '${name}' continue from the best remaining copy. The last acknowledged writes may be lost.`
     case 'emptied':

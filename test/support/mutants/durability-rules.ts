@@ -181,6 +181,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'an older client in step': [['older clients count versions themselves', set('legacy-versions', '0')]],
   }),
   ...caughtIn('coordination/maps/cluster', {
+    'concurrent writes in batches': [['a large command overtakes a batch', skip('batch-is-not-overtaken')]],
     'refuse new operations': [['downtime does not count for map entries', set('maps-count-downtime', 'undefined')]],
     'past its time': [
       ['a read ignores the clock', skip('read-commits-expiry')],

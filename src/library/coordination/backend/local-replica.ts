@@ -7,12 +7,19 @@ import type { Member } from '../../core/events.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { Timer } from '../../core/timers.js'
 import { createAlgorithm } from '../../replication/algorithm.js'
-import { relayCommand, submitCommand, syncReplica, WAITING_COMMANDS_MAX } from '../../replication/commands.js'
+import {
+  relayCommand,
+  submitCommand,
+  submitWithCallbacks,
+  syncReplica,
+  WAITING_COMMANDS_MAX,
+} from '../../replication/commands.js'
 import { majorityOf } from '../../replication/consensus/voters.js'
 import { ReplicaDriver, type ReplicaDriverOptions } from '../../replication/driver.js'
 import type { ReplicaState } from '../../replication/machine/types.js'
 import { type ConnectedMachine, directCommand, TIMED_LEVEL } from '../state/connections.js'
 import { withBackupPause } from './backup-pause.js'
+import { BATCHED_BYTES_MAX, CommandBatches } from './command-batches.js'
 import { Evictor } from './evictor.js'
 import { keepGrants } from './grant-keeper.js'
 import { LeaseLength } from './lease.js'
@@ -48,6 +55,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   /** Undefined for a service without a time. */
   readonly #time: TimeKeeper | undefined
   readonly #lease: LeaseLength
+  readonly #batches: CommandBatches
   readonly #evictor: Evictor | undefined
   /** Commands that wait for the feature level or for the clock. */
   #waiting = 0
@@ -120,6 +128,10 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     this.driver = driver
     this.#machine = machine
     this.#lease = LeaseLength.of(cluster)
+    this.#batches = new CommandBatches((batch, resolve, reject) => {
+      // The clock was known when the commands were added, in this turn of the event loop.
+      submitWithCallbacks(driver, this.#time!.stamp(batch, this.#time!.clock.lowerBound()), resolve, reject)
+    })
     if (machine.isTimed) this.#time = new TimeKeeper(machine, driver, { nodeId: cluster.nodeId, pid: process.pid })
     if (machine.keepsAbsentOwners) this.#evictor = new Evictor(cluster, machine, driver, command => this.relay(command))
   }
@@ -151,18 +163,36 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   }
 
   submit(command: CommandSource, placed?: () => void): Promise<Result> {
-    const send = (): Promise<unknown> => {
-      const bytes = directCommand(typeof command === 'function' ? command(this.#machine.level) : command)
-      return submitCommand(this.driver, this.#time?.stamp(bytes) ?? bytes, placed)
+    const { algorithm, relayedCommands, isClosed } = this.driver
+    const pending = algorithm.pending - relayedCommands + this.#batches.hiddenCommands
+    if (this.#waiting >= WAITING_COMMANDS_MAX || (pending >= WAITING_COMMANDS_MAX && !isClosed)) {
+      return Promise.reject(new QueueFullError(`${WAITING_COMMANDS_MAX} commands`))
     }
-    if (this.#waiting >= WAITING_COMMANDS_MAX) return Promise.reject(new QueueFullError(`${this.#waiting} commands`))
+    const send = (): Promise<unknown> => {
+      const own = typeof command === 'function' ? command(this.#machine.level) : command
+      if (pending > 0 && placed === undefined && own.length <= BATCHED_BYTES_MAX && this.#canBatch) {
+        return this.#batches.add(own)
+      }
+      return submitCommand(this.driver, this.#nextEntry(directCommand(own)), placed)
+    }
     // Only the command for a closed connection has no result.
     return this.#whenReady(send) as Promise<Result>
   }
 
   /** Submits a command of ../state/connections.ts that does not count against the limit of this process. */
   relay(command: Uint8Array): Promise<unknown> {
-    return this.#whenReady(() => relayCommand(this.driver, this.#time?.stamp(command) ?? command))
+    return this.#whenReady(() => relayCommand(this.driver, this.#nextEntry(command)))
+  }
+
+  get #canBatch(): boolean {
+    return this.#machine.level >= TIMED_LEVEL && this.#time?.clock.isKnown === true
+  }
+
+  /** Stamps a command that the caller submits at once. */
+  #nextEntry(command: Uint8Array): Uint8Array {
+    // rule: batch-is-not-overtaken
+    this.#batches.flush()
+    return this.#time?.stamp(command) ?? command
   }
 
   #whenReady(send: () => Promise<unknown>): Promise<unknown> {
@@ -220,6 +250,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const calledAt = this.driver.timers.now()
     // The commands that wait come first.
     if (time !== undefined && this.#waiting > 0) await this.#settleRead(time)
+    this.#batches.flush()
     await syncReplica(this.driver)
     if (time === undefined || time.isReady || this.driver.algorithm.index === 0) return
     await this.#settleRead(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)

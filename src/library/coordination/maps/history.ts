@@ -4,6 +4,8 @@
 // A busy map pushes the changes of the others out. The history therefore also has the revision of the last dropped
 // change of each map, from which a watch of that map can still resume.
 
+import { emptyValueBlock, HistorySlot } from './history-slot.js'
+
 /** Bounds the memory, and the size of a snapshot. Both are well below what a watch may leave unread. */
 export const HISTORY_CHANGES_MAX = 10_000
 export const HISTORY_BYTES_MAX = 16 * 2 ** 20
@@ -37,7 +39,9 @@ export interface DroppedChanges {
 export class ChangeHistory {
   readonly #changesMax: number
   /** The slots before `#first` are empty. */
-  #changes: (StoredChange | undefined)[] = []
+  #changes: (HistorySlot | undefined)[] = []
+  #spare: HistorySlot | undefined
+  readonly #block = emptyValueBlock()
   #first = 0
   #bytes = 0
   #floor = 0
@@ -55,7 +59,7 @@ export class ChangeHistory {
   }
 
   get changes(): readonly StoredChange[] {
-    return this.#changes.slice(this.#first) as StoredChange[]
+    return this.#changes.slice(this.#first).map(slot => slot!.get())
   }
 
   get dropped(): DroppedChanges {
@@ -65,7 +69,8 @@ export class ChangeHistory {
   /** Drops the oldest changes until the rest is within the bounds, and within `freeBytes`. */
   add(change: StoredChange, freeBytes: number): void {
     const changes = this.#changes
-    changes.push(change)
+    changes.push((this.#spare ?? new HistorySlot()).set(change, this.#block))
+    this.#spare = undefined
     this.#bytes += change.bytes
     const bytesMax = Math.max(0, Math.min(HISTORY_BYTES_MAX, freeBytes))
     while (changes.length - this.#first > /* rule: history-bound */ this.#changesMax || this.#bytes > bytesMax) {
@@ -75,6 +80,7 @@ export class ChangeHistory {
       // rule: history-floor-follows
       this.#floor = oldest.revision
       this.#noteDropped(oldest)
+      this.#spare = oldest.clear()
     }
     if (this.#first > HISTORY_CHANGES_MAX) {
       this.#changes = changes.slice(this.#first)
@@ -82,7 +88,7 @@ export class ChangeHistory {
     }
   }
 
-  #noteDropped({ map, revision }: StoredChange): void {
+  #noteDropped({ map, revision }: HistorySlot): void {
     if (map.length > MAP_NAME_MAX) return
     const maps = this.#lastDropped.set(map, revision)
     if (maps.size <= 2 * this.#changesMax) return
@@ -94,7 +100,7 @@ export class ChangeHistory {
     this.#origin = dropped === undefined ? floor : dropped.origin
     this.#lastDropped = new Map(dropped?.maps.map(({ map, revision }) => [map, revision]))
     this.#floor = floor
-    this.#changes = [...changes]
+    this.#changes = changes.map(change => new HistorySlot().set(change, this.#block))
     this.#first = 0
     this.#bytes = changes.reduce((sum, { bytes }) => sum + bytes, 0)
   }
@@ -108,10 +114,10 @@ export class ChangeHistory {
     return this.#changes.findLast(change => change?.map === map)?.revision ?? this.#floorOf(map)
   }
 
-  /** Like `after`, for the changes of one map. */
+  /** The changes of one map after a revision. Undefined unless `has` is true, or the map has had no change since. */
   ofMapAfter(map: string, revision: number): readonly StoredChange[] | undefined {
-    const changes = revision === this.#floorOf(map) ? this.changes : this.after(revision)
-    return changes?.filter(change => change.map === map)
+    const slots = this.#slotsAfter(revision === this.#floorOf(map) ? this.#floor : revision)
+    return slots?.filter(slot => slot.map === map).map(slot => slot.get())
   }
 
   #floorOf(map: string): number | undefined {
@@ -119,15 +125,20 @@ export class ChangeHistory {
   }
 
   /**
-   * Undefined unless this state has had exactly that revision. Revisions follow a clock in microseconds, so one that
-   * merely lies between two of them comes from another state, such as the side of a partition that was discarded.
+   * True if this state has had exactly that revision, and no later change has been dropped. Revisions follow a clock in
+   * microseconds, so one that merely lies between two of them comes from another state, such as the side of a partition
+   * that was discarded.
    */
-  after(revision: number): readonly StoredChange[] | undefined {
-    const { changes } = this
-    if (revision === this.#floor) return changes
-    const index = changes.findLastIndex(change => change.revision === revision)
+  has(revision: number): boolean {
+    return this.#slotsAfter(revision) !== undefined
+  }
+
+  #slotsAfter(revision: number): readonly HistorySlot[] | undefined {
+    const slots = this.#changes.slice(this.#first) as HistorySlot[]
+    if (revision === this.#floor) return slots
+    const index = slots.findLastIndex(slot => slot.revision === revision)
     // rule: unknown-revision-is-a-gap
     if (index < 0) return undefined
-    return changes.slice(index + 1)
+    return slots.slice(index + 1)
   }
 }

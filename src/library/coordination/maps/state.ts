@@ -131,7 +131,7 @@ export class MapTable {
   featureLevelChanged(level: number): void {
     const isTimed = level >= TIMED_LEVEL
     // rule: history-begins-at-switch
-    if (isTimed && this.#history.after(this.#version) === undefined) this.#history.reset(this.#version)
+    if (isTimed && !this.#history.has(this.#version)) this.#history.reset(this.#version)
     this.#isTimed = isTimed
     if (!isTimed) this.#time = 0
   }
@@ -317,8 +317,9 @@ export class MapTable {
     const owner = keepsOwner ? before!.owner : sender
     const isEphemeral = keepsOwner || (flags & MapFlag.EPHEMERAL) !== 0
     const after = {
-      map,
-      key,
+      // The history retains the names, so equal ones share a string.
+      map: before?.map ?? map,
+      key: before?.key ?? key,
       value,
       version,
       number: version,
@@ -332,7 +333,7 @@ export class MapTable {
     else this.#sorted.get(map)?.add(key)
     this.#add(after)
     this.legacy.written(after)
-    this.#record(map, key, before, after)
+    this.#record(after.map, after.key, before, after)
     return version
   }
 

@@ -8,10 +8,10 @@
 // The rules of feature level 2 are applied here, before a command reaches the state machine and its followers. Clients
 // of an older release therefore compute the same results from the commands and snapshots that they receive.
 //
-// From level 3 on, a command may start with a time stamp (service-time.ts), and the owners of a replica that leaves
-// may keep what they have (absences.ts).
+// From level 3 on, a command may start with a time stamp (service-time.ts) or be a batch of commands, and the owners of
+// a replica that leaves may keep what they have (absences.ts).
 
-import { decodeWith, encodeWith, listOf, recordOf, U53 } from '../../codecs/codecs.js'
+import { decodeWith, encodeWith, listOf, recordOf, U53, VIEW } from '../../codecs/codecs.js'
 import { checkRead, FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { pooledBytes } from '../../codecs/pooled-bytes.js'
 import { TIMED_LEVEL } from '../../replication/consensus/features.js'
@@ -33,6 +33,9 @@ const GATE_CONNECTION = 1
 /** In the place of a connection: a time stamp, followed by the command; a command of control-commands.ts. */
 const STAMP_CONNECTION = 2
 const CONTROL_CONNECTION = 3
+/** In the place of a connection: a list of commands of the replica itself. */
+const BATCH_CONNECTION = 4
+const BATCH = listOf(VIEW)
 const DURABLE_LEVEL = 2
 /** A snapshot that starts with this number has an extension. No list of replicas is that long. */
 const EXTENDED = 0xffff_ffff
@@ -119,6 +122,23 @@ export function directCommand(command: Uint8Array): Uint8Array {
   const bytes = pooledBytes(4 + command.length)
   bytes.set(command, 4)
   return bytes
+}
+
+/** Commands of the replica itself. The result is a list with the result or the `BatchFailure` of each. */
+export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
+  const fields = new FieldWriter(commands.reduce((sum, { length }) => sum + 4 + length, 8))
+  fields.u32(BATCH_CONNECTION)
+  BATCH.write(fields, commands)
+  return fields.finish()
+}
+
+/** What one command of a batch has thrown. */
+export class BatchFailure {
+  readonly error: unknown
+
+  constructor(error: unknown) {
+    this.error = error
+  }
 }
 
 export function connectionCommand(connection: number, number: number, command: Uint8Array): Uint8Array {
@@ -243,9 +263,9 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       connection = fields.u32()
     }
     if (connection === GATE_CONNECTION || connection === CONTROL_CONNECTION) return true
-    if (connection !== 0) fields.u53()
-    const command = fields.rest()
-    return command.length === 0 || (this.#machine.isBookkeeping?.(command) ?? false)
+    if (connection !== 0 && connection !== BATCH_CONNECTION) fields.u53()
+    const commands = connection === BATCH_CONNECTION ? BATCH.read(fields) : [fields.rest()]
+    return commands.every(command => command.length === 0 || this.#machine.isBookkeeping?.(command))
   }
 
   /** Returns undefined for commands of the gate, and for the command that closes a connection. */
@@ -260,6 +280,8 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
         return undefined
       }
       if (stamp !== undefined) this.#stamp(stamp, replica, undefined)
+      // Only the sender of a batch looks at its result.
+      if (connection === BATCH_CONNECTION) return this.#applyBatch(fields, replica) as Result
     }
     if (connection === GATE_CONNECTION) {
       this.gate?.apply(fields.rest())
@@ -279,6 +301,23 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
       }
       connections.add(connection)
     }
+    return this.#applyCommand(command, owner, number)
+  }
+
+  #applyBatch(fields: FieldReader, { nodeId, pid }: Owner): readonly (Result | BatchFailure)[] {
+    const commands = BATCH.read(fields)
+    checkRead(fields)
+    const owner = { nodeId, pid }
+    return commands.map(command => {
+      try {
+        return this.#applyCommand(command, owner, 0)
+      } catch (error) {
+        return new BatchFailure(error)
+      }
+    })
+  }
+
+  #applyCommand(command: Uint8Array, owner: Owner, number: number): Result {
     // rule: rules-begin-at-switch
     const admitted = this.#level < DURABLE_LEVEL ? command : this.#admit(command)
     try {

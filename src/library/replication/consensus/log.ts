@@ -118,6 +118,8 @@ export class ReplicaLog {
   #homesAt = 0
   /** Last number in the log, by submitter; in the order of their last command. */
   #sessions = new Map<number, number>()
+  /** It need not be moved to the end, which is slow. */
+  #lastSession: number | undefined
   #attendance = new Attendance()
   /** Place of the last list of members. */
   #membersAt = 0
@@ -381,7 +383,8 @@ export class ReplicaLog {
   }
 
   #remember(session: number, number: number): void {
-    this.#sessions.delete(session)
+    if (session !== this.#lastSession) this.#sessions.delete(session)
+    this.#lastSession = session
     this.#sessions.set(session, number)
     if (this.#sessions.size <= SESSIONS_MAX) return
     for (const oldest of this.#sessions.keys()) {

@@ -2,6 +2,8 @@
 // the order of their numbers, and again, in the same order, when a term opens whose log lacks them. One that was sent
 // before this replica was declared gone is void: what it wants may be long out of date, such as a lock.
 
+import { SequenceMap } from '../../../base/sequence-map.js'
+
 export interface PendingCommand {
   readonly number: number
   /** Undefined for a sync. */
@@ -19,7 +21,7 @@ export class PendingCommands {
   #last = 0
   /** All of these and none above are in the log, or on their way into it. */
   #sent = 0
-  readonly #commands = new Map<number, Pending>()
+  readonly #commands = new SequenceMap<Pending>()
   /** Void as soon as the log of the term is known to be committed. */
   #void: readonly number[] = []
   #lastSync = 0
@@ -34,7 +36,7 @@ export class PendingCommands {
   }
 
   add(data: Uint8Array): number {
-    this.#commands.set(++this.#last, { data, isSent: false, departures: undefined })
+    this.#commands.add(++this.#last, { data, isSent: false, departures: undefined })
     return this.#last
   }
 
@@ -42,7 +44,7 @@ export class PendingCommands {
   addSync(): number {
     if (this.#lastSync <= this.#sent || !this.#commands.has(this.#lastSync)) {
       this.#lastSync = ++this.#last
-      this.#commands.set(this.#last, { data: undefined, isSent: false, departures: undefined })
+      this.#commands.add(this.#last, { data: undefined, isSent: false, departures: undefined })
     }
     return this.#lastSync
   }
@@ -84,7 +86,7 @@ export class PendingCommands {
     this.#sent = last
     const lost: number[] = []
     const outdated: number[] = []
-    for (const [number, command] of this.#commands) {
+    for (const [number, command] of this.#commands.entries()) {
       if (number <= last && !tail.has(number)) lost.push(number)
       else if (number > last && /* rule: void-after-departure */ (command.departures ?? departures) !== departures) {
         outdated.push(number)

@@ -3,6 +3,7 @@
 // events of a group with safe delivery, and commands. Out: messages to send, and results. It knows no groups or clocks.
 
 import { CsError } from '../../../base/cs-errors.js'
+import { SequenceMap } from '../../../base/sequence-map.js'
 import type { NodeLists } from '../../core/configured-nodes.js'
 import { ClusterError, CommandOutdatedError, NoQuorumError, ResultUnknownError } from '../../core/errors.js'
 import type { Member, MemberChange } from '../../core/events.js'
@@ -94,7 +95,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   readonly #quorumFollower: QuorumFollower | undefined
   readonly #machine: MachineQueue<Result>
 
-  readonly #submissions = new Map<number, Submission<Result>>()
+  readonly #submissions = new SequenceMap<Submission<Result>>()
   readonly #syncs = new Map<number, CommandCallbacks<void>[]>()
   /** Messages of the upgrade protocol, which overtake all others. */
   readonly #urgent: Uint8Array[] = []
@@ -293,7 +294,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     const storesNoData = service !== undefined && machine.isBookkeeping?.(data)
     const numbers = splitCommand(data, partBytes, storesNoData).map(part => this.#core.submit(part))
     const last = numbers.at(-1)!
-    this.#submissions.set(last, { first: numbers[0]!, last, resolve, reject, placed })
+    this.#submissions.add(last, { first: numbers[0]!, last, resolve, reject, placed })
     this.#options.output.wake()
   }
 
@@ -334,7 +335,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
   }
 
   #failCalls(reason: string): void {
-    for (const { first, last, reject } of [...this.#submissions.values()]) {
+    for (const [, { first, last, reject }] of this.#submissions.entries()) {
       let isUnsent = false
       for (let number = first; number <= last; number++) isUnsent = this.#core.giveUp(number)
       this.#submissions.delete(last)
@@ -394,7 +395,7 @@ export class MajorityReplica<Result> implements ReplicationAlgorithm<Result>, Co
     if (this.#isClosed) return
     this.#closedBy = error
     this.#machine.close()
-    for (const { reject } of this.#submissions.values()) reject(error)
+    for (const [, { reject }] of this.#submissions.entries()) reject(error)
     this.#submissions.clear()
     this.#rejectSyncs(error)
     this.#voters.giveUp(error)

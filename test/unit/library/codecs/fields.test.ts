@@ -55,8 +55,8 @@ describe('fields of messages', () => {
 
 describe('what stays of passing bytes', () => {
   it('is a copy when the rest would stay with it', () => {
-    const message = new Uint8Array(100).fill(1)
-    const [most, little] = [message.subarray(40), message.subarray(60)]
+    const message = new Uint8Array(200).fill(1)
+    const [most, little] = [message.subarray(120), message.subarray(160)]
     assert.equal(keptBytes(most), most)
     assert.equal(keptBytes(little).buffer.byteLength, 40)
     const piece = pooledBytes(100)

@@ -26,6 +26,28 @@ describe('maps of three nodes', () => {
     await assert.rejects(hits.increment('all', 0.5), /by must be a whole number/)
   })
 
+  it('commit concurrent writes in batches, in order, and each with its own result', async () => {
+    const map = mapOn(1, 'batched')
+    const { replica } = mapServiceOf(cluster.node(1))
+    await map.set('n', 0)
+    const before = replica.driver!.algorithm.index
+    const increments = (count: number) => Array.from({ length: count }, () => map.increment('n'))
+    const early = increments(20)
+    const malformed = assert.rejects(replica.submit(Uint8Array.of(99, 0, 0, 0)), RangeError)
+    // Too large for a batch.
+    const reset = map.transaction({
+      writes: [
+        { key: 'n', value: 100 },
+        { key: 'x'.repeat(2000), value: 0 },
+      ],
+    })
+    const late = increments(3)
+    assert.deepEqual(await Promise.all([...early, ...late]), [...early.map((_, i) => i + 1), 101, 102, 103])
+    await Promise.all([malformed, reset])
+    assert.equal(await mapOn(2, 'batched').get('n'), 103)
+    assert.ok(replica.driver!.algorithm.index - before <= 5)
+  })
+
   it('keep the expiry and the owner in an update, unless an option changes them', async () => {
     const [one, two] = [mapOn(1, 'sessions'), mapOn(2, 'sessions')]
     const lifetime = async () => {

@@ -1,0 +1,68 @@
+// Combines concurrent commands of this process into one log entry, from feature level 3 on. An entry costs several
+// times as much as a small command. In: commands. Out: batches in the same order, and the result of each command.
+
+import { BatchFailure, batchCommand } from '../state/connections.js'
+
+/** With several batches in flight, the threads and nodes work at the same time. */
+const BATCH_COMMANDS_MAX = 16
+/** A larger command gains little, and is sent alone. */
+export const BATCHED_BYTES_MAX = 1024
+
+interface Call {
+  readonly command: Uint8Array
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Submits a command of ../state/connections.ts, and calls one of the callbacks. */
+export type BatchSender = (
+  batch: Uint8Array,
+  resolve: (result: unknown) => void,
+  reject: (error: unknown) => void,
+) => void
+
+export class CommandBatches {
+  readonly #send: BatchSender
+  #calls: Call[] = []
+  #hiddenCommands = 0
+
+  constructor(send: BatchSender) {
+    this.#send = send
+  }
+
+  /** The number of unanswered commands, minus that of the batches that were sent for them. */
+  get hiddenCommands(): number {
+    return this.#hiddenCommands
+  }
+
+  /** The batch is sent when it is full, or after the microtasks that are already queued. */
+  add(command: Uint8Array): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#hiddenCommands++
+      const count = this.#calls.push({ command, resolve, reject })
+      if (count === 1) queueMicrotask(() => this.flush())
+      if (count === BATCH_COMMANDS_MAX) this.flush()
+    })
+  }
+
+  /** Must be called before anything else is submitted, or that would overtake the commands here. */
+  flush(): void {
+    const calls = this.#calls
+    if (calls.length === 0) return
+    this.#calls = []
+    this.#hiddenCommands--
+    const settle = (resultOf: (index: number) => unknown): void => {
+      this.#hiddenCommands -= calls.length - 1
+      for (let i = 0; i < calls.length; i++) {
+        const result = resultOf(i)
+        if (result instanceof BatchFailure) calls[i]!.reject(result.error)
+        else calls[i]!.resolve(result)
+      }
+    }
+    this.#send(
+      batchCommand(calls.map(({ command }) => command)),
+      results => settle(index => (results as readonly unknown[])[index]),
+      error => settle(() => new BatchFailure(error)),
+    )
+  }
+}
