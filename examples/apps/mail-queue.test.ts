@@ -26,6 +26,7 @@ test('a partitioned worker stops before another one gets its mail, and works aga
   )
 
   await cluster.partition([1])
+  await cluster.advance(1000) // The backoff before the second attempt.
   await cluster.heal()
   await cluster.node(2).close()
   await enqueue(cluster.node(1), MAIL)
