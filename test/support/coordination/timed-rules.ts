@@ -40,7 +40,7 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     [
       'a replica that is left out loses its locks',
       force('absent-owners-keep-their-stakes', false),
-      NO_CAUSE,
+      /without a cause|before the signal/,
       ['blockInRingChange'],
     ],
     [

@@ -38,8 +38,14 @@ export class TimeKeeper implements MachineObserver {
   #wasKnown = false
   /** The clock is for this state. */
   #stateId: string | undefined
-  /** When it first sent a stamp without a reading. */
+  /** When it first sent a stamp without a reading, and whether the state had a time then. */
   #firstBlankAt: number | undefined
+  #hadTime = false
+  /**
+   * Its own stamp started the time, but arrived late. This clock includes the delay. It is dropped if another replica
+   * uses the time first, because catching up would then shorten the deadlines which that replica has set.
+   */
+  #corrected: ServiceClock | undefined
   #settling: Promise<void> | undefined
   /** The id of this replica's last question, and the number of replies so far. */
   #question = 0
@@ -72,7 +78,10 @@ export class TimeKeeper implements MachineObserver {
 
   stamp(command: Uint8Array, reading = this.clock.now() ?? 0): Uint8Array {
     if (this.#machine.level < TIMED_LEVEL) return command
-    if (reading === 0) this.#firstBlankAt ??= this.#timers.now()
+    if (reading === 0 && this.#firstBlankAt === undefined) {
+      this.#firstBlankAt = this.#timers.now()
+      this.#hadTime = this.#machine.time.micros > 0
+    }
     return stampedCommand({ reading, timeOfDay: clock(this.#timers) }, command)
   }
 
@@ -105,8 +114,14 @@ export class TimeKeeper implements MachineObserver {
     for (let questions = 1; !this.clock.isKnown; questions++) {
       const askedAt = this.#timers.now()
       const before = this.#readings
+      const corrected = this.#corrected
       this.#question = Math.max(this.#question + 1, clock(this.#timers))
       await this.#submit({ kind: 'ask', id: this.#question })
+      if (corrected !== undefined && corrected === this.#corrected && this.#isLive) {
+        this.clock.observe(corrected.lowerBound())
+        this.#know()
+        return void this.#tell()
+      }
       const { micros } = this.#machine.time
       const mayGetReply = this.#isLive && this.#driver.algorithm.established.length > 1
       if (this.#readings === before && mayGetReply) await this.#nextReading()
@@ -134,6 +149,7 @@ export class TimeKeeper implements MachineObserver {
     this.clock.isKnown = true
     this.#wasKnown = true
     this.#firstBlankAt = undefined
+    this.#corrected = undefined
     this.#hasClock = true
   }
 
@@ -155,31 +171,53 @@ export class TimeKeeper implements MachineObserver {
       this.#readings++
       this.#onReading?.()
     }
-    if (hasStarted && isOwn && this.#isLive) {
-      // The process may have been blocked since it made the stamp. The monotonic clock limits a step of the other one.
-      const limitMicros = (this.#timers.now() - (this.#firstBlankAt ?? this.#timers.now())) * 1000
-      if (reading === 0)
-        this.clock.observe(this.#machine.time.micros + Math.min(clock(this.#timers) - timeOfDay, limitMicros))
-      this.#know()
-    } else if (!this.clock.isKnown) this.review()
+    // rule: used-time-is-not-corrected
+    if (reading > 0 || hasStarted) this.#corrected = undefined
+    if (hasStarted && isOwn && this.#isLive) this.#started(reading === 0 ? this.#microsSince(timeOfDay) : 0)
+    if (!this.clock.isKnown) this.review()
+    if (this.#corrected !== undefined && control?.kind === 'ask' && !isOwn) this.#asked.push(control.id)
     if (isOwn || control?.kind === 'tell' || reading >= now - LAG_MS * 1000) return
     if (control?.kind === 'ask') this.#asked.push(control.id)
     this.#tell()
   }
 
+  /** The age of a stamp of this replica. The monotonic clock limits a step of the time of day. */
+  #microsSince(timeOfDay: number): number {
+    const limitMicros = (this.#timers.now() - (this.#firstBlankAt ?? this.#timers.now())) * 1000
+    return Math.min(clock(this.#timers) - timeOfDay, limitMicros)
+  }
+
+  /** The process may have been blocked or partitioned since it made the stamp that has started the time. */
+  #started(delayMicros: number): void {
+    const { micros } = this.#machine.time
+    if (delayMicros <= LAG_MS * 1000) {
+      this.clock.observe(micros + delayMicros)
+      this.#know()
+      return
+    }
+    // Without earlier deadlines there is no downtime to count, and commands of that period may have set new ones.
+    // rule: first-start-is-not-corrected
+    if (!this.#hadTime) return
+    this.#corrected = new ServiceClock(this.#timers)
+    this.#corrected.observe(micros + delayMicros)
+  }
+
   membersChanged(joined: readonly Owner[] | undefined): void {
     const { stateId } = this.#driver.status
     // A state that has won a merge has a time of its own.
-    if (joined === undefined && stateId !== this.#stateId) {
-      this.clock.reset()
-      this.#hasClock = false
-    }
+    if (joined === undefined && stateId !== this.#stateId) this.#forget()
     this.#stateId = stateId
     // The entries before its first membership may come from a disk, and predate a stop of all nodes.
     // rule: stored-stamps-are-no-clock
-    if (!this.#wasKnown && joined !== undefined && includesMember(joined, this.#self)) this.#hasClock = false
+    if (!this.#wasKnown && joined !== undefined && includesMember(joined, this.#self)) this.#forget()
     if (joined === undefined || includesMember(joined, this.#self)) this.#doubt()
     this.review()
+  }
+
+  #forget(): void {
+    this.clock.reset()
+    this.#corrected = undefined
+    this.#hasClock = false
   }
 
   async #tell(): Promise<void> {

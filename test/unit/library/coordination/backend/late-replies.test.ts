@@ -1,8 +1,9 @@
 // Grants, renewals and readings of the service time that reach a process late, and dropped events, on simulated hosts.
 
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import type { Cluster } from '../../../../../src/library/cluster.js'
+import { TimeKeeper } from '../../../../../src/library/coordination/backend/time-keeper.js'
 import type { Lock, LockOptions } from '../../../../../src/library/coordination/locks/api.js'
 import type { Host } from '../../../../support/coordination/history/deployment.js'
 import type { Focus } from '../../../../support/coordination/history/setup.js'
@@ -16,8 +17,8 @@ class Scene {
   readonly stage: Stage
   readonly hosts: readonly [Host, Host, Host]
 
-  constructor(service: 'locks' | 'maps') {
-    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service] })
+  constructor(service: 'locks' | 'maps', focus: Focus = {}) {
+    this.stage = new Stage(1, () => {}, undefined, { ...FOCUS, kind: 'daemon', services: [service], ...focus })
     this.hosts = this.stage.deployment.hosts as [Host, Host, Host]
   }
 
@@ -174,6 +175,58 @@ describe('a reading that waits for a blocked replica', () => {
         const entry = await scene.on(a, cluster => cluster.map('m').getEntry('key'))
         assert.ok(entry!.ttlMs! > TTL_MS - 500, `${entry!.ttlMs} ms are left after a block at ${startedMs} ms`)
       }
+    })
+  })
+})
+
+describe('a stamp that starts the service time late', () => {
+  /** Blocks the clients as soon as one has made a stamp, and resolves with its host. */
+  async function blockAtStamp(t: TestContext, { hosts, stage }: Scene): Promise<Host> {
+    let sender: Host | undefined
+    const { stamp } = TimeKeeper.prototype
+    t.mock.method(TimeKeeper.prototype, 'stamp', function (this: TimeKeeper, ...args: Parameters<typeof stamp>) {
+      if (sender === undefined) for (const { client } of hosts) stage.scheduler.block(client!.process)
+      sender ??= hosts.find(({ client }) => client!.process.pid === process.pid)
+      return stamp.apply(this, args)
+    })
+    await stage.until(() => sender !== undefined, 'no replica makes a stamp')
+    return sender!
+  }
+
+  async function assertWholeLife(scene: Scene, host: Host): Promise<void> {
+    const calledAt = scene.stage.now
+    await scene.on(host, cluster => cluster.map('m').set('key', 1, { ttlMs: TTL_MS }))
+    await scene.sleep(2000)
+    const entry = await scene.on(host, cluster => cluster.map('m').getEntry('key'))
+    const lifeMs = (entry?.ttlMs ?? 0) + scene.stage.now - calledAt
+    assert.ok(lifeMs > TTL_MS - 500, `it lives for ${lifeMs} ms`)
+  }
+
+  it('does not shorten the first deadlines', async t => {
+    const scene = new Scene('maps', { isAgreedOnly: true })
+    await scene.play(async () => {
+      const [a] = scene.hosts
+      const stamping = blockAtStamp(t, scene)
+      const first = scene.on(a, cluster => cluster.map('m').set('first', 1))
+      await stamping
+      const blocks = scene.hosts.map(host => scene.block(host, host === a ? 1 : 1000))
+      await scene.sleep(900)
+      await Promise.all([...blocks, first, assertWholeLife(scene, a)])
+    })
+  })
+
+  it('gives the same time to replicas that have read their disks at different times', async t => {
+    const scene = new Scene('maps', { kind: 'embedded', isDurable: true, hasWrongClocks: false })
+    const { stage, hosts } = scene
+    await scene.play(async () => {
+      await scene.on(hosts[0], cluster => cluster.map('m').set('first', 1))
+      for (const host of hosts) stage.deployment.cutPower(host)
+      const stamping = blockAtStamp(t, scene)
+      for (const host of hosts) await stage.deployment.start(host)
+      const sender = await stamping
+      const blocks = hosts.map(host => scene.block(host, host === sender ? 8000 : 1500))
+      await scene.sleep(7000)
+      await Promise.all([...blocks, assertWholeLife(scene, hosts.find(host => host !== sender)!)])
     })
   })
 })

@@ -30,6 +30,8 @@ describe('maps of three nodes', () => {
     const map = mapOn(1, 'batched')
     const { replica } = mapServiceOf(cluster.node(1))
     await map.set('n', 0)
+    // The other replicas have then asked for the time.
+    await cluster.advance(0)
     const before = replica.driver!.algorithm.index
     const increments = (count: number) => Array.from({ length: count }, () => map.increment('n'))
     const early = increments(20)
