@@ -1,5 +1,5 @@
 // The laboratory catches nodes that are broken from outside, some of them while a disk is damaged, which excuses
-// others. (Engines that are broken inside: test/sim/mutations. Traces written by hand for every property:
+// others. (Engines that are broken inside: test/mutations/engine. Traces written by hand for every property:
 // test/unit/sim.)
 
 import assert from 'node:assert/strict'
