@@ -184,8 +184,15 @@ export class Election {
     const nodes = isTakeover ? orAll(present, node => voters.includes(node)) : present
     if (options.service === undefined || !isDurable) return nodes
     // Clients on nodes without a directory must not end the durability of a service.
-    const homeless = withoutHome(nodes, homesOf(this.statuses))
-    return orAll(nodes, node => !homeless.includes(node))
+    const withHome = (candidates: readonly number[]): readonly number[] => {
+      const homeless = withoutHome(candidates, homesOf(this.statuses))
+      return candidates.filter(node => !homeless.includes(node))
+    }
+    if (withHome(nodes).length > 0) return withHome(nodes)
+    // Such a client may be the only holder of the log that has won a merge.
+    // rule: takeover-stays-durable
+    const others = withHome([...new Set(members.map(({ nodeId }) => nodeId))])
+    return others.length === 0 ? nodes : orAll(others, node => options.voters.includes(node))
   }
 
   #commonLevel(voters: readonly number[]): number {
