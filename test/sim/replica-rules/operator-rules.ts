@@ -139,6 +139,11 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
     4,
   ],
   [
+    'a client without a directory becomes the only voter',
+    'a client without a directory brings the later write to the other side',
+    set('takeover-stays-durable', '[]'),
+  ],
+  [
     'a forced recovery loses against a term that is open',
     'the replica of a forced recovery joins a term of the others',
     force('later-era-restarts-election', false),

@@ -354,6 +354,19 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
     },
   },
 
+  'a client without a directory brings the later write to the other side': {
+    plan: { ...BOTH_SIDES, ...DAEMONS, nodes: THREE, onDisk: [1, 2] },
+    *play(operator, [one, two, three]) {
+      operator.cluster.judge.excuse('merge')
+      split(operator, one)
+      yield* operator.expectWrites([three])
+      yield* operator.wait(TURNS_PER_SECOND)
+      split(operator, two)
+      yield* operator.expectWrites([three])
+      yield* operator.expect('the state stays on disk', () => one.process!.replica.status.isDurable)
+    },
+  },
+
   'the side that has written joins a term of the other': {
     plan: { ...BOTH_SIDES, ...DAEMONS },
     *play(operator, [one, two]) {
