@@ -87,7 +87,12 @@ const run = spawn(
   {
     cwd: root,
     stdio: ['ignore', 'pipe', 'inherit'],
-    env: process.stdout.isTTY ? { FORCE_COLOR: '1', ...process.env } : process.env,
+    env: {
+      ...(process.stdout.isTTY && { FORCE_COLOR: '1' }),
+      // The hosts of interoperation tests have their own /run.
+      ...(!withInterop && { COROSYNC_AMF_RUN_DIR: join(folder, 'amf') }),
+      ...process.env,
+    },
   },
 )
 const ended = once(run, 'close')

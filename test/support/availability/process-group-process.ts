@@ -6,8 +6,8 @@ import { hostClock } from '../../../src/library/availability/agent/host-clock.js
 import { ProcessGroup } from '../../../src/library/availability/agent/process-group.js'
 import {
   GUARD_NAME,
-  guardCommand,
   guardUntil,
+  keepCleanup,
   killUnlessAwake,
 } from '../../../src/library/availability/agent/process-guard.js'
 
@@ -16,12 +16,14 @@ const { LEASE_MS, AWAKE_MS, LAST_COMMAND, PATH = '' } = process.env
 const group = new ProcessGroup({ path, arguments: words, environment: { PATH } })
 group.ended.then(outcome => console.log(`ended: ${outcome}`))
 process.on('SIGUSR2', () => {
-  if (LEASE_MS !== undefined) guardUntil('test', hostClock() + Number(LEASE_MS))
+  const expired = () => console.log('the guard reports the expiry')
+  if (LEASE_MS !== undefined) guardUntil('test', hostClock() + Number(LEASE_MS), expired)
   if (AWAKE_MS !== undefined) killUnlessAwake(hostClock() + Number(AWAKE_MS))
   console.log('the time runs')
 })
 if (LAST_COMMAND !== undefined) {
-  guardCommand('test', { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH } }, 5000)
+  const command = { path: '/bin/sh', arguments: ['-c', LAST_COMMAND], environment: { PATH }, timeoutMs: 5000 }
+  keepCleanup('test', { component: 'c', unit: 'u', command, isStopCommand: false, state: 'running' })
 }
 process.stdin.resume()
 setInterval(() => {}, 1000)

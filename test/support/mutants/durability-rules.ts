@@ -303,6 +303,19 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('coordination/backend/time-keeper', {
     'that another replica uses': [['a used time is corrected', skip('used-time-is-not-corrected')]],
   }),
+  ...caughtIn('availability/agent/guard-cleanups', {
+    'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
+    'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
+    'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
+    'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
+  }),
+  ...caughtIn('availability/agent/scripts', {
+    'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
+    'blocks its work': [['a failed stop is excused', skip('failed-stop-leaves-it-running')]],
+  }),
+  ...caughtIn('availability/agent/component-commands', {
+    'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
+  }),
   ...caughtIn('coordination/backend/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],

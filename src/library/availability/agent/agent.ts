@@ -6,9 +6,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { nodeDnOf } from '../manager/catalog.js'
+import { type CatalogComponent, nodeDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AGENT_CLOSE_MS } from '../manager/times.js'
+import { cleanupCommandName } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
@@ -20,6 +21,7 @@ import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20
+const CLEANUP_BACKOFF_MAX_MS = 30_000
 
 export class AmfAgent {
   readonly #cluster: ClusterHandle
@@ -39,7 +41,14 @@ export class AmfAgent {
     expired: () => this.#expired(),
   })
   readonly #ringChange: RingChangeTime
+  readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
+  /** Failed cleanups that are in the log, and the next attempt. */
+  #failures: readonly string[] = []
+  #backoffMs = AGAIN_MS
+  #nextCleanup: NodeJS.Timeout | undefined
+  #nextJoin: NodeJS.Timeout | undefined
+  #isClosed = false
   #isActive = false
   /** Since this node was last cut off. */
   #hasJoined = false
@@ -54,10 +63,15 @@ export class AmfAgent {
     this.#ringChange = new RingChangeTime(cluster)
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
-    cluster.once('end', () => this.#components.close())
+    cluster.once('end', () => {
+      this.#stopRetries()
+      this.#components.close()
+    })
     this.#service = amfServiceOf(cluster)
     this.#service.listen(this.#listener)
     this.#service.replica.keepRunning()
+    this.#adopting = this.#adoptLeftovers()
+    this.#adopting.then(hasAny => hasAny && this.#endAll())
   }
 
   /** Resolves when they can connect. Rejects if the socket cannot be opened. */
@@ -74,6 +88,10 @@ export class AmfAgent {
     return this.#service.submit(command)
   }
 
+  warn(words: string): void {
+    this.#remark('warning', words)
+  }
+
   /** As far as this node knows. */
   get manager(): AmfManager {
     return this.#service.manager
@@ -85,6 +103,7 @@ export class AmfAgent {
     this.#service.unlisten(this.#listener)
     this.#isActive = false
     this.#timers.close()
+    this.#stopRetries()
     const hasEnded = await this.#endAll()
     if (hasEnded && this.#hasJoined) await this.submit({ do: 'leave' }).catch(() => {})
     this.#hasJoined = false
@@ -115,22 +134,54 @@ export class AmfAgent {
 
   #endAll(): Promise<boolean> {
     this.#begun.clear()
-    this.#ending ??= this.#components.endAll().then(hasEnded => {
+    this.#ending ??= this.#components.endAll().then(failures => {
       this.#ending = undefined
+      this.#retryAfter(failures)
       // Otherwise the guard tries.
-      if (hasEnded) this.#lease.end()
-      return hasEnded
+      if (failures.length === 0) this.#lease.end()
+      return failures.length === 0
     })
     return this.#ending
   }
 
-  get #times(): LeaseTimes {
-    const units = [...(this.manager.catalog?.units.values() ?? [])].filter(unit => unit.nodeDn === nodeDnOf(this.#node))
-    const commands = units.flatMap(unit => unit.components.flatMap(({ component }) => component.commands.cleanup ?? []))
-    return leaseTimesOf(this.#ringChange.ms, Math.max(0, ...commands.map(({ timeoutMs }) => timeoutMs)))
+  /** Logs each failed cleanup once, and tries again with backoff. */
+  #retryAfter(failures: readonly string[]): void {
+    for (const failure of failures) if (!this.#failures.includes(failure)) this.#remark('error', failure)
+    if (failures.length === 0 && this.#failures.length > 0) this.#remark('info', 'all its components have stopped now')
+    this.#failures = failures
+    clearTimeout(this.#nextCleanup)
+    if (failures.length === 0) this.#backoffMs = AGAIN_MS
+    else if (!this.#isClosed) {
+      this.#nextCleanup = setTimeout(() => this.#endAll().then(() => this.#review()), this.#backoffMs).unref()
+      this.#backoffMs = Math.min(2 * this.#backoffMs, CLEANUP_BACKOFF_MAX_MS)
+    }
   }
 
-  #remark(level: 'info' | 'warning', words: string): void {
+  #stopRetries(): void {
+    this.#isClosed = true
+    clearTimeout(this.#nextCleanup)
+    clearTimeout(this.#nextJoin)
+  }
+
+  /** Resolves with true if an earlier agent has left something to clean up. */
+  async #adoptLeftovers(): Promise<boolean> {
+    const names = this.#components.adoptLeftovers(`${await runScopeOf(this.#cluster)}-${this.#node}`)
+    if (names.length > 0) this.#remark('warning', `it cleans up after an earlier agent: ${names.join(' and ')}`)
+    return names.length > 0
+  }
+
+  get #times(): LeaseTimes {
+    const units = [...(this.manager.catalog?.units.values() ?? [])].filter(unit => unit.nodeDn === nodeDnOf(this.#node))
+    const timeoutOf = ({ component }: CatalogComponent): number => {
+      const name = cleanupCommandName(component)
+      return name === undefined ? 0 : component.commands[name]!.timeoutMs
+    }
+    // The cleanups of one unit run one after another.
+    const sums = units.map(({ components }) => components.reduce((sum, each) => sum + timeoutOf(each), 0))
+    return leaseTimesOf(this.#ringChange.ms, Math.max(0, ...sums))
+  }
+
+  #remark(level: 'info' | 'warning' | 'error', words: string): void {
     this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
   }
 
@@ -153,7 +204,9 @@ export class AmfAgent {
   }
 
   async #join(): Promise<void> {
-    if (this.#isJoining) return
+    // After a failed cleanup, only its next attempt leads here.
+    if (this.#isJoining || this.#failures.length > 0) return
+    clearTimeout(this.#nextJoin)
     this.#isJoining = true
     const since = await this.#askToJoin().catch(() => undefined)
     this.#isJoining = false
@@ -161,7 +214,7 @@ export class AmfAgent {
     if (since !== undefined) {
       this.#lease.begin(since)
       this.#review()
-    } else setTimeout(() => this.#review(), AGAIN_MS).unref()
+    } else this.#nextJoin = setTimeout(() => this.#review(), AGAIN_MS).unref()
   }
 
   /**
@@ -169,14 +222,16 @@ export class AmfAgent {
    * undefined if that is not possible yet.
    */
   async #askToJoin(): Promise<number | undefined> {
-    if (!(await this.#endAll())) {
-      this.#remark('warning', 'a component does not end, so the node does not take part')
-      return undefined
-    }
+    await this.#adopting
+    // First, because the steps below may wait for a daemon or a guard that hangs.
+    if (!(await this.#endAll())) return undefined
     await this.#ringChange.follow()
     await guardReady()
     const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
     const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
+    // After that check, because a guard that ends now leaves its failed cleanups to this agent.
+    await this.#adoptLeftovers()
+    if (!(await this.#endAll())) return undefined
     const since = hostClock()
     const { endsWithinMs } = this.#times
     const { isDone, reason } = await this.submit({
@@ -207,4 +262,12 @@ export class AmfAgent {
       setTimeout(() => this.#review(), AGAIN_MS).unref()
     })
   }
+}
+
+/** Tells the node from those of other clusters on this host. */
+async function runScopeOf({ engine, cmap }: ClusterHandle): Promise<string> {
+  if (engine === 'daemon') return `daemon${process.env.COROSYNC_IPC_PREFIX ?? ''}`
+  const keys = ['totem.cluster_name', 'totem.interface.0.mcastport']
+  const entries = await Promise.all(keys.map(async key => cmap.get(key))).catch(() => [])
+  return ['embedded', ...entries.map(entry => entry?.value ?? '')].join('-')
 }

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { assignWork } from './component-calls.js'
-import { endGroup, exitInWords, KILL_MS, runCommand, startCommand } from './component-commands.js'
+import { endGroup, exitInWords, KILL_MS, startCommand } from './component-commands.js'
 import type { ComponentProgram, WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ProcessGroup } from './process-group.js'
@@ -62,7 +62,6 @@ export class AwareProgram implements ComponentProgram {
     this.#registry.forget(this.#dn)
     await endGroup(this.#group, 'SIGKILL', KILL_MS)
     this.#group = undefined
-    if (this.#component.commands.cleanup !== undefined) await runCommand(this.#dn, this.#component, 'cleanup')
   }
 
   assign(assignment: WorkAssignment): Promise<void> {

@@ -6,15 +6,16 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { CommandName, Component } from '../../../engine/config/amf/model.js'
-import { COMPONENT_VARIABLE } from './component-frames.js'
+import { AGENT_VARIABLE, COMPONENT_VARIABLE } from './component-frames.js'
 import type { GuardedCommand } from './guard-messages.js'
+import { resultWithin } from './long-timer.js'
 import { ProcessGroup } from './process-group.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
 
 export const KILL_MS = 5000
 /** These are also run when nothing may start any more. */
-const ENDING: readonly CommandName[] = ['terminate', 'cleanup', 'stopMonitor']
+const ENDING: readonly CommandName[] = ['terminate', 'stopMonitor']
 /** A program that still runs after this time has started. */
 const STARTED_MS = 100
 
@@ -24,11 +25,16 @@ export function commandOf(
   component: Component,
   name: CommandName,
   variables: CommandVariables = {},
-): GuardedCommand | undefined {
+): (GuardedCommand & { readonly timeoutMs: number }) | undefined {
   const command = component.commands[name]
   if (command === undefined) return undefined
   const path = { PATH: process.env.PATH ?? '' }
   return { ...command, environment: { ...path, ...variables, ...component.environment, [COMPONENT_VARIABLE]: dn } }
+}
+
+/** Names the component in the guard, which may serve several agents. */
+export function guardKeyOf(dn: string, { environment }: Component): string {
+  return `${environment[AGENT_VARIABLE]} ${dn}`
 }
 
 /** Throws if there is no such command. */
@@ -40,18 +46,18 @@ export function startCommand(
 ): ProcessGroup {
   const command = commandOf(dn, component, name, variables)
   if (command === undefined) throw new Error(`there is no command to ${name} it`)
-  return new ProcessGroup(command, ENDING.includes(name))
+  return new ProcessGroup(command, ENDING.includes(name), guardKeyOf(dn, component))
 }
 
 /** Rejects with the reason if it has not ended with 0 in time. */
-export async function runCommand(dn: string, component: Component, name: CommandName): Promise<void> {
+async function runCommand(dn: string, component: Component, name: CommandName): Promise<void> {
   await checkCommand(startCommand(dn, component, name), component, name)
 }
 
 async function checkCommand(group: ProcessGroup, { commands }: Component, name: CommandName): Promise<void> {
   const { path, timeoutMs } = commands[name]!
-  const outcome = await Promise.race([group.ended, pause(timeoutMs, 'late', { ref: false })])
-  if (outcome === 'late') {
+  const outcome = await resultWithin(timeoutMs, group.ended)
+  if (outcome === undefined) {
     await group.end('SIGKILL', KILL_MS)
     throw new Error(`${path} has not ended within ${timeoutMs} ms`)
   }
@@ -104,11 +110,14 @@ export class StartedByCommand {
     if (isScript) await checkCommand(group, this.#component, this.#start)
     else {
       await group.started
-      await Promise.race([group.ended, pause(STARTED_MS)])
-      if (!group.isAlive) throw new Error(exitInWords(await group.ended))
+      const outcome = await Promise.race([group.ended, pause(STARTED_MS, undefined)])
+      if (outcome !== undefined && (outcome !== 0 || !group.isAlive)) throw new Error(exitInWords(outcome))
+      if (outcome === undefined) return void this.#watch(group, group.ended)
     }
-    // What a script has started may have left the group. Then nobody sees it end.
-    if (group.isAlive) this.#watch(group, isScript ? group.gone : group.ended)
+    // rule: monitor-decides
+    const isMonitored = this.#start === 'instantiate' && this.#component.commands.startMonitor !== undefined
+    // What the command has started may have left the group. Then nobody sees it end.
+    if (group.isAlive && !isMonitored) this.#watch(group, group.gone)
   }
 
   async #watch(group: ProcessGroup, end: Promise<unknown>): Promise<void> {

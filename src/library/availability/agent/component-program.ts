@@ -18,7 +18,7 @@ export interface ComponentProgram {
   /** `work`: of a component that runs only while it is active. */
   instantiate(work: readonly ComponentWork[]): Promise<void>
   terminate(): Promise<void>
-  /** Whatever it does, it ends. */
+  /** Kills its processes. The guard runs the cleanup command. */
   cleanUp(): Promise<void>
   assign(assignment: WorkAssignment): Promise<void>
 }

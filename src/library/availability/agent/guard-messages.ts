@@ -1,4 +1,6 @@
-// What an agent and the process that guards its components tell each other (guard-program.ts): one JSON text a line.
+// The messages between an agent and its guard (guard-program.ts): one JSON text per line.
+
+import type { ProcessOutcome } from './process-table.js'
 
 export interface GuardedCommand {
   /** Absolute. */
@@ -7,28 +9,55 @@ export interface GuardedCommand {
   readonly environment: Readonly<Record<string, string>>
 }
 
-/** Times are those of the host's clock (host-clock.ts). */
+/** What it takes to stop a component that may be running. */
+export interface Cleanup {
+  readonly component: string
+  /** The components of one unit are cleaned up in the reverse order of their starts. */
+  readonly unit: string
+  readonly command?: (GuardedCommand & { readonly timeoutMs: number }) | undefined
+  /** There is no cleanup command, and this is the stop command. */
+  readonly isStopCommand: boolean
+  /** `unknown`: it has started, but may have stopped since. */
+  readonly state: 'starting' | 'running' | 'unknown'
+  /** Its record on the host (run-records.ts). */
+  readonly file?: string | undefined
+}
+
+/** A stop command expects the processes that it stops. An unfinished start must not continue beside it. */
+export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
+  // rule: unfinished-start-is-killed-first
+  return isStopCommand && state !== 'starting'
+}
+
+/** Times are those of the host's clock (host-clock.ts). A `key` names one component of one agent. */
 export type GuardMessage =
   /** Whoever can connect there knows that something may still run. */
   | { readonly do: 'listen'; readonly name: string }
-  /**
-   * Starts a process in a group of its own. `isEnding`: it ends something, so it is started also when the time has
-   * passed for which components may run.
-   */
-  | { readonly do: 'start'; readonly id: number; readonly command: GuardedCommand; readonly isEnding: boolean }
+  /** Starts a process in its own group. `isEnding`: it stops something, so it also starts after the lease. */
+  | {
+      readonly do: 'start'
+      readonly id: number
+      readonly command: GuardedCommand
+      readonly isEnding: boolean
+      readonly key: string | undefined
+    }
   /** Nothing is left of that process group. */
   | { readonly do: 'forget'; readonly group: number }
-  /** At the end, this command is run, and killed after that time. */
-  | { readonly do: 'keep'; readonly key: string; readonly command: GuardedCommand; readonly timeoutMs: number }
+  /** The cleanup to run when the lease or the agent ends. `groups`: those that an earlier guard has started. */
+  | { readonly do: 'keep'; readonly key: string; readonly cleanup: Cleanup; readonly groups?: readonly number[] }
   | { readonly do: 'drop'; readonly key: string }
-  /** After that time everything is ended. Null: it need not be. */
+  /** Runs the cleanup now. `isInOrder`: after those of the unit's later components. */
+  | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
+  /** After that time everything is stopped. Null: there is no such time. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
-  /** A folder that goes with the program. */
+  /** A folder to remove when the agent has ended. */
   | { readonly do: 'folder'; readonly path: string }
   /** After that time the agent's process is killed. */
   | { readonly do: 'awake'; readonly until: number }
 
-/** About a process that was to be started: its id, or how it has ended: its exit code, or why it has none. */
 export type GuardReport =
   | { readonly id: number; readonly pid: number }
-  | { readonly id: number; readonly outcome: number | string }
+  /** The exit code of a process, or why it has none. For a cleanup: 0, or why it has failed. */
+  | { readonly id: number; readonly outcome: ProcessOutcome }
+  /** The guard stops all components, because one of these leases has expired. */
+  | { readonly expired: readonly string[] }

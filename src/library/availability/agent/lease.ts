@@ -59,7 +59,7 @@ export class NodeLease {
 
   #extend(until: number): void {
     this.#until = until
-    guardUntil(this.#key, until + GUARD_LATE_MS)
+    guardUntil(this.#key, until + GUARD_LATE_MS, () => this.#expire())
     clearTimeout(this.#end)
     this.#end = setTimeout(() => this.#expire(), Math.max(until - hostClock(), 0)).unref()
   }

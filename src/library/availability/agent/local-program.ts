@@ -2,19 +2,15 @@
 // end it. Out: whether that has worked, and word when it ends by itself.
 
 import type { Component } from '../../../engine/config/amf/model.js'
-import { runCommand, StartedByCommand } from './component-commands.js'
+import { StartedByCommand } from './component-commands.js'
 import { attributesInText, type ComponentWork } from './component-frames.js'
 import type { ComponentProgram } from './component-program.js'
 
 export class LocalProgram implements ComponentProgram {
-  readonly #dn: string
-  readonly #component: Component
   readonly #started: StartedByCommand
 
   /** `ended`: by itself. */
   constructor(dn: string, component: Component, ended: (reason: string) => void) {
-    this.#dn = dn
-    this.#component = component
     this.#started = new StartedByCommand(dn, component, ['instantiate', 'terminate'], ended)
   }
 
@@ -27,9 +23,8 @@ export class LocalProgram implements ComponentProgram {
     return this.#started.stop()
   }
 
-  async cleanUp(): Promise<void> {
-    await this.#started.kill()
-    if (this.#component.commands.cleanup !== undefined) await runCommand(this.#dn, this.#component, 'cleanup')
+  cleanUp(): Promise<void> {
+    return this.#started.kill()
   }
 
   /** It is started for its work, and ends with that. */

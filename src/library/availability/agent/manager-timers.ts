@@ -4,14 +4,13 @@
 import { ClosedError } from '../../core/errors.js'
 import type { AmfCommand } from '../manager/manager.js'
 import type { TimerState } from '../manager/state.js'
+import { startLongTimer } from './long-timer.js'
 
 const AGAIN_MS = 1000
-/** Timers of Node.js cannot wait longer. */
-const WAIT_MAX_MS = 2 ** 31 - 1
 
 export class ManagerTimers {
   readonly #submit: (command: AmfCommand) => Promise<unknown>
-  readonly #timers = new Map<number, NodeJS.Timeout>()
+  readonly #timers = new Map<number, { cancel(): void }>()
 
   constructor(submit: (command: AmfCommand) => Promise<unknown>) {
     this.#submit = submit
@@ -29,12 +28,15 @@ export class ManagerTimers {
   }
 
   #stop(number: number): void {
-    clearTimeout(this.#timers.get(number))
+    this.#timers.get(number)?.cancel()
     this.#timers.delete(number)
   }
 
   #start(number: number, ms: number): void {
-    this.#timers.set(number, setTimeout(() => this.#tell(number), Math.min(ms, WAIT_MAX_MS)).unref())
+    this.#timers.set(
+      number,
+      startLongTimer(ms, () => this.#tell(number)),
+    )
   }
 
   async #tell(number: number): Promise<void> {

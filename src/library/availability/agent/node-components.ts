@@ -10,7 +10,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import { isPreinstantiable, nodeDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AwareProgram } from './aware-program.js'
-import { commandOf } from './component-commands.js'
+import { ComponentCleanups } from './component-cleanups.js'
 import { AGENT_VARIABLE, type ComponentWork } from './component-frames.js'
 import { MonitoredProgram } from './component-monitor.js'
 import type { ComponentProgram } from './component-program.js'
@@ -20,15 +20,17 @@ import { ComponentServer, type ComponentServerListener } from './component-serve
 import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
 import type { CoordinationSocket } from './coordination-socket.js'
 import { LocalProgram } from './local-program.js'
-import { createSocketFolder, guardCommand, removeSocketFolder, unguardCommand } from './process-guard.js'
+import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 import { ProxiedProgram } from './proxied-program.js'
 
 export interface ManagerAccess {
   readonly manager: AmfManager
   submit(command: AmfCommand): Promise<AmfAnswer>
+  warn(words: string): void
 }
 
 const AGAIN_MS = 1000
+const ANSWER_POLL_MS = 20
 /** Components find the daemon of their agent, where that is not the usual one. */
 const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
 const REFUSALS = {
@@ -46,9 +48,16 @@ export class NodeComponents {
   readonly #programs = new Map<string, ComponentProgram>()
   /** What they were made for. */
   readonly #configured = new Map<string, Component>()
+  /** The same, with the variables of this agent. */
+  readonly #runnable = new Map<string, Component>()
   readonly #aware = new Map<string, AwareProgram>()
   /** How often each component was cleaned up: errors from before count no more. */
   readonly #ends = new Map<string, number>()
+  readonly #cleanups = new ComponentCleanups(words => this.#access.warn(words))
+  /** Components that are being cleaned up. What happens to them is no failure. */
+  readonly #cleaning = new Map<string, Promise<void>>()
+  /** The number of each component's last order to clean up, if that has failed. */
+  readonly #failedOrders = new Map<string, number>()
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
@@ -120,10 +129,20 @@ export class NodeComponents {
     this.#requests.review()
   }
 
-  /** Resolves with false if something may still run. */
-  async endAll(): Promise<boolean> {
-    const ends = await Promise.allSettled([...this.#programs].map(([dn, program]) => this.#cleanUp(dn, program)))
-    return ends.every(({ status }) => status === 'fulfilled')
+  /** The next `endAll` includes what earlier agents have left. Returns the names of those components. */
+  adoptLeftovers(scope: string): readonly string[] {
+    return this.#cleanups.adopt(scope)
+  }
+
+  /** Resolves with a line for each component that may still be running. */
+  async endAll(): Promise<readonly string[]> {
+    const failures = [...new Set([...this.#programs.keys(), ...this.#cleanups.names])].map(name =>
+      this.#cleanUp(name, true).then(
+        () => [],
+        ({ message }: Error) => this.#cleanups.describeFailure(name, message),
+      ),
+    )
+    return (await Promise.all(failures)).flat()
   }
 
   /** Rejects with the reason if that is not possible. */
@@ -137,13 +156,15 @@ export class NodeComponents {
         // Only some programs need it.
         await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
-        this.#guard(dn)
-        return program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+        this.#cleanups.starting(dn, this.#runnable.get(dn)!)
+        await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+        if (this.#ends.get(dn) === ends) this.#cleanups.move(dn, 'starting', 'running')
+        return
       }
       case 'terminate':
-        return program.terminate()
+        return this.#terminate(dn, program)
       case 'cleanup':
-        return this.#cleanUp(dn, program)
+        return this.#cleanUpByOrder(dn, order.number)
       case 'assign': {
         const { to, isGraceful, instance, part } = order
         const work = this.#workOf(instance, part)
@@ -156,21 +177,37 @@ export class NodeComponents {
     }
   }
 
-  async #cleanUp(dn: string, program: ComponentProgram): Promise<void> {
-    this.#ends.set(dn, (this.#ends.get(dn) ?? 0) + 1)
-    await program.cleanUp()
-    unguardCommand(this.#guardKey(dn))
+  async #terminate(dn: string, program: ComponentProgram): Promise<void> {
+    const ends = this.#ends.get(dn)
+    // If the lease ends meanwhile, the stop command may find that its work is done.
+    const wasRunning = this.#cleanups.move(dn, 'running', 'unknown')
+    try {
+      await program.terminate()
+      if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
+    } catch (error) {
+      // rule: failed-stop-leaves-it-running
+      if (wasRunning && this.#ends.get(dn) === ends) this.#cleanups.move(dn, 'unknown', 'running')
+      throw error
+    }
   }
 
-  /** What it starts may leave its process group. Then the command to clean up ends it. */
-  #guard(dn: string): void {
-    const component = this.#access.manager.componentOf(dn) as Component
-    const command = commandOf(dn, component, 'cleanup')
-    if (command !== undefined) guardCommand(this.#guardKey(dn), command, component.commands.cleanup!.timeoutMs)
+  async #cleanUpByOrder(dn: string, number: number): Promise<void> {
+    // A new order after a failed one comes from `repair`: the administrator may have stopped the component.
+    if ((this.#failedOrders.get(dn) ?? number) !== number) this.#cleanups.move(dn, 'running', 'unknown')
+    this.#failedOrders.set(dn, number)
+    await this.#cleanUp(dn, false)
   }
 
-  #guardKey(dn: string): string {
-    return `${this.#socketPath} ${dn}`
+  #cleanUp(name: string, isInOrder: boolean): Promise<void> {
+    const running = this.#cleaning.get(name)
+    if (running !== undefined) return running
+    this.#ends.set(name, (this.#ends.get(name) ?? 0) + 1)
+    const cleaning = this.#cleanups
+      .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp())
+      .then(() => void this.#failedOrders.delete(name))
+      .finally(() => this.#cleaning.delete(name))
+    this.#cleaning.set(name, cleaning)
+    return cleaning
   }
 
   #workOf(instance: string, part: string): ComponentWork {
@@ -185,8 +222,15 @@ export class NodeComponents {
 
   /** The manager hears of it in any case, unless the component has ended since. */
   async #failed(component: string, recovery: ErrorRecovery, reason: string): Promise<void> {
+    if (this.#cleaning.has(component)) return
     const ends = this.#ends.get(component)
     while (this.#ends.get(component) === ends) {
+      // The manager ignores failures until it has the answer to its order.
+      if (this.#access.manager.state?.components.get(component)?.order?.kind === 'instantiate') {
+        await pause(ANSWER_POLL_MS, undefined, { ref: false })
+        continue
+      }
+      this.#cleanups.move(component, 'running', 'unknown')
       try {
         await this.#access.submit({ do: 'error', component, recovery, reason })
         return
@@ -221,6 +265,7 @@ export class NodeComponents {
       ...configured.environment,
     }
     const component: Component = { ...configured, environment }
+    this.#runnable.set(dn, component)
     const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
     const program = this.#createProgram(dn, component, failed)
     const { startMonitor } = component.commands

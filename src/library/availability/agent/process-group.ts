@@ -27,8 +27,8 @@ export class ProcessGroup {
   readonly gone: Promise<void>
 
   /** `isEnding`: the command ends something, so it is also run when components may not run. */
-  constructor(command: GuardedCommand, isEnding = false) {
-    const { started, ended } = startGuarded(command, isEnding)
+  constructor(command: GuardedCommand, isEnding = false, key?: string) {
+    const { started, ended } = startGuarded(command, isEnding, key)
     this.started = started.then(pid => {
       this.#isStarting = false
       this.#id = pid

@@ -13,7 +13,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { BUNDLE_ADVICE, isInPlace } from '../../../base/sys/bundle.js'
 import { inheritedNodeFlags } from '../../../base/sys/jit.js'
-import type { GuardedCommand, GuardMessage, GuardReport } from './guard-messages.js'
+import type { Cleanup, GuardedCommand, GuardMessage, GuardReport } from './guard-messages.js'
 import { signalGroup } from './process-table.js'
 
 export interface GuardedProcess {
@@ -37,8 +37,8 @@ export const GUARD_NAME = randomUUID()
 const processes = new Map<number, OpenProcess>()
 /** What is left of them, perhaps without the first process. */
 const groups = new Set<number>()
-const commands = new Map<string, { readonly command: GuardedCommand; readonly timeoutMs: number }>()
-const leases = new Map<string, number>()
+const cleanups = new Map<string, Cleanup>()
+const leases = new Map<string, { readonly until: number; readonly expired: (() => void) | undefined }>()
 const folders = new Set<string>()
 let lastId = 0
 let guard: ChildProcess | undefined
@@ -85,8 +85,8 @@ function startGuard(): void {
   ;(child.stdin as Socket | null)?.unref()
   reports?.unref()
   tell({ do: 'listen', name: placeOf(GUARD_NAME) })
-  for (const [key, each] of commands) tell({ do: 'keep', key, ...each })
-  for (const [key, until] of leases) tell({ do: 'lease', key, until })
+  for (const [key, cleanup] of cleanups) tell({ do: 'keep', key, cleanup })
+  for (const [key, { until }] of leases) tell({ do: 'lease', key, until })
   for (const path of folders) tell({ do: 'folder', path })
 }
 
@@ -99,6 +99,10 @@ function lost(child: ChildProcess): void {
 }
 
 function take(report: GuardReport): void {
+  if ('expired' in report) {
+    for (const key of report.expired) leases.get(key)?.expired?.()
+    return
+  }
   const open = processes.get(report.id)
   if (open === undefined) return
   if ('pid' in report) {
@@ -112,8 +116,13 @@ function take(report: GuardReport): void {
   open.ended(report.outcome)
 }
 
-/** `isEnding`: it ends something, so it is started also when the time has passed for which components may run. */
-export function startGuarded(command: GuardedCommand, isEnding = false): GuardedProcess {
+/** `isEnding`: it stops something, so it also starts after the lease. `key`: that of its cleanup. */
+export function startGuarded(command: GuardedCommand, isEnding = false, key?: string): GuardedProcess {
+  const { path, arguments: words, environment } = command
+  return request(id => ({ do: 'start', id, command: { path, arguments: words, environment }, isEnding, key }))
+}
+
+function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
   startGuard()
   const id = ++lastId
   let setStarted: OpenProcess['started'] = () => {}
@@ -124,8 +133,7 @@ export function startGuarded(command: GuardedCommand, isEnding = false): Guarded
     processes.set(id, { started: setStarted, ended: resolve })
   })
   reportsOf(guard)?.ref()
-  const { path, arguments: words, environment } = command
-  tell({ do: 'start', id, command: { path, arguments: words, environment }, isEnding })
+  tell(messageOf(id))
   return { started, ended }
 }
 
@@ -148,25 +156,30 @@ export function removeSocketFolder(path: string): void {
   folders.delete(path)
 }
 
-/** The command is run when everything has to end, unless `unguardCommand` was called before. */
-export function guardCommand(key: string, command: GuardedCommand, timeoutMs: number): void {
+/** The guard runs the cleanup when everything has to stop, unless it was dropped before. */
+export function keepCleanup(key: string, cleanup: Cleanup, groups: readonly number[] = []): void {
   startGuard()
-  commands.set(key, { command, timeoutMs })
-  tell({ do: 'keep', key, command, timeoutMs })
+  cleanups.set(key, cleanup)
+  tell({ do: 'keep', key, cleanup, groups })
 }
 
-export function unguardCommand(key: string): void {
-  if (commands.delete(key)) tell({ do: 'drop', key })
+export function dropCleanup(key: string): void {
+  if (cleanups.delete(key)) tell({ do: 'drop', key })
+}
+
+/** Resolves with 0, or with the reason why the component may still be running. */
+export function runCleanup(key: string, isInOrder: boolean): Promise<number | string> {
+  return request(id => ({ do: 'cleanUp', id, key, isInOrder })).ended
 }
 
 /**
  * Everything ends at that time of the host's clock, unless a later one is said before. Undefined: there is no such
- * time. `key`: whose time it is; the first one counts.
+ * time. `key`: whose time it is; the first one counts. `expired`: the guard has begun to stop everything.
  */
-export function guardUntil(key: string, until: number | undefined): void {
+export function guardUntil(key: string, until: number | undefined, expired?: () => void): void {
   if (until !== undefined) {
     startGuard()
-    leases.set(key, until)
+    leases.set(key, { until, expired })
     tell({ do: 'lease', key, until })
   } else if (leases.delete(key)) tell({ do: 'lease', key, until: null })
 }

@@ -4,7 +4,6 @@
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable } from '../manager/catalog.js'
 import { assignWork } from './component-calls.js'
-import { runCommand } from './component-commands.js'
 import type { ComponentWork } from './component-frames.js'
 import type { ComponentProgram, WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
@@ -52,8 +51,8 @@ export class ProxiedProgram implements ComponentProgram {
   /** Without a proxy, nothing is done for it any more. */
   async cleanUp(): Promise<void> {
     this.#registry.forget(this.#dn)
-    if (this.#component.commands.cleanup !== undefined) await runCommand(this.#dn, this.#component, 'cleanup')
-    else await this.#findProxy()?.call(this.#dn, { call: 'cleanup' }, this.#component.callbacks.terminate)
+    if (this.#component.commands.cleanup !== undefined) return
+    await this.#findProxy()?.call(this.#dn, { call: 'cleanup' }, this.#component.callbacks.terminate)
   }
 
   assign(assignment: WorkAssignment): Promise<void> {

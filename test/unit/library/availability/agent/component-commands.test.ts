@@ -86,6 +86,30 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     assert.deepEqual(ends, ['exit code 3'])
   })
 
+  it('has failed when that program exits with an error, even if it has left a child', async () => {
+    const program = local(componentWith({ Instantiate: 'sleep 1000 & exit 1' }))
+    await program.instantiate([]).catch(({ message }) => ends.push(message))
+    while (ends.length === 0) await pause(5)
+    assert.deepEqual(ends, ['exit code 1'])
+  })
+
+  it('has not failed when a helper of its script ends, if it has a monitor', async () => {
+    const commands = { Instantiate: 'sleep 1000 & echo $! > $PIDFILE', Terminate: 'exit 0' }
+    const start = (name: string, monitor = {}) =>
+      new LocalProgram(DN, componentWith({ ...commands, ...monitor }), () => ends.push(name)).instantiate([
+        { instance: 'i', part: 'p', attributes: { PIDFILE: [name] } },
+      ])
+    await start('monitored', { AmStart: 'exit 0' })
+    process.kill(Number(await read('monitored')), 'SIGKILL')
+    // Two others, one after the other: the first one would have been reported by then.
+    for (const name of ['plain', 'last']) {
+      await start(name)
+      process.kill(Number(await read(name)), 'SIGKILL')
+      while (!ends.includes(name)) await pause(5)
+    }
+    assert.deepEqual(ends, ['plain', 'last'])
+  })
+
   it('may be what a script starts and another one ends', async () => {
     const program = local(
       componentWith({ Instantiate: 'sleep 1000 & echo $! > daemon', Terminate: 'kill $(cat daemon); echo > stopped' }),
@@ -123,6 +147,7 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     await assert.rejects(start('exit 4'), /script\d+: exit code 4$/)
     await assert.rejects(start('kill -KILL $$'), /script\d+: ended by SIGKILL$/)
     await assert.rejects(start('sleep 1000', 'saAmfCompInstantiateTimeout=50'), /has not ended within 50 ms$/)
+    await start('sleep 0.1', 'saAmfCompInstantiateTimeout=5000000000')
     await assert.rejects(local(componentWith({})).instantiate([]), /there is no command to instantiate it$/)
     await assert.rejects(local(componentWith({ Instantiate: 'exit 5' })).instantiate([]), /exit code 5/)
   })

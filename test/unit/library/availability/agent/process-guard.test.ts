@@ -1,7 +1,9 @@
 // What a program has started ends when the program has ended, hangs, or has not said in time that it may go on.
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -44,6 +46,10 @@ describe('the guard of a program', { timeout: 60_000 }, () => {
     owner.kill('SIGSTOP')
     while (isAlive(started)) await pause(5)
     assert.equal(await isGuarded(guard), true)
+    // Any local user can connect, so it keeps no connection open.
+    await once(connect(`\0corosync-amf-${guard}`).resume(), 'close')
+    owner.kill('SIGCONT')
+    await owner.until(/the guard reports the expiry/)
     await owner.stop()
     while (await isGuarded(guard)) await pause(5)
   })

@@ -1,0 +1,133 @@
+// Tells the guard how to stop each component that an agent starts, and takes over what an earlier agent has left on the
+// host. In: starts, stops and failures of components. Out: cleanups for the guard, and why one has failed.
+
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import type { Component } from '../../../engine/config/amf/model.js'
+import { isPreinstantiable } from '../manager/catalog.js'
+import { commandOf, guardKeyOf, KILL_MS } from './component-commands.js'
+import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
+import { resultWithin } from './long-timer.js'
+import { dropCleanup, keepCleanup, runCleanup } from './process-guard.js'
+import { openRunFolder, readLeftovers } from './run-records.js'
+
+interface KnownCleanup {
+  readonly key: string
+  cleanup: Cleanup
+}
+
+/** Without a cleanup command, the stop command is the cleanup. */
+export function cleanupCommandName(component: Component): 'cleanup' | 'terminate' | undefined {
+  if (component.commands.cleanup !== undefined) return 'cleanup'
+  const isScript = component.category !== 'proxied' && !isPreinstantiable(component)
+  // rule: stop-command-is-the-cleanup
+  return isScript && component.commands.terminate !== undefined ? 'terminate' : undefined
+}
+
+export class ComponentCleanups {
+  readonly #warn: (line: string) => void
+  readonly #warnings = new Set<string>()
+  /** By component, or by the file of a leftover. */
+  readonly #known = new Map<string, KnownCleanup>()
+  /** The start of the names of this node's records. */
+  #prefix = ''
+
+  constructor(warn: (line: string) => void) {
+    this.#warn = line => {
+      if (!this.#warnings.has(line)) warn(line)
+      this.#warnings.add(line)
+    }
+  }
+
+  /** The names to clean up. */
+  get names(): readonly string[] {
+    return [...this.#known.keys()]
+  }
+
+  /** Adds what earlier agents of the node have left. `scope` tells the node from others on this host. */
+  adopt(scope: string): readonly string[] {
+    this.#prefix = `${scope.replace(/[^\w.-]/g, '_').slice(-150)}+`
+    const folder = this.#folder()
+    const leftovers = folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.#warn)
+    const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
+    return leftovers.flatMap(({ cleanup, groups }) => {
+      if (files.has(cleanup.file)) return []
+      this.#known.set(cleanup.file, { key: cleanup.file, cleanup })
+      keepCleanup(cleanup.file, cleanup, groups)
+      return cleanup.component
+    })
+  }
+
+  /** Before the start command. */
+  starting(dn: string, component: Component): void {
+    const name = cleanupCommandName(component)
+    const command = name && commandOf(dn, component, name)
+    const folder = this.#folder()
+    // The names sort in the order of the starts.
+    const serial = `${process.hrtime.bigint()}`.padStart(20, '0')
+    const file =
+      this.#known.get(dn)?.cleanup.file ?? (folder && join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`))
+    const key = guardKeyOf(dn, component)
+    const unit = key.replace(dn, dn.slice(dn.indexOf(',') + 1))
+    const cleanup: Cleanup = {
+      component: dn,
+      unit,
+      command,
+      isStopCommand: name === 'terminate',
+      state: 'starting',
+      file,
+    }
+    this.#known.set(dn, { key, cleanup })
+    keepCleanup(key, cleanup)
+  }
+
+  /** Changes the state if it is `from`. */
+  move(dn: string, from: Cleanup['state'], to: Cleanup['state']): boolean {
+    const known = this.#known.get(dn)
+    if (known?.cleanup.state !== from) return false
+    known.cleanup = { ...known.cleanup, state: to }
+    keepCleanup(known.key, known.cleanup)
+    return true
+  }
+
+  stopped(dn: string): void {
+    const known = this.#known.get(dn)
+    if (known !== undefined) dropCleanup(known.key)
+    this.#known.delete(dn)
+  }
+
+  /** Rejects if something may still run. `kill` stops the processes, even if the guard hangs. */
+  async run(name: string, isInOrder: boolean, kill: () => Promise<void> | undefined): Promise<void> {
+    const known = this.#known.get(name)
+    if (known === undefined) return kill()
+    const { key, cleanup } = known
+    if (!stopsBeforeKill(cleanup)) await kill()
+    if (cleanup.command !== undefined || key === cleanup.file) {
+      const all = [...this.#known.values()].filter(each => each.cleanup.unit === cleanup.unit)
+      const limitMs = all.reduce((sum, each) => sum + (each.cleanup.command?.timeoutMs ?? 0), 0)
+      const running = runCleanup(key, isInOrder)
+      let outcome = await resultWithin(limitMs, running)
+      if (stopsBeforeKill(cleanup)) await kill()
+      outcome ??= (await resultWithin(KILL_MS, running)) ?? 'the guard does not respond'
+      if (outcome !== 0) throw new Error(`${outcome}`)
+    }
+    if (this.#known.get(name) === known) this.stopped(name)
+  }
+
+  /** For the log. */
+  describeFailure(name: string, reason: string): string {
+    const { component = name, file } = this.#known.get(name)?.cleanup ?? {}
+    const advice = file === undefined ? '' : `. If you have stopped it by hand, delete ${file}`
+    return `the cleanup of ${component} has failed, so it may still be running: ${reason}${advice}`
+  }
+
+  #folder(): string | undefined {
+    try {
+      return openRunFolder()
+    } catch (error) {
+      const advice = 'Set COROSYNC_AMF_RUN_DIR to a private directory'
+      this.#warn(`it cannot clean up after a crash of its guard: ${(error as Error).message}. ${advice}`)
+      return undefined
+    }
+  }
+}

@@ -1,0 +1,23 @@
+// Timers of any length. Those of Node.js fire after 1 ms if they are longer than 2^31 - 1 ms.
+
+import type { Timer } from '../../core/timers.js'
+
+const STEP_MS = 2 ** 31 - 1
+
+/** It does not keep the process running. */
+export function startLongTimer(ms: number, act: () => void): Pick<Timer, 'cancel'> {
+  let timer: NodeJS.Timeout
+  const wait = (leftMs: number): void => {
+    timer = setTimeout(leftMs > STEP_MS ? () => wait(leftMs - STEP_MS) : act, Math.min(leftMs, STEP_MS)).unref()
+  }
+  wait(ms)
+  return { cancel: () => clearTimeout(timer) }
+}
+
+/** Resolves with the result of the work, or with undefined after that time. */
+export function resultWithin<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = startLongTimer(ms, () => resolve(undefined))
+    work.then(resolve, reject).finally(timer.cancel)
+  })
+}

@@ -1,0 +1,112 @@
+// One file for each component that may be running on this host. It outlives the agent and its guard, so that the next
+// agent can stop what they have left. In: cleanups and process groups. Out: those whose guard is gone.
+
+import {
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Cleanup } from './guard-messages.js'
+import { readProcess } from './process-table.js'
+
+/** The start time tells a process from a later one with the same id. */
+interface ProcessIdentity {
+  readonly pid: number
+  readonly startTime: string | undefined
+}
+
+interface RunRecord {
+  readonly version: 1
+  readonly bootId: string
+  /** Containers may share the folder. */
+  readonly network: string
+  readonly guard: ProcessIdentity
+  readonly groups: readonly ProcessIdentity[]
+  readonly cleanup: Cleanup
+}
+
+export interface Leftover {
+  readonly cleanup: Cleanup & { readonly file: string }
+  readonly groups: readonly number[]
+}
+
+const OWNER_ONLY = 0o700
+const WRITABLE_BY_OTHERS = 0o022
+const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
+const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
+
+function orEmpty(read: () => string): string {
+  try {
+    return read()
+  } catch {
+    return ''
+  }
+}
+
+/** Creates the folder. Throws if that fails, or if another user could put commands there. */
+export function openRunFolder(): string {
+  const uid = process.geteuid?.() ?? 0
+  const usual = uid === 0 ? '/run/corosync-amf' : join(tmpdir(), `corosync-amf-user-${uid}`)
+  const folder = process.env.COROSYNC_AMF_RUN_DIR || usual
+  mkdirSync(folder, { recursive: true, mode: OWNER_ONLY })
+  const stats = lstatSync(folder)
+  // rule: run-folder-is-private
+  if (!stats.isDirectory() || stats.uid !== uid || (stats.mode & WRITABLE_BY_OTHERS) !== 0) {
+    throw new Error(`${folder} must be a directory of user ${uid} that no other user can write`)
+  }
+  return folder
+}
+
+export function identityOfProcess(pid: number): ProcessIdentity {
+  return { pid, startTime: readProcess(pid)?.startTime }
+}
+
+/** The caller is the guard. */
+export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly ProcessIdentity[]): void {
+  const guard = identityOfProcess(process.pid)
+  const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
+  writeFileSync(`${file}.new`, JSON.stringify(record), { mode: 0o600 })
+  renameSync(`${file}.new`, file)
+}
+
+/** The records whose names start with `prefix` and whose guard has ended, the oldest first. */
+export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
+  const names = readdirSync(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
+  return names.sort().flatMap(name => {
+    const file = join(folder, name)
+    try {
+      return leftoverOf(file, JSON.parse(readFileSync(file, 'utf8'))) ?? []
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException
+      if (code !== 'ENOENT') warn(`it ignores ${file}, which it cannot read: ${message}`)
+      return []
+    }
+  })
+}
+
+function leftoverOf(
+  file: string,
+  { version, bootId, network, guard, groups, cleanup }: RunRecord,
+): Leftover | undefined {
+  if (version !== 1) throw new Error(`its version is ${version}`)
+  if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
+  if (network !== NETWORK || isRunning(guard)) return undefined
+  // The kernel does not reuse the id of a group that still has a process, even if its leader has ended.
+  const own = groups.filter(({ pid, startTime }) => (readProcess(pid)?.startTime ?? startTime) === startTime)
+  const state = cleanup.state === 'starting' ? 'starting' : 'unknown'
+  return { cleanup: { ...cleanup, state, file }, groups: own.map(({ pid }) => pid) }
+}
+
+function isRunning({ pid, startTime }: ProcessIdentity): boolean {
+  // Without /proc, a live guard looks like a dead one.
+  if (startTime === undefined) return true
+  const found = readProcess(pid)
+  return found?.startTime === startTime && found.ends === undefined
+}

@@ -1,0 +1,115 @@
+// The cleanups that a guard runs, and the records from which the next agent learns of them.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, describe, it } from 'node:test'
+import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
+import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
+import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
+import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
+import { isAlive } from '../../../../support/processes/is-alive.js'
+
+const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-cleanups-'))
+const RECORDS = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
+
+function shell(script: string, timeoutMs = 60_000) {
+  return { path: '/bin/sh', arguments: ['-c', `cd ${FOLDER}; ${script}`], environment: {}, timeoutMs }
+}
+
+function stopWith(script: string, others: Partial<Cleanup> = {}): Cleanup {
+  return { component: 'c', unit: 'u', command: shell(script), isStopCommand: true, state: 'running', ...others }
+}
+
+function run(cleanup: Cleanup, groups: number[] = []): Promise<string | undefined> {
+  const cleanups = new GuardCleanups()
+  cleanups.keep('c', cleanup, groups)
+  return cleanups.run('c', false)
+}
+
+after(() => rmSync(FOLDER, { recursive: true }))
+
+describe('the cleanups of a guard', { timeout: 60_000 }, () => {
+  it('reverse the starts, and run once', async () => {
+    const cleanups = new GuardCleanups()
+    cleanups.keep('address', stopWith('echo address >> order'))
+    cleanups.keep('server', stopWith('sleep 0.2; echo server >> order'))
+    await Promise.all([cleanups.runAll(), cleanups.run('server', false)])
+    await cleanups.runAll()
+    assert.equal(readFileSync(join(FOLDER, 'order'), 'latin1'), 'server\naddress\n')
+  })
+
+  it('excuse a failed stop command only if the component is not known to run', async () => {
+    assert.equal(await run(stopWith('exit 2', { state: 'unknown' })), undefined)
+    assert.match((await run(stopWith('exit 2')))!, /exit 2': exit code 2$/)
+    assert.match((await run(stopWith('exit 2', { state: 'unknown', isStopCommand: false })))!, /exit code 2$/)
+    const hanging = stopWith('', { state: 'unknown', command: shell('sleep 1000', 20) })
+    assert.match((await run(hanging))!, /has not ended within 20 ms$/)
+  })
+
+  it('kill an unfinished start before the stop command, and other processes after it', async () => {
+    for (const state of ['starting', 'running'] as const) {
+      const pid = spawnGroup(shell('exec sleep 1000')).pid!
+      const script = `if grep -qs '^State:.[RSD]' /proc/${pid}/status; then echo running; else echo starting; fi > seen`
+      assert.equal(await run(stopWith(script, { state }), [pid]), undefined)
+      assert.equal(readFileSync(join(FOLDER, 'seen'), 'latin1').trim(), state)
+      assert.equal(isAlive(pid), false)
+    }
+  })
+
+  it('honour a timeout above 2^31 ms', async () => {
+    assert.equal(await run(stopWith('', { command: shell('sleep 0.1', 5_000_000_000) })), undefined)
+  })
+
+  it('survive a command that cannot be spawned', async () => {
+    const command = { ...shell(''), arguments: ['x'.repeat(200_000)] }
+    assert.match((await run(stopWith('', { command })))!, /spawn E2BIG$/)
+  })
+
+  it('keep the record of a failure, until an administrator deletes it', async () => {
+    const file = join(FOLDER, 'failed.json')
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('exit 1', { file }))
+    for (const _ of [1, 2]) assert.match((await cleanups.run('c', false))!, /exit code 1/)
+    rmSync(file)
+    assert.equal(await cleanups.run('c', false), undefined)
+  })
+})
+
+describe('the records of running components', { timeout: 60_000 }, () => {
+  /** By a guard that has ended. */
+  function leave(name: string, groups: object[], change: object = {}): string {
+    const file = join(FOLDER, name)
+    const call = [file, stopWith('true'), groups].map(value => JSON.stringify(value)).join()
+    spawnSync(process.execPath, ['-e', `import('${RECORDS}').then(module => module.writeRunRecord(${call}))`])
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), ...change }))
+    return file
+  }
+
+  it('are taken over only from a dead guard of this boot, without processes that have reused an id', async () => {
+    const pid = spawnGroup(shell('exec sleep 1000')).pid!
+    const startTime = readFileSync(`/proc/${pid}/stat`, 'latin1').split(' ')[21]
+    const file = leave('n1+1.json', [
+      { pid, startTime },
+      { pid: process.pid, startTime: '1' },
+    ])
+    const stale = leave('n1+2.json', [], { bootId: 'earlier' })
+    leave('n1+3.json', [], { network: 'another container' })
+    writeFileSync(join(FOLDER, 'n1+4.json'), '{')
+    new GuardCleanups().keep('c', stopWith('true', { file: join(FOLDER, 'n1+5.json') }))
+    const warnings: string[] = []
+    const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
+    await killGroups([pid])
+    assert.deepEqual(leftovers, [{ cleanup: stopWith('true', { state: 'unknown', file }), groups: [pid] }])
+    assert.equal(existsSync(stale), false)
+    assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
+  })
+
+  it('are never in a folder that others can write', () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'run')
+    chmodSync(openRunFolder(), 0o777)
+    assert.throws(openRunFolder, /that no other user can write/)
+  })
+})

@@ -1,0 +1,129 @@
+// Components that scripts start and stop, under the agents of a fake ring. A file stands for an address on the host.
+
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
+import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
+import { keepReplica } from '../../../../../src/library/services.js'
+import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
+import { FakeCpg } from '../../../../support/library/fake-cpg.js'
+
+const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
+
+/** Three nodes, of which the first runs the component. */
+function scene(t: TestContext, scripts: Readonly<Record<string, string>>) {
+  const folder = mkdtempSync(join(tmpdir(), 'corosync-scripts-'))
+  process.env.COROSYNC_AMF_RUN_DIR = join(folder, 'run')
+  const cpg = new FakeCpg()
+  const clusters = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
+  cpg.reconfigure([[1, 2, 3]])
+  const log: string[] = []
+  t.mock.method(clusters[0]!.context, 'log', (_: string, line: string) => log.push(line))
+  const commands = Object.fromEntries(
+    Object.entries(scripts).map(([name, text]) => [name, ['/bin/sh', '-c', `cd ${folder}; ${text}`]]),
+  )
+  const units = [{ name: 'u', node: 'n1', components: [{ name: 'c', category: 'local', commands }] }]
+  const application = { name: 'a', groups: [{ name: 'g', redundancy: '2n', units }], instances: [{ name: 'i' }] }
+  const model = loadAmfModel({ nodes: ['n1', 'n2', 'n3'], applications: [application] } as never)
+  const agents = clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, name => keepReplica(cluster, name)))
+  for (const agent of agents) agent.load(model)
+  const until = async (condition: () => unknown) => {
+    while (!condition()) await turn(cpg)
+  }
+  const settle = async (work: Promise<unknown>) => {
+    let isDone = false
+    work.finally(() => (isDone = true))
+    await until(() => isDone)
+  }
+  t.after(async () => {
+    await settle(Promise.all(agents.map(agent => agent.close())))
+    await settle(Promise.all(clusters.map(cluster => cluster.close())))
+    rmSync(folder, { recursive: true })
+  })
+  const agent = agents[0]!
+  return {
+    folder,
+    cpg,
+    log,
+    until,
+    has: (name: string) => existsSync(join(folder, name)),
+    lines: (name: string) => (existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'latin1').length : 0),
+    is: (presence: string) => until(() => agent.manager.state?.components.get(COMPONENT)?.presence === presence),
+    order: (operation: string) =>
+      settle(agent.submit({ do: 'administer', operation, name: 'safSu=u,safSg=g,safApp=a' } as never)),
+  }
+}
+
+describe('a component with scripts', { timeout: 30_000 }, () => {
+  const ADDRESS = { instantiate: 'touch address', terminate: 'echo >> stops; test ! -e stuck && rm address' }
+
+  it('is stopped by its stop command when its node is partitioned', async t => {
+    const { cpg, is, until, has, lines, folder } = scene(t, ADDRESS)
+    await is('instantiated')
+    cpg.reconfigure([[1], [2, 3]])
+    await until(() => readdirSync(join(folder, 'run')).length === 0)
+    assert.deepEqual([has('address'), lines('stops')], [false, 1])
+    cpg.reconfigure([[1, 2, 3]])
+  })
+
+  it('is logged once if that fails, and starts again after a later attempt', async t => {
+    const { cpg, is, until, has, lines, folder, log } = scene(t, {
+      ...ADDRESS,
+      instantiate: 'touch address; echo >> starts',
+    })
+    await is('instantiated')
+    writeFileSync(join(folder, 'stuck'), '')
+    cpg.reconfigure([[1], [2, 3]])
+    await until(() => log.some(line => line.includes('has failed')))
+    cpg.reconfigure([[1, 2, 3]])
+    await until(() => lines('stops') >= 2)
+    rmSync(join(folder, 'stuck'))
+    await until(() => lines('starts') === 2)
+    const failures = log.filter(line => line.includes('has failed'))
+    assert.equal(failures.length, 1)
+    assert.match(failures[0]!, /the cleanup of safComp=c,.* may still be running: .*rm address': exit code 1/)
+    assert.ok(has('address'))
+  })
+
+  it('blocks its work after a failed stop, until it is repaired', async t => {
+    const { is, until, order, folder, lines } = scene(t, ADDRESS)
+    await is('instantiated')
+    writeFileSync(join(folder, 'stuck'), '')
+    await order('lock')
+    await Promise.race([is('termination_failed'), until(() => readdirSync(join(folder, 'run')).length === 0)])
+    assert.equal(readdirSync(join(folder, 'run')).length, 1)
+    await order('repaired')
+    await is('uninstantiated')
+    assert.equal(lines('stops'), 3)
+  })
+
+  it('is cleaned up before the first start if an earlier agent has left it', async t => {
+    const { folder, is, lines } = scene(t, { instantiate: 'test ! -e address || echo >> twice', terminate: 'true' })
+    const command = { path: '/bin/rm', arguments: [join(folder, 'address')], environment: {}, timeoutMs: 30_000 }
+    const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: 'running' }
+    const records = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
+    const call = `writeRunRecord(openRunFolder() + '/embedded---n1+1.json', ${JSON.stringify(cleanup)}, [])`
+    writeFileSync(join(folder, 'address'), '')
+    spawnSync(process.execPath, ['-e', `import('${records}').then(({ writeRunRecord, openRunFolder }) => ${call})`])
+    await is('instantiated')
+    assert.equal(lines('twice'), 0)
+  })
+
+  it('is restarted when its monitor reports a failure, although its stop command then fails', async t => {
+    const startMonitor = 'until rm sick 2>/dev/null; do sleep 0.01; done; exit 1'
+    const { until, lines, is, folder } = scene(t, {
+      instantiate: 'echo >> starts',
+      terminate: 'test -e end',
+      startMonitor,
+    })
+    await is('instantiated')
+    writeFileSync(join(folder, 'sick'), '')
+    await until(() => lines('starts') === 2)
+    await is('instantiated')
+    writeFileSync(join(folder, 'end'), '')
+  })
+})
