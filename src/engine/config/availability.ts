@@ -4,14 +4,20 @@
 
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { readAmfModel } from './amf/read-model.js'
+import { stepsToEncrypt } from './crypto.js'
 import { errorText } from './errors.js'
 import type { LoadOptions } from './load.js'
 import type { Settings } from './settings.js'
 import { lossText } from './shared-state.js'
-import type { AvailabilityConfiguration, ConfigProblem, Place } from './types.js'
+import type { AvailabilityConfiguration, ConfigProblem, Configuration, Place } from './types.js'
 
 const VARIABLES = ['COROSYNC_AMF_CONFIG_FILE', 'OPENAIS_AMF_CONFIG_FILE']
 const USUAL_FILES = ['/etc/ais/amf.conf', '/etc/corosync/amf.conf'] as const
+
+interface RingSecurity extends Pick<Configuration, 'wire' | 'transport'> {
+  /** Packets are authenticated with a key. */
+  readonly usesKey: boolean
+}
 
 /** The file that a variable names, else the first usual one that is there. */
 export function amfFilePath({ read, environment }: Pick<LoadOptions, 'read' | 'environment'>): string {
@@ -35,9 +41,11 @@ export function readAvailability(
   settings: Settings,
   options: LoadOptions,
   memberCount: number,
+  ring: RingSecurity,
 ): AvailabilityConfiguration | undefined {
   if (settings.text('amf.mode') !== 'enabled') return undefined
   const file = amfFilePath(options)
+  if (!ring.usesKey) warnAboutOpenRing(settings, ring)
   warnAboutMajority(settings, memberCount)
   let text: string
   try {
@@ -61,6 +69,15 @@ export function readAvailability(
   const clusterNodes = reading.model.nodes.map(({ name, clusterNode }) => ({ name, clusterNode }))
   warnAboutNodes(settings, file, clusterNodes, options.host.hostname)
   return { file, problems: [] }
+}
+
+/** The model names the programs to start, and the manager accepts a new one from the ring. */
+function warnAboutOpenRing(settings: Settings, ring: RingSecurity): void {
+  settings.warn(
+    'amf.mode is enabled, and packets are not authenticated: any host that can reach the ring can start programs as ' +
+      `root on every node. Create a key with corosync-keygen, then ${stepsToEncrypt(settings.map, ring)} on every node.`,
+    'amf.mode',
+  )
 }
 
 /** Of two nodes, the one that is left is no majority. */

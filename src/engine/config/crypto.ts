@@ -8,6 +8,7 @@ import { asSystemError, errorText } from './errors.js'
 import { weaknessOfKey } from './key-strength.js'
 import { schemaOf } from './keys.js'
 import type { LoadOptions } from './load.js'
+import type { ConfigMap } from './map.js'
 import type { Settings } from './settings.js'
 import type { Configuration, ConfigWarning, CryptoConfiguration, ValueOrigin } from './types.js'
 
@@ -74,19 +75,24 @@ function impliedHash(settings: Settings, cipher: string): string {
 
 /** For `-t`: a key file on a node that sends clear text suggests that encryption was intended. */
 export function unusedKeyWarnings(configuration: Configuration, files: KeyFiles): ConfigWarning[] {
-  const { crypto, legacyWire, map, wire, transport } = configuration
+  const { crypto, legacyWire, map, wire } = configuration
   if (((crypto ?? legacyWire?.security)?.key.length ?? 0) > 0) return []
   const path = keyFilePath(map.getString('totem.keyfile'), files)
   if (!isVisible(path, files)) return []
+  const next =
+    wire === '3' ? ' C nodes newer than corosync 3.1.10 encrypt by default, and form no ring with this node.' : ''
+  const message = `The key file ${path} exists but is not used: packets are not encrypted. To encrypt, ${stepsToEncrypt(map, configuration)} on every node.${next}`
+  return [{ message, key: 'totem.secauth' }]
+}
+
+/** The changes to the totem section that enable encryption on a ring without it. */
+export function stepsToEncrypt(map: ConfigMap, { wire, transport }: Pick<Configuration, 'wire' | 'transport'>): string {
   const disabled = ['crypto_cipher', 'crypto_hash'].filter(name => map.has(`totem.${name}`))
   const steps = [
     wire === '3' && transport !== 'knet' ? 'set "transport: knet" and "secauth: on"' : 'set "secauth: on"',
     ...(disabled.length === 0 ? [] : [`remove ${disabled.join(' and ')}`]),
   ]
-  const next =
-    wire === '3' ? ' C nodes newer than corosync 3.1.10 encrypt by default, and form no ring with this node.' : ''
-  const message = `The key file ${path} exists but is not used: packets are not encrypted. To encrypt, ${steps.join(' and ')} on every node.${next}`
-  return [{ message, key: 'totem.secauth' }]
+  return steps.join(' and ')
 }
 
 /** Whether the file exists, as far as this user can tell. The file itself need not be readable. */

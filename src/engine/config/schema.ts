@@ -322,7 +322,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('aisexec.user', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.group', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.defaultservices', 'str', '1', 'yes', 'none', 'warn', '`no` disabled the built-in services in 1.x; ignored.'),
-  key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
+  key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then start programs as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
   key('event.**', 'str', '1', '', 'none', 'silent', 'Event service of openais.'),
 ]
 

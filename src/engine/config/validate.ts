@@ -101,7 +101,7 @@ export function validate(
     wire === '3' ? frameMtu(netMtu, transport, first.family) : legacyFrameMtu(netMtu, wire, families, security)
   const clusterName = settings.given('totem.cluster_name')
   const quorumProvider = settings.given('quorum.provider')
-  const availability = readAvailability(settings, options, memberCount)
+  const availability = readAvailability(settings, options, memberCount, { wire, transport, usesKey })
   // Files without a nodelist have their own warning, which names the protocols.
   const advice = settings.legacy ? undefined : wireAdvice(state)
   if (advice !== undefined)

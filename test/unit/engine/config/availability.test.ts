@@ -1,13 +1,16 @@
 // The availability manager in corosync.conf, and the file with its applications.
 
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { amfFilePath, amfProblemLines, type LoadOptions } from '../../../../src/engine/config/index.js'
 import { fakeHost, loadText } from '../../../support/engine/config-host.js'
 
+const KEY = createHash('shake256', { outputLength: 128 }).digest('hex')
 const MAIN = `totem {
 version: 2
-transport: udpu
+secauth: on
+key: ${KEY}
 }
 nodelist {
 node {
@@ -71,6 +74,24 @@ describe('the availability manager in corosync.conf', () => {
     const files = { '/etc/corosync/amf.conf': MODEL }
     const { warnings } = load(ENABLED.replace('name: gamma', 'name: gamma\nshared_state: no'), files)
     assert.match(warnings.join(), /only two nodes vote .* Add a third node/)
+  })
+
+  it('warns if packets are not authenticated', () => {
+    const files = { '/etc/corosync/amf.conf': MODEL }
+    const advice = (totem: string, text = ENABLED) => {
+      const { warnings } = load(text.replace(/secauth: on\nkey: .*/, totem), files)
+      return /not authenticated: .* start programs as root .*, then (.*) on every node/.exec(warnings.join('\n'))?.[1]
+    }
+    assert.equal(advice(''), 'set "secauth: on"')
+    assert.equal(advice('transport: udpu'), 'set "transport: knet" and "secauth: on"')
+    assert.equal(
+      advice('secauth: on\ncrypto_cipher: none\ncrypto_hash: none'),
+      'set "secauth: on" and remove crypto_cipher and crypto_hash',
+    )
+    assert.equal(advice('transport: udpu\nwire: 2.4\nsecauth: off'), 'set "secauth: on"')
+    assert.equal(advice(`transport: udpu\nwire: 2.4\nsecauth: on\nkey: ${KEY.slice(0, 128)}`), undefined)
+    assert.equal(advice(`crypto_hash: sha256\nkey: ${KEY}`), undefined)
+    assert.equal(advice('', MAIN), undefined)
   })
 
   it('reads that file as editors save it', () => {
