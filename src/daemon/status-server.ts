@@ -189,10 +189,11 @@ export class StatusServer {
     return { schema: STATUS_SCHEMA, ...(await this.#snapshot.get()), changes, availability }
   }
 
-  /** `problem`: why there is nothing else. */
+  /** `problem`: why there is nothing else. `forming`: the manager learns of a partition only when a ring has formed. */
   async #availability(): Promise<object> {
     const report = await this.#report.get().catch(error => ({ problem: (error as Error).message }))
-    return { schema: AVAILABILITY_SCHEMA, time: Date.now(), ...report }
+    const { forming } = await this.#snapshot.get()
+    return { schema: AVAILABILITY_SCHEMA, time: Date.now(), forming, ...report }
   }
 
   #facts() {

@@ -1,5 +1,5 @@
-// The page of applications in a real browser, for a cluster that is made up. With STATUS_PICTURES=FOLDER a picture is
-// written there; that of docs/ was made so.
+// The page of applications and the colours of the status page in a real browser, for a cluster that is made up. With
+// STATUS_PICTURES=FOLDER a picture is written there; that of docs/ was made so.
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { StatusServer } from '../../src/daemon/status-server.js'
 import { availabilityReport } from '../../src/library/availability/agent/report.js'
+import { overviewOfAmf } from '../../src/library/availability/manager/overview.js'
+import type { NodeSnapshot } from '../../src/runtime/observe/snapshot.js'
 import { shopComponent, shopWorld } from '../support/availability/amf-shop.js'
 import { freeTcpPort } from '../support/processes/free-port.js'
 import { Chromium, chromiumMissing } from '../support/tools/chromium.js'
@@ -15,11 +17,23 @@ import { SNAPSHOT } from '../support/tools/snapshot.js'
 const PHONE = 375
 const HOSTILE = '<img src=x onerror="window.broken=1">'
 
+const FORMING = { lastingMs: 4000 } as NodeSnapshot['forming']
+/** How many elements have the green border of the light theme. */
+const GREEN = `[...document.querySelectorAll('*')].filter(e => getComputedStyle(e).borderTopColor === 'rgb(21, 128, 61)').length`
+const HEALTHY: NodeSnapshot = {
+  ...SNAPSHOT,
+  nodes: SNAPSHOT.nodes.map(node => ({ ...node, member: true })),
+  links: SNAPSHOT.links.map(link => ({ ...link, connected: true })),
+  quorum: { ...SNAPSHOT.quorum, total: 3 },
+}
+
 const skip = chromiumMissing ? 'chromium is not installed' : false
 
 describe('the page of applications', { skip, timeout: 120_000 }, () => {
   let world = shopWorld(HOSTILE)
   let isActive = true
+  let snapshot = HEALTHY
+  let isAnswering = true
   let server: StatusServer
   let page: Chromium
   let address: string
@@ -31,9 +45,12 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
         address: '127.0.0.1',
         port,
         log: () => resolve(made),
-        snapshot: async () => SNAPSHOT,
+        snapshot: async () => snapshot,
         stalls: () => 0,
-        availability: async () => availabilityReport({ manager: world.manager, isActive }),
+        availability: async () => {
+          if (!isAnswering) throw new Error('the agent of this node does not answer')
+          return availabilityReport({ manager: world.manager, isActive })
+        },
       })
       made.listen()
     })
@@ -45,12 +62,46 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     server?.close()
   })
 
+  it('has a status page that is green only with all nodes, links and votes', async () => {
+    const [first, ...links] = HEALTHY.links
+    const cases: readonly (readonly [Partial<NodeSnapshot>, RegExp, number])[] = [
+      [{ nodes: SNAPSHOT.nodes }, /needed\. Node 3 is absent\.$/m, 0],
+      [{ links: [{ ...first!, connected: false }, ...links] }, /needed\. Link 0 to node 2 is down\.$/m, 0],
+      [{ rings: [{ number: 1, address: '10.0.1.1', faulty: true, status: '' }] }, /Ring 1 is faulty\./, 0],
+      [{ quorum: SNAPSHOT.quorum }, /2 of 3 votes are here, 2 are needed\.$/m, 0],
+      [{}, /3 of 3 votes are here, 2 are needed\.$/m, 1],
+    ]
+    for (const [change, text, green] of cases) {
+      snapshot = { ...HEALTHY, ...change }
+      await page.shows(text)
+      assert.equal(await page.evaluate(GREEN), green, String(text))
+    }
+  })
+
   it('is linked from the status page, and takes names as text', async () => {
     await page.shows(/Applications that fail over/)
     await page.open(await page.evaluate(`document.getElementById('applications').href`))
     await page.shows(/Everything is done, and others are ready to take over\./)
     await page.shows(/<img src=x/)
     assert.equal(await page.evaluate('window.broken ?? 0'), 0)
+  })
+
+  it('shows nothing in green that may be out of date', async () => {
+    const colours = async (text: RegExp) => {
+      await page.shows(text)
+      return page.evaluate<number>(GREEN)
+    }
+    snapshot = { ...HEALTHY, forming: FORMING }
+    assert.equal(await colours(/A new ring is forming/), 0)
+    snapshot = HEALTHY
+    isActive = false
+    assert.equal(await colours(/This node is cut off from the majority/), 0)
+    isActive = true
+    assert.ok((await colours(/^Everything is done, and/m)) > 1)
+    assert.equal(await page.evaluate(`lost(); ${GREEN}`), 0)
+    isAnswering = false
+    assert.equal(await colours(/Nothing is known here/), 0)
+    isAnswering = true
   })
 
   it('tells a failure while it happens, with the next step', async () => {
@@ -67,15 +118,14 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     world.run(9000)
     await page.shows(/web\s+active on \w+ \(web-\d\)/)
     await page.shows(
-      /has failed: process 4711 was ended by SIGSEGV[\s\S]*is active for instance web, after \S+ m?s without one/,
+      /is active for instance web, after \S+ m?s without one[\s\S]*has failed: process 4711 was ended by SIGSEGV/,
     )
+    await page.shows(/Unavailable nodes: osaka\./)
+    const listed = await page.evaluate(`[...document.querySelectorAll('#events span')].map(each => each.textContent)`)
+    const { events } = overviewOfAmf(world.manager.state!)
+    assert.deepEqual(listed, events.map(({ text }) => text).reverse())
     const folder = process.env.STATUS_PICTURES
     if (folder !== undefined) writeFileSync(join(folder, 'availability.png'), await page.picture())
-  })
-
-  it('says that it may be old on a node that is cut off', async () => {
-    isActive = false
-    await page.shows(/This node is cut off from the majority/)
   })
 
   it('fits on a phone, in the dark', async () => {
