@@ -7,8 +7,9 @@ import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import { HAND_OVER_MS } from '../library/core/departure.js'
 import { nodesInWords } from '../library/core/members.js'
+import { userOrGroup } from '../runtime/executive/host.js'
 import type { LogRecord } from '../runtime/log/record.js'
-import { getopt } from './getopt.js'
+import { getopt, wholeNumber } from './getopt.js'
 import { doubtLines, onlyNamed, overviewLines, storageLines } from './services/lines.js'
 import { overviewOf } from './services/overview.js'
 import { waitUntilReady } from './services/ready.js'
@@ -20,6 +21,8 @@ const PROGRAM = 'corosync-services'
 const SERVE = 'serve'
 /** Root and its group. */
 const SOCKET_MODE = '660'
+/** The next number means "no change" to chown. */
+const GID_MAX = 0xffff_fffe
 const MS_PER_S = 1000
 const READY_S = 60
 /** One day. */
@@ -38,6 +41,8 @@ options of --ready:
 options of serve:
   --socket PATH         where clients find it (/run/corosync-services.sock)
   --mode MODE           who may use it: the mode of the socket (${SOCKET_MODE})
+  --group GROUP         the group of the socket, by name or number (that of the server)
+                        the availability manager also requires root, the server's user, or a uidgid entry
   --state-dir DIR       where it keeps the state (the state directory of the daemon)
   --memory-only         keep the state in memory only
   --hand-over SECONDS   how long it may take at SIGTERM to hand the state over (${HAND_OVER_MS / MS_PER_S})
@@ -68,7 +73,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     long: isServing
       ? { help: 'h', 'memory-only': 'memory-only' }
       : { help: 'h', json: 'json', begin: 'begin', ready: 'ready' },
-    longWithArgument: isServing ? ['socket', 'mode', 'state-dir', 'hand-over'] : ['timeout'],
+    longWithArgument: isServing ? ['socket', 'mode', 'group', 'state-dir', 'hand-over'] : ['timeout'],
   })
   const options = new Map<string, string>()
   for (const { name, value } of commandLine.options) {
@@ -107,9 +112,17 @@ function millisecondsOf(options: Options, name: string, otherwise: number): numb
   throw new Failure(`${PROGRAM}: --${name} must be a number of seconds from 0 to ${SECONDS_MAX}, not '${text}'`)
 }
 
+function groupIdOf(group: string | undefined): number | undefined {
+  if (group === undefined) return undefined
+  const gid = /^\d+$/.test(group) ? wholeNumber(group, 0, GID_MAX) : userOrGroup('group', group)
+  if (gid !== undefined) return gid
+  throw new Failure(`${PROGRAM}: --group: there is no group '${escapeControls(group)}' on this host`)
+}
+
 async function runServer(options: Options, terminal: Terminal): Promise<void> {
   const mode = options.get('mode') ?? SOCKET_MODE
   if (!/^[0-7]{3,4}$/.test(mode)) throw new Failure(`${PROGRAM}: --mode must be like ${SOCKET_MODE}, not '${mode}'`)
+  const gid = groupIdOf(options.get('group'))
   const chosen = options.get('state-dir')
   if (chosen === '') throw new Failure(`${PROGRAM}: --state-dir must not be empty`)
   if (chosen !== undefined && options.has('memory-only')) throw misuse('--state-dir contradicts --memory-only')
@@ -117,7 +130,7 @@ async function runServer(options: Options, terminal: Terminal): Promise<void> {
   const log = ({ level, message }: LogRecord): void => terminal.err(`${PROGRAM}: ${level}: ${message}`)
   const cluster = await connect({ log, handOverMs: millisecondsOf(options, 'hand-over', HAND_OVER_MS) })
   try {
-    await serve(cluster, { socket: options.get('socket'), mode: Number.parseInt(mode, 8), stateDir }, terminal)
+    await serve(cluster, { socket: options.get('socket'), mode: Number.parseInt(mode, 8), gid, stateDir }, terminal)
   } finally {
     await cluster.close()
   }

@@ -78,8 +78,15 @@ export function connectUnix(address: UnixAddress): number {
   throw sysError(reason, 'connect')
 }
 
-/** Process id of who listens at the other end of a stream; 0 when it is not to be seen from here. Throws SysError. */
-export function peerPid(fd: number): number {
+export interface PeerCredentials {
+  /** 0 for a process that is not visible from here. */
+  readonly pid: number
+  readonly uid: number
+  readonly gid: number
+}
+
+/** The process at the other end of a stream, with its effective ids when it connected or listened. Throws SysError. */
+export function peerCredentials(fd: number): PeerCredentials {
   // The length that is asked for stands behind the credentials.
   const memory = new NativeMemory(ucred.size + 4)
   memory.words[ucred.size >> 2] = ucred.size
@@ -88,7 +95,12 @@ export function peerPid(fd: number): number {
     native().getsockopt(fd, SocketOption.SOL_SOCKET, SocketOption.SO_PEERCRED, memory.pointer, length),
     'getsockopt',
   )
-  return memory.view.getInt32(ucred.pid, true)
+  const { view } = memory
+  return {
+    pid: view.getInt32(ucred.pid, true),
+    uid: view.getUint32(ucred.uid, true),
+    gid: view.getUint32(ucred.gid, true),
+  }
 }
 
 /** A descriptor, or the error number negated (EAGAIN: nobody waits). */

@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { escapeControls } from '../../base/printable.js'
 import { ServiceManager } from '../../daemon/service-manager.js'
 import type { Cluster } from '../../library/cluster.js'
+import { AdministratorCheck } from '../../library/coordination/backend/administrator-check.js'
 import { loadedReplicas } from '../../library/coordination/backend/service-replica.js'
 import { storageOf } from '../../library/coordination/backend/service-storage.js'
 import { CoordinationServer } from '../../library/coordination/server.js'
@@ -22,6 +23,8 @@ export interface ServeOptions {
   readonly socket: string | undefined
   /** The permissions of the socket. */
   readonly mode: number
+  /** The group of the socket. */
+  readonly gid: number | undefined
   /** Empty for memory only. */
   readonly stateDir: string | undefined
 }
@@ -43,12 +46,16 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
   cluster.context.isMemoryOnly = folder === undefined
   if (folder === undefined) storageOf(cluster).useMemory()
   else storageOf(cluster).useFolder(folder, (await hasDaemonAgent(cluster)) ? ['amf'] : [])
+  const log = (line: string): void => terminal.err(`${PROGRAM}: ${escapeControls(line)}`)
+  const access = new AdministratorCheck({ cmap: cluster.cmap, log })
   const server = new CoordinationServer({
     path,
     mode: options.mode,
+    gid: options.gid,
+    authorize: (socket, service) => access.authorize(socket, service),
     replicaOf: service => keepReplica(cluster, service),
     status: async () => ({ folder, services: await serviceStatus(cluster) }),
-    log: line => terminal.err(`${PROGRAM}: ${escapeControls(line)}`),
+    log,
   })
   await server.listen().catch(error => {
     throw new Failure(`${PROGRAM}: cannot listen at ${path}: ${(error as Error).message}`)

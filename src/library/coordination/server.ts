@@ -3,7 +3,7 @@
 // disconnects loses what it held, at one position in the order. ../services.ts lists the services.
 
 import { randomInt } from 'node:crypto'
-import { chmodSync, existsSync, rmSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { dirname } from 'node:path'
 import { ClientFeed } from './backend/client-feed.js'
@@ -38,6 +38,10 @@ export interface CoordinationServerOptions {
   readonly path: string
   /** The permissions of the socket. */
   readonly mode: number
+  /** The group of the socket. The default is that of this process. */
+  readonly gid?: number | undefined
+  /** Rejects if the client may not use the service. Without it, the permissions of the socket alone decide. */
+  readonly authorize?: (socket: Socket, service: string) => Promise<void>
   readonly replicaOf: OpenService
   readonly status?: () => Promise<ServerStatus>
   /** A client with more unread bytes is skipped until it has read them. */
@@ -59,7 +63,7 @@ export class CoordinationServer {
 
   /** Resolves when clients can connect. Rejects if another server listens on the socket. */
   async listen(): Promise<void> {
-    const { path, mode } = this.#options
+    const { path, mode, gid } = this.#options
     // `listen` would report EACCES.
     if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
     // A server that was killed leaves its socket behind.
@@ -68,7 +72,13 @@ export class CoordinationServer {
       this.#server.once('error', reject)
       this.#server.listen(path, resolve)
     })
-    chmodSync(path, mode)
+    try {
+      if (gid !== undefined) chownSync(path, -1, gid)
+      chmodSync(path, mode)
+    } catch (error) {
+      await this.close()
+      throw new Error(`cannot set the socket's group and mode: ${(error as Error).message}`, { cause: error })
+    }
   }
 
   async close(): Promise<void> {
@@ -175,7 +185,9 @@ class ServedClient {
     this.#socket.end()
   }
 
+  /** Every request reaches its replica through here. */
   async #serviceOf(name: string): Promise<AnyServiceReplica> {
+    await this.#options.authorize?.(this.#socket, name)
     const replica = await this.#options.replicaOf(name)
     if (replica === undefined) throw new Error(`there is no service '${name}'`)
     return replica

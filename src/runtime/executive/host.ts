@@ -103,7 +103,7 @@ function readInterfaces(): HostInterface[] {
 }
 
 /** The number of a user or group; the local file first, then whatever else the system asks. */
-function userOrGroup(database: 'passwd' | 'group', name: string): number | undefined {
+export function userOrGroup(database: 'passwd' | 'group', name: string): number | undefined {
   if (name === '' || name.includes(':') || name.startsWith('-')) return undefined
   let text = ''
   try {

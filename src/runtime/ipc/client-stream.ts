@@ -3,7 +3,7 @@
 
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import { Errno, errnoName } from '../../base/sys/errno.js'
-import { connectUnix, isRetry, peerPid, sendNotifications } from '../../base/sys/unix-socket.js'
+import { connectUnix, isRetry, peerCredentials, sendNotifications } from '../../base/sys/unix-socket.js'
 import {
   type Connected,
   ConnectionResponse,
@@ -44,7 +44,7 @@ export class ClientStream {
     const address = serviceAddress(service, prefix, directory)
     try {
       this.#fd = connectUnix(address)
-      this.serverPid = peerPid(this.#fd)
+      this.serverPid = peerCredentials(this.#fd).pid
     } catch (error) {
       throw asIpcError(error, `cannot connect to '${address.name}'`)
     }

@@ -64,6 +64,10 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
     assert.equal(await wrong('serve', 'a'), "corosync-services: unexpected argument: 'a'")
     assert.equal(await wrong('serve', '--mode=rw'), "corosync-services: --mode must be like 660, not 'rw'")
+    assert.equal(
+      await wrong('serve', '--group=no:such'),
+      "corosync-services: --group: there is no group 'no:such' on this host",
+    )
     assert.equal(await wrong('--timeout=1'), 'corosync-services: --timeout needs --ready')
     assert.match((await wrong('--ready', '--timeout=soon'))!, /--timeout must be a number of seconds .* not 'soon'/)
     assert.match((await wrong('serve', '--memory-only', '--state-dir=/x'))!, /--state-dir contradicts --memory-only/)
