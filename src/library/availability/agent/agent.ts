@@ -89,7 +89,7 @@ export class AmfAgent {
   }
 
   warn(words: string): void {
-    this.#remark('warning', words)
+    this.#log('warning', words)
   }
 
   /** As far as this node knows. */
@@ -126,7 +126,7 @@ export class AmfAgent {
 
   /** Nothing was committed for so long that others may take over. */
   #expired(): void {
-    this.#remark('warning', 'no sign of life was committed in time: all its components end')
+    this.#log('warning', 'no sign of life was committed in time: all its components end')
     this.#hasJoined = false
     this.#endAll()
     this.#review()
@@ -146,8 +146,8 @@ export class AmfAgent {
 
   /** Logs each failed cleanup once, and tries again with backoff. */
   #retryAfter(failures: readonly string[]): void {
-    for (const failure of failures) if (!this.#failures.includes(failure)) this.#remark('error', failure)
-    if (failures.length === 0 && this.#failures.length > 0) this.#remark('info', 'all its components have stopped now')
+    for (const failure of failures) if (!this.#failures.includes(failure)) this.#log('error', failure)
+    if (failures.length === 0 && this.#failures.length > 0) this.#log('info', 'all its components have stopped now')
     this.#failures = failures
     clearTimeout(this.#nextCleanup)
     if (failures.length === 0) this.#backoffMs = AGAIN_MS
@@ -166,7 +166,7 @@ export class AmfAgent {
   /** Resolves with true if an earlier agent has left something to clean up. */
   async #adoptLeftovers(): Promise<boolean> {
     const names = this.#components.adoptLeftovers(`${await runScopeOf(this.#cluster)}-${this.#node}`)
-    if (names.length > 0) this.#remark('warning', `it cleans up after an earlier agent: ${names.join(' and ')}`)
+    if (names.length > 0) this.#log('warning', `it cleans up after an earlier agent: ${names.join(' and ')}`)
     return names.length > 0
   }
 
@@ -181,7 +181,7 @@ export class AmfAgent {
     return leaseTimesOf(this.#ringChange.ms, Math.max(0, ...sums))
   }
 
-  #remark(level: 'info' | 'warning' | 'error', words: string): void {
+  #log(level: 'info' | 'warning' | 'error', words: string): void {
     this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
   }
 
@@ -245,7 +245,7 @@ export class AmfAgent {
       this.#refusal = undefined
       return since
     }
-    if (reason !== this.#refusal) this.#remark('warning', `it waits, because ${reason}`)
+    if (reason !== this.#refusal) this.#log('warning', `it waits, because ${reason}`)
     this.#refusal = reason
     return undefined
   }

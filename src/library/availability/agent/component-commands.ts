@@ -116,7 +116,7 @@ export class StartedByCommand {
     }
     // rule: monitor-decides
     const isMonitored = this.#start === 'instantiate' && this.#component.commands.startMonitor !== undefined
-    // What the command has started may have left the group. Then nobody sees it end.
+    // What the command has started may have left the group. Its exit then goes unnoticed.
     if (group.isAlive && !isMonitored) this.#watch(group, group.gone)
   }
 

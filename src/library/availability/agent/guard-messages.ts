@@ -9,7 +9,7 @@ export interface GuardedCommand {
   readonly environment: Readonly<Record<string, string>>
 }
 
-/** What it takes to stop a component that may be running. */
+/** The steps to stop a component that may be running. */
 export interface Cleanup {
   readonly component: string
   /** The components of one unit are cleaned up in the reverse order of their starts. */
@@ -50,7 +50,7 @@ export type GuardMessage =
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
   /** After that time everything is stopped. Null: there is no such time. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
-  /** A folder to remove when the agent has ended. */
+  /** A folder to remove when the agent has exited. */
   | { readonly do: 'folder'; readonly path: string }
   /** After that time the agent's process is killed. */
   | { readonly do: 'awake'; readonly until: number }

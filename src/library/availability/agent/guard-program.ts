@@ -1,4 +1,4 @@
-// The guard: a process beside an agent. It starts the agent's components, and stops them when the agent has ended or
+// The guard: a process beside an agent. It starts the agent's components, and stops them when the agent has exited or
 // its lease has expired, whatever state the agent is in. In: messages on standard input, and the agent's process id as
 // its argument. Out: reports on descriptor 3. It listens at its own name until everything has stopped.
 
@@ -10,7 +10,7 @@ import type { GuardMessage, GuardReport } from './guard-messages.js'
 import { prioritize, spawnGroup } from './guard-processes.js'
 import { hostClock } from './host-clock.js'
 
-/** The clock is read at least this often: timers stand still while the host is suspended. */
+/** The clock is read at least this often: timers stall while the host is suspended. */
 const CHECK_MS = 250
 const OWNER = Number(process.argv[2])
 const REPORTS = createWriteStream('', { fd: 3 }).on('error', () => {})

@@ -76,7 +76,7 @@ export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly 
   renameSync(`${file}.new`, file)
 }
 
-/** The records whose names start with `prefix` and whose guard has ended, the oldest first. */
+/** The records whose names start with `prefix` and whose guard has exited, the oldest first. */
 export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
   const names = readdirSync(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
   return names.sort().flatMap(name => {
@@ -98,7 +98,7 @@ function leftoverOf(
   if (version !== 1) throw new Error(`its version is ${version}`)
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK || isRunning(guard)) return undefined
-  // The kernel does not reuse the id of a group that still has a process, even if its leader has ended.
+  // The kernel does not reuse the id of a group that still has a process, even if its leader has exited.
   const own = groups.filter(({ pid, startTime }) => (readProcess(pid)?.startTime ?? startTime) === startTime)
   const state = cleanup.state === 'starting' ? 'starting' : 'unknown'
   return { cleanup: { ...cleanup, state, file }, groups: own.map(({ pid }) => pid) }
