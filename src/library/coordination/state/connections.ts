@@ -132,7 +132,7 @@ export function batchCommand(commands: readonly Uint8Array[]): Uint8Array {
   return fields.finish()
 }
 
-/** What one command of a batch has thrown. */
+/** The error of one command of a batch. */
 export class BatchFailure {
   readonly error: unknown
 
