@@ -10,6 +10,7 @@ import { type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.j
 import { amfFilePath } from '../engine/config/index.js'
 import { usualAgentSocket } from '../library/availability/agent/component-connection.js'
 import { hostClock } from '../library/availability/agent/host-clock.js'
+import { cleanUpLeftovers } from '../library/availability/agent/leftovers.js'
 import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import { killUnlessAwake } from '../library/availability/agent/process-guard.js'
@@ -65,6 +66,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
 
 /** Waits until the cluster has applications for this node. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
+  const cleaning = cleanUpLeftovers(cluster, words => say('warning', `The agent says: ${words}.`))
   await holdAgentReplicas(cluster)
   const service = amfServiceOf(cluster)
   service.replica.keepRunning()
@@ -75,6 +77,7 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
     const advice = `'corosync-amf load ${file}' puts it in force`
     say('warning', `${file} differs from the applications that the cluster runs, which stay: ${advice}.`)
   }
+  await cleaning
   const names = await ownNames(cluster)
   for (let isFirst = true; ; isFirst = false) {
     const nodes = service.manager.state?.model.nodes ?? []

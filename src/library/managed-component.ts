@@ -7,10 +7,10 @@ import { ComponentConnection } from './availability/agent/component-connection.j
 import {
   AGENT_VARIABLE,
   attributesInText,
-  COMPONENT_VARIABLE,
   type ComponentCall,
   type ComponentWork,
 } from './availability/agent/component-frames.js'
+import { COMPONENT_VARIABLE } from './availability/agent/guard-messages.js'
 import type { Cluster } from './cluster.js'
 import { clusterOfComponent } from './component-cluster.js'
 import { checkFunction, checkText, checkWord } from './core/arguments.js'

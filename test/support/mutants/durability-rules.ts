@@ -307,11 +307,14 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
+    'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
+    'after a frozen process': [['a hung stop is final', force('hung-stop-is-repeated', false)]],
+    'without a leader': [['any group with that id is killed', force('reused-group-is-spared', true)]],
     'that others can write': [['any folder has the records', skip('run-folder-is-private')]],
   }),
   ...caughtIn('availability/agent/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'blocks its work': [['a failed stop is excused', skip('failed-stop-leaves-it-running')]],
+    'blocks its work': [['a failed stop is excused', skip('started-is-known-to-run')]],
   }),
   ...caughtIn('availability/agent/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],

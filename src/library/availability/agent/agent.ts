@@ -14,6 +14,7 @@ import { CoordinationSocket } from './coordination-socket.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
+import { CLEANUP_BACKOFF_MAX_MS, CLEANUP_BACKOFF_MS, runScopeOf } from './leftovers.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { NodeComponents } from './node-components.js'
@@ -21,7 +22,6 @@ import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20
-const CLEANUP_BACKOFF_MAX_MS = 30_000
 
 export class AmfAgent {
   readonly #cluster: ClusterHandle
@@ -45,7 +45,7 @@ export class AmfAgent {
   #ending: Promise<boolean> | undefined
   /** Failed cleanups that are in the log, and the next attempt. */
   #failures: readonly string[] = []
-  #backoffMs = AGAIN_MS
+  #backoffMs = CLEANUP_BACKOFF_MS
   #nextCleanup: NodeJS.Timeout | undefined
   #nextJoin: NodeJS.Timeout | undefined
   #isClosed = false
@@ -70,8 +70,8 @@ export class AmfAgent {
     this.#service = amfServiceOf(cluster)
     this.#service.listen(this.#listener)
     this.#service.replica.keepRunning()
-    this.#adopting = this.#adoptLeftovers()
-    this.#adopting.then(hasAny => hasAny && this.#endAll())
+    // Even without a quorum.
+    this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
   }
 
   /** Resolves when they can connect. Rejects if the socket cannot be opened. */
@@ -137,8 +137,9 @@ export class AmfAgent {
     this.#ending ??= this.#components.endAll().then(failures => {
       this.#ending = undefined
       this.#retryAfter(failures)
-      // Otherwise the guard tries.
+      // The node obeys no orders after a failure, so the others must not take it for working.
       if (failures.length === 0) this.#lease.end()
+      else this.#lease.stopRenewing()
       return failures.length === 0
     })
     return this.#ending
@@ -150,7 +151,7 @@ export class AmfAgent {
     if (failures.length === 0 && this.#failures.length > 0) this.#log('info', 'all its components have stopped now')
     this.#failures = failures
     clearTimeout(this.#nextCleanup)
-    if (failures.length === 0) this.#backoffMs = AGAIN_MS
+    if (failures.length === 0) this.#backoffMs = CLEANUP_BACKOFF_MS
     else if (!this.#isClosed) {
       this.#nextCleanup = setTimeout(() => this.#endAll().then(() => this.#review()), this.#backoffMs).unref()
       this.#backoffMs = Math.min(2 * this.#backoffMs, CLEANUP_BACKOFF_MAX_MS)
@@ -163,11 +164,9 @@ export class AmfAgent {
     clearTimeout(this.#nextJoin)
   }
 
-  /** Resolves with true if an earlier agent has left something to clean up. */
+  /** Resolves with false while the guard of an earlier agent may still stop components. */
   async #adoptLeftovers(): Promise<boolean> {
-    const names = this.#components.adoptLeftovers(`${await runScopeOf(this.#cluster)}-${this.#node}`)
-    if (names.length > 0) this.#log('warning', `it cleans up after an earlier agent: ${names.join(' and ')}`)
-    return names.length > 0
+    return this.#components.adoptLeftovers([await runScopeOf(this.#cluster), this.#node])
   }
 
   get #times(): LeaseTimes {
@@ -230,8 +229,8 @@ export class AmfAgent {
     const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
     const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
     // After that check, because a guard that ends now leaves its failed cleanups to this agent.
-    await this.#adoptLeftovers()
-    if (!(await this.#endAll())) return undefined
+    const isAlone = await this.#adoptLeftovers()
+    if (!(await this.#endAll()) || !isAlone) return undefined
     const since = hostClock()
     const { endsWithinMs } = this.#times
     const { isDone, reason } = await this.submit({
@@ -262,12 +261,4 @@ export class AmfAgent {
       setTimeout(() => this.#review(), AGAIN_MS).unref()
     })
   }
-}
-
-/** Tells the node from those of other clusters on this host. */
-async function runScopeOf({ engine, cmap }: ClusterHandle): Promise<string> {
-  if (engine === 'daemon') return `daemon${process.env.COROSYNC_IPC_PREFIX ?? ''}`
-  const keys = ['totem.cluster_name', 'totem.interface.0.mcastport']
-  const entries = await Promise.all(keys.map(async key => cmap.get(key))).catch(() => [])
-  return ['embedded', ...entries.map(entry => entry?.value ?? '')].join('-')
 }

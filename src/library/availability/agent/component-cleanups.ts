@@ -8,7 +8,7 @@ import { isPreinstantiable } from '../manager/catalog.js'
 import { commandOf, guardKeyOf, KILL_MS } from './component-commands.js'
 import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
-import { dropCleanup, keepCleanup, runCleanup } from './process-guard.js'
+import { dropCleanup, guardPid, keepCleanup, runCleanup } from './process-guard.js'
 import { openRunFolder, readLeftovers } from './run-records.js'
 
 interface KnownCleanup {
@@ -25,7 +25,8 @@ export function cleanupCommandName(component: Component): 'cleanup' | 'terminate
 }
 
 export class ComponentCleanups {
-  readonly #warn: (line: string) => void
+  /** Logs each line once. */
+  readonly warn: (line: string) => void
   readonly #warnings = new Set<string>()
   /** By component, or by the file of a leftover. */
   readonly #known = new Map<string, KnownCleanup>()
@@ -33,7 +34,7 @@ export class ComponentCleanups {
   #prefix = ''
 
   constructor(warn: (line: string) => void) {
-    this.#warn = line => {
+    this.warn = line => {
       if (!this.#warnings.has(line)) warn(line)
       this.#warnings.add(line)
     }
@@ -44,18 +45,25 @@ export class ComponentCleanups {
     return [...this.#known.keys()]
   }
 
-  /** Adds what earlier agents of the node have left. `scope` tells the node from others on this host. */
-  adopt(scope: string): readonly string[] {
-    this.#prefix = `${scope.replace(/[^\w.-]/g, '_').slice(-150)}+`
+  /**
+   * Adds what earlier agents have left. `scope`: names that tell the node from others on this host. Returns false while
+   * the guard of such an agent is still responsible for a component.
+   */
+  adopt(scope: readonly string[]): boolean {
+    this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
     const folder = this.#folder()
-    const leftovers = folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.#warn)
+    const leftovers = folder === undefined ? [] : readLeftovers(folder, this.#prefix, this.warn)
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
-    return leftovers.flatMap(({ cleanup, groups }) => {
-      if (files.has(cleanup.file)) return []
+    const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file))
+    for (const { cleanup, groups, guard } of others) {
+      if (guard !== undefined) continue
+      this.warn(`it cleans up ${cleanup.component}, which an earlier agent has left`)
       this.#known.set(cleanup.file, { key: cleanup.file, cleanup })
       keepCleanup(cleanup.file, cleanup, groups)
-      return cleanup.component
-    })
+    }
+    const busy = others.find(({ guard }) => guard !== undefined && guard !== guardPid())
+    if (busy) this.warn(`it waits for process ${busy.guard}, which guards ${busy.cleanup.component} for another agent`)
+    return busy === undefined
   }
 
   /** Before the start command. */
@@ -82,12 +90,11 @@ export class ComponentCleanups {
   }
 
   /** Changes the state if it is `from`. */
-  move(dn: string, from: Cleanup['state'], to: Cleanup['state']): boolean {
+  move(dn: string, from: Cleanup['state'], to: Cleanup['state']): void {
     const known = this.#known.get(dn)
-    if (known?.cleanup.state !== from) return false
+    if (known?.cleanup.state !== from) return
     known.cleanup = { ...known.cleanup, state: to }
     keepCleanup(known.key, known.cleanup)
-    return true
   }
 
   stopped(dn: string): void {
@@ -108,7 +115,7 @@ export class ComponentCleanups {
       const running = runCleanup(key, isInOrder)
       let outcome = await resultWithin(limitMs, running)
       if (stopsBeforeKill(cleanup)) await kill()
-      outcome ??= (await resultWithin(KILL_MS, running)) ?? 'the guard does not respond'
+      outcome ??= (await resultWithin(limitMs + KILL_MS, running)) ?? 'the guard does not respond'
       if (outcome !== 0) throw new Error(`${outcome}`)
     }
     if (this.#known.get(name) === known) this.stopped(name)
@@ -126,7 +133,7 @@ export class ComponentCleanups {
       return openRunFolder()
     } catch (error) {
       const advice = 'Set COROSYNC_AMF_RUN_DIR to a private directory'
-      this.#warn(`it cannot clean up after a crash of its guard: ${(error as Error).message}. ${advice}`)
+      this.warn(`it cannot clean up after a crash of its guard: ${(error as Error).message}. ${advice}`)
       return undefined
     }
   }

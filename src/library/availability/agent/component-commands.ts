@@ -6,8 +6,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { CommandName, Component } from '../../../engine/config/amf/model.js'
-import { AGENT_VARIABLE, COMPONENT_VARIABLE } from './component-frames.js'
-import type { GuardedCommand } from './guard-messages.js'
+import { AGENT_VARIABLE } from './component-frames.js'
+import { COMPONENT_VARIABLE, type GuardedCommand } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
 import { ProcessGroup } from './process-group.js'
 

@@ -121,7 +121,6 @@ export type ComponentMessage =
 
 /** Names the agent's socket, for the programs that it starts. */
 export const AGENT_VARIABLE = 'COROSYNC_AMF_SOCKET'
-export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
 
 const MESSAGE_BYTES_MAX = 1 << 20
 

@@ -2,15 +2,19 @@
 // and process groups by key. Out: commands, signals, records on the host, and why a cleanup has failed.
 
 import { existsSync, rmSync } from 'node:fs'
-import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
-import { killGroups, spawnGroup } from './guard-processes.js'
+import { isDeepStrictEqual } from 'node:util'
+import { type Cleanup, type GuardedCommand, stopsBeforeKill } from './guard-messages.js'
+import { killGroups, type SpawnedGroup, spawnGroup } from './guard-processes.js'
 import { resultWithin } from './long-timer.js'
+import type { ProcessOutcome } from './process-table.js'
 import { identityOfProcess, writeRunRecord } from './run-records.js'
 
 interface KeptCleanup {
   cleanup: Cleanup
   readonly groups: Map<number, ReturnType<typeof identityOfProcess>>
   running: Promise<string | undefined> | undefined
+  /** The agent's own run of the stop command, unless that has failed. */
+  stop?: SpawnedGroup | undefined
   isRecorded: boolean
   hasFailed: boolean
 }
@@ -41,10 +45,20 @@ export class GuardCleanups {
     }
   }
 
-  addGroup(key: string | undefined, group: number): void {
+  /** Starts a command of the agent, and notes its process group. */
+  spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
-    if (kept === undefined) this.#others.add(group)
-    else this.keep(key!, kept.cleanup, [group])
+    if (kept?.running !== undefined) return { pid: undefined, ended: Promise.resolve('it is being cleaned up') }
+    const spawned = spawnGroup(command)
+    if (spawned.pid === undefined) return spawned
+    if (kept === undefined) this.#others.add(spawned.pid)
+    else this.keep(key!, kept.cleanup, [spawned.pid])
+    const stop = kept?.cleanup.isStopCommand ? kept.cleanup.command : undefined
+    if (kept !== undefined && kept.cleanup.state !== 'starting' && stop !== undefined && isSameCommand(stop, command)) {
+      kept.stop = spawned
+      spawned.ended.then(outcome => outcome !== 0 && Object.assign(kept, { stop: undefined }))
+    }
+    return spawned
   }
 
   forgetGroup(group: number): void {
@@ -96,23 +110,44 @@ async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): P
   const isConfirmed = kept.hasFailed && kept.isRecorded && !existsSync(cleanup.file!)
   if (!stopsBeforeKill(cleanup)) await killGroups(groups.keys())
   await turn
-  const failure = isConfirmed ? undefined : await runCleanupCommand(cleanup)
+  // rule: stop-runs-once
+  const begun = kept.stop
+  let outcome = isConfirmed ? 0 : await runCleanupCommand(cleanup, begun)
+  // A stop command may wait for a frozen process. With a turn, there is no time for a second attempt.
+  // rule: hung-stop-is-repeated
+  if (outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
+    await killGroups(groups.keys())
+    outcome = await runCleanupCommand(cleanup)
+  }
   const left = await killGroups(groups.keys())
   for (const group of groups.keys()) if (!left.includes(group)) groups.delete(group)
-  return left.length > 0 ? `process ${left[0]} or one of its descendants still runs after SIGKILL` : failure
+  return left.length > 0
+    ? `process ${left[0]} or one of its descendants still runs after SIGKILL`
+    : failureOf(cleanup, outcome)
 }
 
-async function runCleanupCommand({ command, isStopCommand, state }: Cleanup): Promise<string | undefined> {
-  if (command === undefined) return undefined
-  const { pid, ended } = spawnGroup(command)
+/** Resolves with undefined after a timeout. */
+async function runCleanupCommand({ command }: Cleanup, begun?: SpawnedGroup): Promise<ProcessOutcome | undefined> {
+  if (command === undefined) return 0
+  const { pid, ended } = begun ?? spawnGroup(command)
   const outcome = await resultWithin(command.timeoutMs, ended)
+  if (outcome === undefined) await killGroups([pid!])
+  return outcome
+}
+
+function failureOf(
+  { command, isStopCommand, state }: Cleanup,
+  outcome: ProcessOutcome | undefined,
+): string | undefined {
+  if (command === undefined || outcome === 0) return undefined
   const words = [command.path, ...command.arguments].join(' ')
-  if (outcome === undefined) {
-    await killGroups([pid!])
-    return `'${words}' has not ended within ${command.timeoutMs} ms`
-  }
+  if (outcome === undefined) return `'${words}' has not ended within ${command.timeoutMs} ms`
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing
-  if (outcome === 0 || (isStopCommand && state !== 'running')) return undefined
+  if (isStopCommand && state !== 'running') return undefined
   return `'${words}': ${typeof outcome === 'number' ? `exit code ${outcome}` : outcome}`
+}
+
+function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {
+  return a.path === b.path && isDeepStrictEqual(a.arguments, b.arguments)
 }

@@ -2,6 +2,8 @@
 
 import type { ProcessOutcome } from './process-table.js'
 
+export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
+
 export interface GuardedCommand {
   /** Absolute. */
   readonly path: string

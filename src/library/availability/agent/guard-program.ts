@@ -7,7 +7,7 @@ import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
 import { GuardCleanups } from './guard-cleanups.js'
 import type { GuardMessage, GuardReport } from './guard-messages.js'
-import { prioritize, spawnGroup } from './guard-processes.js'
+import { prioritize } from './guard-processes.js'
 import { hostClock } from './host-clock.js'
 
 /** The clock is read at least this often: timers stall while the host is suspended. */
@@ -99,11 +99,8 @@ function start({ id, command, isEnding, key }: GuardMessage & { do: 'start' }): 
     report({ id, outcome: 'the lease of the node has expired' })
     return
   }
-  const { pid, ended } = spawnGroup(command)
-  if (pid !== undefined) {
-    cleanups.addGroup(key, pid)
-    report({ id, pid })
-  }
+  const { pid, ended } = cleanups.spawn(key, command)
+  if (pid !== undefined) report({ id, pid })
   ended.then(outcome => report({ id, outcome }))
 }
 

@@ -50,6 +50,11 @@ export class NodeLease {
     guardUntil(this.#key, undefined)
   }
 
+  /** Something may still run here, so the guard keeps its deadline. */
+  stopRenewing(): void {
+    this.#stop()
+  }
+
   #stop(): void {
     this.#term++
     this.#until = undefined

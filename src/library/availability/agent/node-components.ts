@@ -129,8 +129,8 @@ export class NodeComponents {
     this.#requests.review()
   }
 
-  /** The next `endAll` includes what earlier agents have left. Returns the names of those components. */
-  adoptLeftovers(scope: string): readonly string[] {
+  /** The next `endAll` includes what earlier agents have left. False: one of their guards is still at work. */
+  adoptLeftovers(scope: readonly string[]): boolean {
     return this.#cleanups.adopt(scope)
   }
 
@@ -158,6 +158,7 @@ export class NodeComponents {
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
         await program.instantiate(order.work.map(({ instance, part }) => this.#workOf(instance, part)))
+        // rule: started-is-known-to-run
         if (this.#ends.get(dn) === ends) this.#cleanups.move(dn, 'starting', 'running')
         return
       }
@@ -179,16 +180,8 @@ export class NodeComponents {
 
   async #terminate(dn: string, program: ComponentProgram): Promise<void> {
     const ends = this.#ends.get(dn)
-    // If the lease ends meanwhile, the stop command may find that its work is done.
-    const wasRunning = this.#cleanups.move(dn, 'running', 'unknown')
-    try {
-      await program.terminate()
-      if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
-    } catch (error) {
-      // rule: failed-stop-leaves-it-running
-      if (wasRunning && this.#ends.get(dn) === ends) this.#cleanups.move(dn, 'unknown', 'running')
-      throw error
-    }
+    await program.terminate()
+    if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
   }
 
   async #cleanUpByOrder(dn: string, number: number): Promise<void> {

@@ -53,6 +53,10 @@ export function guardProblem(): string | undefined {
   return isInPlace(import.meta.url, 'library/availability/agent/process-guard') ? undefined : BUNDLE_ADVICE
 }
 
+export function guardPid(): number | undefined {
+  return guard?.pid
+}
+
 /** Nothing, if there is no guard: it is told everything when it starts. */
 function tell(message: GuardMessage): void {
   guard?.stdin?.write(`${JSON.stringify(message)}\n`)

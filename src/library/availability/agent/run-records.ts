@@ -1,5 +1,5 @@
 // One file for each component that may be running on this host. It outlives the agent and its guard, so that the next
-// agent can stop what they have left. In: cleanups and process groups. Out: those whose guard is gone.
+// agent can stop what they have left. In: cleanups and process groups. Out: what the records list.
 
 import {
   lstatSync,
@@ -13,8 +13,8 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Cleanup } from './guard-messages.js'
-import { readProcess } from './process-table.js'
+import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
+import { readProcess, readProcesses } from './process-table.js'
 
 /** The start time tells a process from a later one with the same id. */
 interface ProcessIdentity {
@@ -35,6 +35,8 @@ interface RunRecord {
 export interface Leftover {
   readonly cleanup: Cleanup & { readonly file: string }
   readonly groups: readonly number[]
+  /** The process id of its guard, if that still runs. */
+  readonly guard: number | undefined
 }
 
 const OWNER_ONLY = 0o700
@@ -76,7 +78,7 @@ export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly 
   renameSync(`${file}.new`, file)
 }
 
-/** The records whose names start with `prefix` and whose guard has exited, the oldest first. */
+/** The records whose names start with `prefix`, the oldest first. */
 export function readLeftovers(folder: string, prefix: string, warn: (line: string) => void): readonly Leftover[] {
   const names = readdirSync(folder).filter(name => name.startsWith(prefix) && name.endsWith('.json'))
   return names.sort().flatMap(name => {
@@ -97,11 +99,20 @@ function leftoverOf(
 ): Leftover | undefined {
   if (version !== 1) throw new Error(`its version is ${version}`)
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
-  if (network !== NETWORK || isRunning(guard)) return undefined
-  // The kernel does not reuse the id of a group that still has a process, even if its leader has exited.
-  const own = groups.filter(({ pid, startTime }) => (readProcess(pid)?.startTime ?? startTime) === startTime)
+  if (network !== NETWORK) return undefined
+  const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
   const state = cleanup.state === 'starting' ? 'starting' : 'unknown'
-  return { cleanup: { ...cleanup, state, file }, groups: own.map(({ pid }) => pid) }
+  return { cleanup: { ...cleanup, state, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
+}
+
+/** Another group may have reused the id since. Without a leader, only the environment of a member can tell. */
+function isSameGroup({ pid, startTime }: ProcessIdentity, component: string): boolean {
+  const leader = readProcess(pid)
+  if (leader !== undefined) return leader.startTime === startTime
+  const members = [...readProcesses()].filter(([, { group }]) => group === pid)
+  const variablesOf = (id: number): string[] => orEmpty(() => readFileSync(`/proc/${id}/environ`, 'utf8')).split('\0')
+  // rule: reused-group-is-spared
+  return members.some(([id]) => variablesOf(id).includes(`${COMPONENT_VARIABLE}=${component}`))
 }
 
 function isRunning({ pid, startTime }: ProcessIdentity): boolean {

@@ -2,7 +2,8 @@
 // 9.5). In: calls. Out: results, callbacks that the program dispatches. The agent of the node does the work.
 
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
-import { COMPONENT_VARIABLE, type ComponentRequest } from '../../availability/agent/component-frames.js'
+import type { ComponentRequest } from '../../availability/agent/component-frames.js'
+import { COMPONENT_VARIABLE } from '../../availability/agent/guard-messages.js'
 import { U32_MAX } from '../../core/arguments.js'
 import {
   SA_AIS_ERR_FAILED_OPERATION,

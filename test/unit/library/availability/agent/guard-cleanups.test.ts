@@ -6,6 +6,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
@@ -59,6 +60,24 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     }
   })
 
+  it('wait for a stop that the agent has begun, and do not repeat it', async () => {
+    const cleanups = new GuardCleanups()
+    const cleanup = stopWith('echo >> begun; until [ -e go ]; do sleep 0.01; done')
+    cleanups.keep('c', cleanup)
+    const { ended } = cleanups.spawn('c', cleanup.command!)
+    const cleaning = cleanups.run('c', false)
+    while (!existsSync(join(FOLDER, 'begun'))) await pause(5)
+    writeFileSync(join(FOLDER, 'go'), '')
+    assert.deepEqual([await cleaning, await ended], [undefined, 0])
+    assert.equal(readFileSync(join(FOLDER, 'begun'), 'latin1'), '\n')
+  })
+
+  it('repeat a hung stop command after a frozen process is killed', async () => {
+    const pid = spawnGroup(shell('exec sleep 1000')).pid!
+    const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || sleep 1000`, 1500)
+    assert.equal(await run(stopWith('', { command }), [pid]), undefined)
+  })
+
   it('honour a timeout above 2^31 ms', async () => {
     assert.equal(await run(stopWith('', { command: shell('sleep 0.1', 5_000_000_000) })), undefined)
   })
@@ -102,9 +121,32 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     const warnings: string[] = []
     const leftovers = readLeftovers(FOLDER, 'n1+', line => warnings.push(line))
     await killGroups([pid])
-    assert.deepEqual(leftovers, [{ cleanup: stopWith('true', { state: 'unknown', file }), groups: [pid] }])
+    assert.deepEqual(leftovers[0], {
+      cleanup: stopWith('true', { state: 'unknown', file }),
+      groups: [pid],
+      guard: undefined,
+    })
+    assert.deepEqual(
+      leftovers.map(({ guard }) => guard),
+      [undefined, process.pid],
+    )
     assert.equal(existsSync(stale), false)
     assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
+  })
+
+  it('list a group without a leader only if a member names the component', async () => {
+    const groups = ['c', 'another'].map(name =>
+      spawnGroup({ ...shell('sleep 1000 &'), environment: { SA_AMF_COMPONENT_NAME: name } }),
+    )
+    const pids = groups.map(({ pid }) => pid!)
+    await Promise.all(groups.map(({ ended }) => ended))
+    leave(
+      'n2+1.json',
+      pids.map(pid => ({ pid, startTime: '1' })),
+    )
+    const leftovers = readLeftovers(FOLDER, 'n2+', assert.fail)
+    await killGroups(pids)
+    assert.deepEqual(leftovers[0]?.groups, [pids[0]])
   })
 
   it('are never in a folder that others can write', () => {

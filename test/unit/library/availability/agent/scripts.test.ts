@@ -106,7 +106,7 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
     const command = { path: '/bin/rm', arguments: [join(folder, 'address')], environment: {}, timeoutMs: 30_000 }
     const cleanup = { component: COMPONENT, unit: 'u', command, isStopCommand: true, state: 'running' }
     const records = new URL('../../../../../src/library/availability/agent/run-records.js', import.meta.url)
-    const call = `writeRunRecord(openRunFolder() + '/embedded-n1+1.json', ${JSON.stringify(cleanup)}, [])`
+    const call = `writeRunRecord(openRunFolder() + '/embedded-1-${process.pid}+n1+1.json', ${JSON.stringify(cleanup)}, [])`
     writeFileSync(join(folder, 'address'), '')
     spawnSync(process.execPath, ['-e', `import('${records}').then(({ writeRunRecord, openRunFolder }) => ${call})`])
     await is('instantiated')
