@@ -113,7 +113,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     world.run(120_000)
     world.cutOff('osaka')
     world.run(1000)
-    await page.shows(/Nobody does the work of orders, web\.|Nobody does the work of web, orders\./)
+    await page.shows(/No unit does the work of orders, web\.|No unit does the work of web, orders\./)
     await page.shows(/takes over when unit \S+ has certainly stopped/)
     world.run(9000)
     await page.shows(/web\s+active on \w+ \(web-\d\)/)

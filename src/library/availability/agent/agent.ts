@@ -126,7 +126,7 @@ export class AmfAgent {
 
   /** Nothing was committed for so long that others may take over. */
   #expired(): void {
-    this.#log('warning', 'no sign of life was committed in time: all its components end')
+    this.#log('warning', 'no heartbeat was committed in time, so it stops all its components')
     this.#hasJoined = false
     this.#endAll()
     this.#review()
