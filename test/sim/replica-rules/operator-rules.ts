@@ -141,7 +141,7 @@ const TABLE: readonly (readonly [words: string, script: string, change: Change, 
   [
     'a client without a directory becomes the only voter',
     'a client without a directory brings the later write to the other side',
-    set('takeover-stays-durable', '[]'),
+    set('takeover-prefers-voters', '[]'),
   ],
   [
     'a forced recovery loses against a term that is open',

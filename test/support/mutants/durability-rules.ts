@@ -319,6 +319,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('availability/agent/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],
   }),
+  ...caughtIn('replication/consensus/choice', {
+    'for a slow member': [['locks are recovered beside a slow member', skip('recovery-waits-for-slow-member')]],
+  }),
   ...caughtIn('coordination/backend/evictor', {
     'waits for recent members': [['an eviction trusts old members', skip('evict-by-recent-members')]],
     'decides nothing in a minority': [['a partitioned replica evicts', skip('evict-only-from-majority')]],

@@ -40,7 +40,7 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly voters: readonly number[]
   /** Members have had their time to answer. */
   readonly isOverdue: boolean
-  /** A new state still waits for the replicas of all voters. */
+  /** A new or recovered state still waits for the replicas of all voters. */
   readonly waitsForVoters?: boolean
   /** See `ServiceOptions`. */
   readonly commitsInMemory?: boolean | undefined
@@ -294,9 +294,13 @@ function durableVerdict(
   const forgetful = forgetfulMajority(best, answers)
   if (forgetful === undefined) return undefined
   // A replica that is only busy will confirm this log, and the locks then stay with their holders.
-  const busy = forgetful.nodes.filter(node =>
-    input.running?.some(replica => replica.nodeId === node && !input.statuses.has(addressKey(replica))),
-  )
+  const silentAmong = (replicas: readonly ReplicaAddress[] = []): readonly number[] =>
+    forgetful.nodes.filter(node => replicas.some(each => each.nodeId === node && !input.statuses.has(addressKey(each))))
+  const busy = silentAmong(input.running)
+  // In a rolling restart, a slow member may be the only one with memory.
+  const slow = input.waitsForVoters ? silentAmong(input.members) : []
+  // rule: recovery-waits-for-slow-member
+  if (slow.length > 0) return { kind: 'answers', nodes: slow }
   const hasMemory = answers.some(({ report }) => report.remembers && !report.hasRestarted)
   // rule: recovery-waits-for-busy-replica
   if (busy.length > 0 && hasMemory) return { kind: 'answers', nodes: busy }

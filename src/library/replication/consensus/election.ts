@@ -179,20 +179,23 @@ export class Election {
     const { options, memory } = this.#context
     const { voters, isDurable } = memory.log
     if (!this.#isOrdered) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
-    const isTakeover = this.#isTakeover && choice.kind === 'log'
-    const present = [...new Set((isTakeover ? choice.holders : members).map(({ nodeId }) => nodeId))]
-    const nodes = isTakeover ? orAll(present, node => voters.includes(node)) : present
-    if (options.service === undefined || !isDurable) return nodes
+    const present = [...new Set(members.map(({ nodeId }) => nodeId))]
+    const candidates = this.#isTakeover && choice.kind === 'log' ? this.#heirsOf(choice.holders, present) : [present]
     // Clients on nodes without a directory must not end the durability of a service.
-    const withHome = (candidates: readonly number[]): readonly number[] => {
-      const homeless = withoutHome(candidates, homesOf(this.statuses))
-      return candidates.filter(node => !homeless.includes(node))
-    }
-    if (withHome(nodes).length > 0) return withHome(nodes)
-    // Such a client may be the only holder of the log that has won a merge.
-    // rule: takeover-stays-durable
-    const others = withHome([...new Set(members.map(({ nodeId }) => nodeId))])
-    return others.length === 0 ? nodes : orAll(others, node => options.voters.includes(node))
+    const homeless = options.service !== undefined && isDurable ? withoutHome(present, homesOf(this.statuses)) : []
+    const durable = candidates.map(nodes => nodes.filter(node => !homeless.includes(node)))
+    return [...durable, ...candidates].find(nodes => nodes.length > 0) ?? present
+  }
+
+  /** The possible voters after a takeover, the best first. A non-voter may be the only holder after a merge. */
+  #heirsOf(holders: readonly ReplicaId[], present: readonly number[]): readonly (readonly number[])[] {
+    const { options, memory } = this.#context
+    const holding = [...new Set(holders.map(({ nodeId }) => nodeId))]
+    const among = (nodes: readonly number[], voters: readonly number[]): readonly number[] =>
+      nodes.filter(node => voters.includes(node))
+    // rule: takeover-prefers-voters
+    const otherVoters = among(present, options.voters)
+    return [among(holding, memory.log.voters), among(holding, options.voters), otherVoters, holding]
   }
 
   #commonLevel(voters: readonly number[]): number {
@@ -209,9 +212,4 @@ export class Election {
       return memory.log.homes
     return durableHomes(level, voters, this.statuses)
   }
-}
-
-/** The nodes that match, or all of them if none does. */
-function orAll(nodes: readonly number[], matches: (node: number) => boolean): readonly number[] {
-  return nodes.some(matches) ? nodes.filter(matches) : nodes
 }

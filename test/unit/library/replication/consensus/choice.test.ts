@@ -94,6 +94,24 @@ describe('the choice of a log', () => {
     assert.equal(choose({ 1: { log: [4, 9], sure: true }, 2: {} }), 'log of 1, held by 1')
   })
 
+  it('waits a while for a slow member before locks continue from the disks', () => {
+    const homes = [1, 2, 3].map(nodeId => ({ nodeId, pid: 1, incarnation: nodeId }))
+    const statuses = [1, 3].map(node => {
+      const { replica, report } = status(node, { log: [4, 9] })
+      return { replica, report: { ...report, isDurable: true, hasRestarted: true, homes, home: homes[node - 1]! } }
+    })
+    const nodes = [1, 2, 3]
+    const chooseWith = (waitsForVoters: boolean) =>
+      chooseLog({
+        members: nodes.map(nodeId => ({ nodeId, pid: 1 })),
+        statuses: new Map(statuses.map(each => [addressKey(each.replica), each])),
+        ...{ nodes, configured: nodes, voters: nodes, term: NO_TERM },
+        ...{ isOverdue: true, isOrdered: false, commitsInMemory: true, waitsForVoters },
+      })
+    assert.deepEqual(chooseWith(true), { kind: 'none', obstacle: { kind: 'answers', nodes: [2] } })
+    assert.equal(chooseWith(false).kind, 'log')
+  })
+
   it('needs half of an even number of voters, if their list is certain', () => {
     const row = { log: [4, 9], voters: [1, 2, 3, 4] } as const
     assert.equal(choose({ 2: row, 3: row, 4: {} }), 'log of 2, held by 2 3')
