@@ -108,7 +108,7 @@ describe('the choice of a log', () => {
         ...{ nodes, configured: nodes, voters: nodes, term: NO_TERM },
         ...{ isOverdue: true, isOrdered: false, commitsInMemory: true, waitsForVoters },
       })
-    assert.deepEqual(chooseWith(true), { kind: 'none', obstacle: { kind: 'answers', nodes: [2] } })
+    assert.deepEqual(chooseWith(true), { kind: 'none', obstacle: { kind: 'answers', nodes: [2], silent: [2] } })
     assert.equal(chooseWith(false).kind, 'log')
   })
 
