@@ -3,11 +3,11 @@
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { forceQuorumOnServer } from '../../../../../src/library/coordination/backend/force-quorum.js'
 import {
   AdministratorCheck,
   type AdministratorCheckOptions,
-} from '../../../../../src/library/coordination/backend/administrator-check.js'
-import { forceQuorumOnServer } from '../../../../../src/library/coordination/backend/force-quorum.js'
+} from '../../../../../src/library/coordination/backend/server-access.js'
 import { snapshotsFromServer } from '../../../../../src/library/coordination/backend/server-backup.js'
 import { SERVER_VERSION } from '../../../../../src/library/coordination/backend/server-frames.js'
 import { askServer } from '../../../../../src/library/coordination/backend/server-requests.js'
