@@ -139,17 +139,27 @@ export class HostReplay {
       await client.kill()
       return
     }
-    let [result = ''] = await client.ask(action)
-    // Members hear of a change before the other services have agreed: until then a multicast has to be tried again.
-    for (let tries = 0; result.endsWith(' rc=6') && tries < TRIES_MAX; tries++) {
-      client.withdraw(result)
-      await pause(TRY_AGAIN_MS)
-      ;[result = ''] = await client.ask(action)
-    }
+    if (action.startsWith('join ')) await this.#catchUp(this.#transcript.clients[name]!.node)
+    const result = await askUntilAccepted(client, action)
     // The daemon sees the end of the connection later, and nobody may be there who could say when.
     if (action === 'finalize') await pause(QUIET_MS)
     const leave = /^leave (\S+)$/.exec(action)
     if (leave !== null && result.endsWith('rc=1') && this.#kindOf(name) === 'ours') this.#left.set(name, leave[1]!)
+  }
+
+  /**
+   * Resolves when the node has delivered every group change so far. A daemon sends the initial ring with the next
+   * change of any group, so one that is still on its way would put the ring before the callback of the join.
+   */
+  async #catchUp(node: number): Promise<void> {
+    const probe = this.#cluster.client(node, 'cpg')
+    await probe.connect('init 0')
+    for (const action of ['join probe', 'leave probe']) {
+      assert.match(await askUntilAccepted(probe, action), / rc=1$/)
+      await probe.waitFor(`the callback of ${action}`, lines => lines.some(line => line.startsWith('CONFCHG')))
+      probe.look()
+    }
+    await probe.end()
   }
 
   #kindOf(name: string): string {
@@ -218,6 +228,17 @@ export class HostReplay {
         return name === undefined ? whole : ` pid=${name}`
       })
   }
+}
+
+async function askUntilAccepted(client: Client, action: string): Promise<string> {
+  let [result = ''] = await client.ask(action)
+  // Members hear of a change before the other services have agreed: until then a multicast has to be tried again.
+  for (let tries = 0; result.endsWith(' rc=6') && tries < TRIES_MAX; tries++) {
+    client.withdraw(result)
+    await pause(TRY_AGAIN_MS)
+    ;[result = ''] = await client.ask(action)
+  }
+  return result
 }
 
 /** Without rings that are not of all nodes. */
