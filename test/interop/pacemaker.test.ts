@@ -42,18 +42,18 @@ for (const kinds of daemonRings(['c', 'c', 'c'], ['ours', 'ours', 'ours'], ['our
       await pacemaker.runsNowhere(where)
       for (const node of cluster.nodes) await pacemaker.runsNowhere(node)
       cluster.heal()
+      await pacemaker.merged(cluster.nodes)
       where = await pacemaker.runsOn(cluster.nodes)
-      await pacemaker.online(cluster.nodes)
     })
 
     it('stops it on a node that is cut off, and runs it in the part with quorum', async () => {
       const lost = where
       cluster.partition([lost], others())
-      const next = await pacemaker.runsOn(others())
+      await pacemaker.runsOn(others())
       await pacemaker.runsNowhereOn(lost)
       cluster.heal()
-      await pacemaker.online(cluster.nodes)
-      where = next
+      await pacemaker.merged(cluster.nodes)
+      where = await pacemaker.runsOn(cluster.nodes)
     })
 
     it('moves it when its host dies', async () => {

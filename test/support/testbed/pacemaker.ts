@@ -88,6 +88,22 @@ export class Pacemaker {
     )
   }
 
+  /** After a merge: waits until the nodes have one idle coordinator. Before that, their status may be from the split. */
+  async merged(nodes: readonly number[]): Promise<void> {
+    const stateOf = async (node: number): Promise<string> => {
+      const { stdout, stderr } = await this.#cluster.host(node).run('crmadmin', ['-S', `n${node}`], TOOL_MS)
+      return /S_\w+/.exec(stdout + stderr)?.[0] ?? 'no answer'
+    }
+    const expected = ['S_IDLE', ...nodes.slice(1).map(() => 'S_NOT_DC')].join()
+    let states = ''
+    const isMerged = async (): Promise<true | undefined> => {
+      states = (await Promise.all(nodes.map(stateOf))).sort().join()
+      return states === expected || undefined
+    }
+    await until('one idle coordinator', ONLINE_MS, isMerged, () => states)
+    await this.online(nodes)
+  }
+
   /** Waits until the resource runs on one of these hosts and on no other, and Pacemaker there says so; which one. */
   async runsOn(nodes: readonly number[], asked = nodes[0]!): Promise<number> {
     let where = 0
