@@ -59,7 +59,7 @@ export const NODES_GO: ToolSetup = {
         await run.cluster.links(1, 'n11', 'n11')
         const [quorum, members] = run.beside
         await until('the last notification', 10_000, () =>
-          quorum!.stdout.includes('Activity blocked') && members!.stdout.includes('members.2.status')
+          /Activity blocked.*\(local\)\n\n/s.test(quorum!.stdout) && /members\.2\.status.*\n/.test(members!.stdout)
             ? true
             : undefined,
         )
