@@ -88,7 +88,7 @@ export class Pacemaker {
     )
   }
 
-  /** After a merge: waits until the nodes have one idle coordinator. Before that, their status may be from the split. */
+  /** After a merge: waits until the nodes have one idle coordinator. Until then, their status may be stale. */
   async merged(nodes: readonly number[]): Promise<void> {
     const stateOf = async (node: number): Promise<string> => {
       const { stdout, stderr } = await this.#cluster.host(node).run('crmadmin', ['-S', `n${node}`], TOOL_MS)
