@@ -4,6 +4,7 @@
 
 import type { LogSink } from '../../base/log-types.js'
 import { Errno } from '../../base/sys/errno.js'
+import { uidgidKeysOf } from '../../base/uidgid-keys.js'
 import { serviceShortName } from '../../base/wire/service.js'
 import { ExitCode } from '../../engine/config/exit-codes.js'
 import type { ClusterNode } from '../../engine/node/node.js'
@@ -171,8 +172,7 @@ export class LibraryServer implements IpcOwner {
     const { uid, gid } = program
     if (uid === 0 || gid === 0) return 0
     const { map } = this.#options
-    const keys = [`uidgid.uid.${uid}`, `uidgid.config.uid.${uid}`, `uidgid.gid.${gid}`, `uidgid.config.gid.${gid}`]
-    if (keys.some(key => map.getNumber(key, 'u8') === 1)) return 0
+    if (uidgidKeysOf(uid, gid).some(key => map.getNumber(key, 'u8') === 1)) return 0
     this.#denials.write(this.#options.clock(), 'error', `Denied connection attempt from ${uid}:${gid}`)
     return -Errno.EACCES
   }

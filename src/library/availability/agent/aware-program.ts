@@ -4,11 +4,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { assignWork } from './component-calls.js'
-import { endGroup, exitInWords, KILL_MS, startCommand } from './component-commands.js'
+import { endGroup, KILL_MS, startCommand } from './component-commands.js'
 import type { ComponentProgram, WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ProcessGroup } from './process-group.js'
-import type { ProcessOutcome } from './process-table.js'
+import { exitInWords, type ProcessOutcome } from './process-table.js'
 
 /** A program that was asked to end gets no signal in this time. */
 const ENDING_MS = 1000

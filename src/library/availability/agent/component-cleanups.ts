@@ -4,7 +4,7 @@
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import type { Component } from '../../../engine/config/amf/model.js'
-import { isPreinstantiable } from '../manager/catalog.js'
+import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
 import { commandOf, guardKeyOf, KILL_MS } from './component-commands.js'
 import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
@@ -76,7 +76,7 @@ export class ComponentCleanups {
     const file =
       this.#known.get(dn)?.cleanup.file ?? (folder && join(folder, `${this.#prefix}${serial}-${randomUUID()}.json`))
     const key = guardKeyOf(dn, component)
-    const unit = key.replace(dn, dn.slice(dn.indexOf(',') + 1))
+    const unit = guardKeyOf(unitDnOf(dn), component)
     const cleanup: Cleanup = {
       component: dn,
       unit,

@@ -10,6 +10,7 @@ import { AGENT_VARIABLE } from './component-frames.js'
 import { COMPONENT_VARIABLE, type GuardedCommand } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
 import { ProcessGroup } from './process-group.js'
+import { exitInWords } from './process-table.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
 
@@ -62,10 +63,6 @@ async function checkCommand(group: ProcessGroup, { commands }: Component, name: 
     throw new Error(`${path} has not ended within ${timeoutMs} ms`)
   }
   if (outcome !== 0) throw new Error(`${path}: ${exitInWords(outcome)}`)
-}
-
-export function exitInWords(outcome: number | string | undefined): string {
-  return typeof outcome === 'number' ? `exit code ${outcome}` : (outcome ?? 'has ended')
 }
 
 /** Of processes that get a signal. Rejects if some go on. */

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Cleanup, type GuardedCommand, stopsBeforeKill } from './guard-messages.js'
 import { killGroups, type SpawnedGroup, spawnGroup } from './guard-processes.js'
 import { resultWithin } from './long-timer.js'
-import type { ProcessOutcome } from './process-table.js'
+import { exitInWords, type ProcessOutcome } from './process-table.js'
 import { identityOfProcess, writeRunRecord } from './run-records.js'
 
 interface KeptCleanup {
@@ -145,7 +145,7 @@ function failureOf(
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing
   if (isStopCommand && state !== 'running') return undefined
-  return `'${words}': ${typeof outcome === 'number' ? `exit code ${outcome}` : outcome}`
+  return `'${words}': ${exitInWords(outcome)}`
 }
 
 function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {

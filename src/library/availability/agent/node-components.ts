@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
-import { isPreinstantiable, nodeDnOf } from '../manager/catalog.js'
+import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AwareProgram } from './aware-program.js'
 import { ComponentCleanups } from './component-cleanups.js'
@@ -171,7 +171,7 @@ export class NodeComponents {
         const work = this.#workOf(instance, part)
         const state = this.#access.manager.state!
         const before = this.#history.before(state, dn, workNameOf(work))
-        const unit = dn.slice(dn.indexOf(',') + 1)
+        const unit = unitDnOf(dn)
         const standbyRank = to === 'standby' ? standbyRankOf(state, { unit, instance }) : 0
         return program.assign({ work, to, isGraceful, standbyRank, ...before })
       }
@@ -208,7 +208,7 @@ export class NodeComponents {
   }
 
   #isLocal(component: string): boolean {
-    const unit = component.slice(component.indexOf(',') + 1)
+    const unit = unitDnOf(component)
     const { catalog } = this.#access.manager
     return catalog?.units.get(unit)?.nodeDn === this.#nodeDn
   }

@@ -65,6 +65,10 @@ export function endOf(outcome: ProcessOutcome): number {
   return outcome === 0 ? ProcessEnd.ZERO_EXIT : ProcessEnd.NON_ZERO_EXIT
 }
 
+export function exitInWords(outcome: ProcessOutcome | undefined): string {
+  return typeof outcome === 'number' ? `exit code ${outcome}` : (outcome ?? 'has ended')
+}
+
 /** False if nothing of it is left, or if it belongs to another user. Then it stays. */
 export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
   // 0 would be the group of this program, and 1 every process.

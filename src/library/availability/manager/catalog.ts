@@ -80,6 +80,10 @@ export function nodeDnOf(name: string): string {
   return `safAmfNode=${name}`
 }
 
+export function unitDnOf(componentDn: string): string {
+  return componentDn.slice(componentDn.indexOf(',') + 1)
+}
+
 function byDn<Entry extends { readonly dn: string }>(entries: readonly Entry[]): ReadonlyMap<string, Entry> {
   return new Map(entries.map(entry => [entry.dn, entry]))
 }

@@ -7,6 +7,7 @@ import type { Socket } from 'node:net'
 import { CsError } from '../../../base/cs-errors.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import { type PeerCredentials, peerCredentials } from '../../../base/sys/unix-socket.js'
+import { uidgidKeysOf } from '../../../base/uidgid-keys.js'
 import type { ConfigurationMap } from '../../core/cmap.js'
 import { ClusterError } from '../../core/errors.js'
 
@@ -53,8 +54,8 @@ export class AdministratorCheck {
     const { cmap, credentialsOf = credentialsOfSocket } = this.#options
     const { uid, gid } = credentialsOf(socket)
     if (uid === 0 || gid === 0 || uid === process.geteuid?.()) return undefined
-    for (const name of [`config.uid.${uid}`, `config.gid.${gid}`, `uid.${uid}`, `gid.${gid}`]) {
-      const entry = await cmap.get(`uidgid.${name}`)
+    for (const key of uidgidKeysOf(uid, gid)) {
+      const entry = await cmap.get(key)
       if (entry?.type === 'u8' && entry.value === 1) return undefined
     }
     return `user ${uid} with group ${gid} is not root, and no uidgid section of corosync.conf names either`

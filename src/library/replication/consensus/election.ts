@@ -180,7 +180,8 @@ export class Election {
     const { voters, isDurable } = memory.log
     if (!this.#isOrdered) return choice.kind === 'new' || voters.length === 0 ? options.voters : voters
     const present = [...new Set(members.map(({ nodeId }) => nodeId))]
-    const candidates = this.#isTakeover && choice.kind === 'log' ? this.#heirsOf(choice.holders, present) : [present]
+    const candidates =
+      this.#isTakeover && choice.kind === 'log' ? this.#takeoverVotersOf(choice.holders, present) : [present]
     // Clients on nodes without a directory must not end the durability of a service.
     const homeless = options.service !== undefined && isDurable ? withoutHome(present, homesOf(this.statuses)) : []
     const durable = candidates.map(nodes => nodes.filter(node => !homeless.includes(node)))
@@ -188,7 +189,7 @@ export class Election {
   }
 
   /** The possible voters after a takeover, the best first. A non-voter may be the only holder after a merge. */
-  #heirsOf(holders: readonly ReplicaId[], present: readonly number[]): readonly (readonly number[])[] {
+  #takeoverVotersOf(holders: readonly ReplicaId[], present: readonly number[]): readonly (readonly number[])[] {
     const { options, memory } = this.#context
     const holding = [...new Set(holders.map(({ nodeId }) => nodeId))]
     const among = (nodes: readonly number[], voters: readonly number[]): readonly number[] =>
