@@ -40,8 +40,9 @@ export const TIMED_RULES: readonly BrokenRule[] = [
     [
       'a replica that is left out loses its locks',
       force('absent-owners-keep-their-stakes', false),
-      /without a cause|before the signal/,
+      NO_CAUSE,
       ['blockInRingChange'],
+      DAEMON,
     ],
     [
       'a holder aborts when its replica is left out',
