@@ -72,10 +72,15 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     assert.equal(readFileSync(join(FOLDER, 'begun'), 'latin1'), '\n')
   })
 
-  it('repeat a hung stop command after a frozen process is killed', async () => {
+  it('repeat a hung stop command after a frozen process is killed', async t => {
     const pid = spawnGroup(shell('exec sleep 1000')).pid!
-    const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || sleep 1000`, 1500)
-    assert.equal(await run(stopWith('', { command }), [pid]), undefined)
+    const command = shell(`! grep -qs '^State:.[RSD]' /proc/${pid}/status || { touch hung; sleep 1000; }`)
+    const timers = t.mock.method(globalThis, 'setTimeout')
+    const cleaning = run(stopWith('', { command }), [pid])
+    while (!existsSync(join(FOLDER, 'hung'))) await pause(5)
+    const timeOut = timers.mock.calls.find(call => call.arguments[1] === command.timeoutMs)!.arguments[0] as () => void
+    timeOut()
+    assert.equal(await cleaning, undefined)
   })
 
   it('honour a timeout above 2^31 ms', async () => {
@@ -135,8 +140,10 @@ describe('the records of running components', { timeout: 60_000 }, () => {
   })
 
   it('list a group without a leader only if a member names the component', async () => {
+    // A process has no environment in the middle of an exec.
+    const script = 'sleep 1000 & until grep -qs sleep /proc/$!/comm && grep -qs NAME /proc/$!/environ; do :; done'
     const groups = ['c', 'another'].map(name =>
-      spawnGroup({ ...shell('sleep 1000 &'), environment: { SA_AMF_COMPONENT_NAME: name } }),
+      spawnGroup({ ...shell(script), environment: { SA_AMF_COMPONENT_NAME: name } }),
     )
     const pids = groups.map(({ pid }) => pid!)
     await Promise.all(groups.map(({ ended }) => ended))

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { AmfAgent } from '../../../../../src/library/availability/agent/agent.js'
+import { RingChangeTime } from '../../../../../src/library/availability/agent/lease-times.js'
 import { loadAmfModel } from '../../../../../src/library/availability/agent/model-source.js'
 import { keepReplica } from '../../../../../src/library/services.js'
 import { fakeCluster, turn } from '../../../../support/library/fake-cluster.js'
@@ -18,6 +19,10 @@ const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
 function scene(t: TestContext, scripts: Readonly<Record<string, string>>) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-scripts-'))
   process.env.COROSYNC_AMF_RUN_DIR = join(folder, 'run')
+  // No lease may expire because the machine is slow.
+  t.mock.method(RingChangeTime.prototype, 'follow', async function (this: RingChangeTime) {
+    this.ms = 600_000
+  })
   const cpg = new FakeCpg()
   const clusters = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster)
   cpg.reconfigure([[1, 2, 3]])
