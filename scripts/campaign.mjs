@@ -58,6 +58,12 @@ await runNamed(
       usage: HISTORIES_USAGE,
     },
     {
+      name: 'failover',
+      what: 'Redis with a floating address on real daemons: kills, freezes, cuts, power cuts, failing stops; needs root',
+      file: 'dist/test/support/failover/campaign.js',
+      usage: '[FAULTS [SEED [CLUSTERS_AT_A_TIME]]]',
+    },
+    {
       name: 'mutations',
       what: 'the rules of storage, fencing tokens, size limits and backups, each broken to see that a test fails',
       file: 'dist/test/support/mutants/test-campaign.js',

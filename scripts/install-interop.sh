@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Installs what the interoperation tests need on Debian or Ubuntu: the real corosync, its headers, its notification and
-# quorum device daemons, Pacemaker, tools for networks, a browser for pages, and what checks metrics. Starts no service:
-# packages ask policy-rc.d, which says no while they are installed and is put back afterwards.
+# quorum device daemons, Pacemaker, services to fail over, tools for networks, a browser for pages, and what checks
+# metrics. Starts no service: packages ask policy-rc.d, which says no while they are installed and is put back afterwards.
 set -euo pipefail
 
 packages=(
   corosync libcpg-dev libcmap-dev libcfg-dev libquorum-dev libvotequorum-dev libqb-dev libqb-tools gcc libc6-dev
   corosync-notifyd corosync-qdevice corosync-qnetd
-  pacemaker pacemaker-cli-utils pacemaker-resource-agents
+  pacemaker pacemaker-cli-utils pacemaker-resource-agents resource-agents fence-agents redis-server nginx-light
   dbus snmptrapd smitools procps systemd
   tshark iproute2 nftables ethtool util-linux chromium prometheus
 )

@@ -33,7 +33,8 @@ type Say = (level: LogLevel, message: string) => void
 export async function amfAgent(terminal: Terminal): Promise<number> {
   const say: Say = (level, message) => {
     if (process.send === undefined) terminal.err(message)
-    else process.send({ level, message } satisfies AgentNotice)
+    else if (process.connected) process.send({ level, message } satisfies AgentNotice, () => {})
+    else terminal.out(message)
   }
   const cluster = await connect({ log: ({ level, message }) => say(level, message) })
   const asked = new Promise<0>(resolve => {
@@ -47,7 +48,10 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   process.on('message', message => {
     if (message === REPORT_REQUEST) process.send?.({ report: availabilityReport(service) } satisfies AgentNotice)
   })
-  const awake = setInterval(() => killUnlessAwake(hostClock() + HANG_MS), AWAKE_MS)
+  const awake = setInterval(() => {
+    killUnlessAwake(hostClock() + HANG_MS)
+    if (process.connected) process.send?.({ isAwake: true } satisfies AgentNotice, () => {})
+  }, AWAKE_MS)
   let availability: Availability | undefined
   const run = async () => {
     availability = await open(cluster, say)

@@ -17,7 +17,8 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
   const { name, nodes, applications, isStarted } = overview
   yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting, and have no work yet'}`
   for (const node of nodes) {
-    const state = node.agent === undefined ? 'no agent' : node.operational === 'disabled' ? 'GIVEN UP' : 'ready'
+    const absent = node.isLost ? 'LOST (may still run components)' : 'no agent'
+    const state = node.agent === undefined ? absent : node.operational === 'disabled' ? 'GIVEN UP' : 'ready'
     yield `  node ${node.name}: ${state}${sinceText(node.since)}${lockOf(node)}`
   }
   for (const application of applications) {

@@ -4,6 +4,7 @@
 import { resolve } from 'node:path'
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
+import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
 import type { Cluster } from '../library/cluster.js'
@@ -37,6 +38,7 @@ orders:
   repair                use a unit or node again that was given up after failures
   swap                  an instance: let its active unit and the one that is ready change roles
   adjust                a group: let the units work that have the best ranks
+  confirm-down          a lost node: you have made sure that it is powered off or runs nothing, so others take over
 
 NAME is the shortest name that is clear, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
 An order waits until it is carried out, or so many seconds (${TIMEOUT_S}); 0: it does not wait.
@@ -54,6 +56,7 @@ const ORDERS: Readonly<Record<string, Order>> = {
   restart: (availability, name) => availability.restart(name),
   repair: (availability, name) => availability.repair(name),
   swap: (availability, name) => availability.swap(name),
+  'confirm-down': (availability, name) => availability.confirmDown(name),
   adjust: (availability, name) => availability.adjust(name),
 }
 
@@ -95,6 +98,8 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   const request = { command, name, json, timeoutS }
   if (extra !== undefined) throw wrongUse(`unexpected argument: '${extra}'`)
   checkRequest(request)
+  // Warnings about the file are for the administrator who loads it.
+  if (command === 'load') loadAmfModel(resolve(name!), line => terminal.err(`${PROGRAM}: warning: ${line}`))
   const cluster = await connect()
   try {
     await checkRunning(cluster)

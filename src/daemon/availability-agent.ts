@@ -13,6 +13,8 @@ const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.u
 const PAUSE_MS = 500
 /** After this time, the page says that the agent does not answer. */
 const REPORT_MS = 2000
+/** The guard kills an agent that hangs. This is for the case that both hang. */
+const SILENT_SECONDS = 15
 const PAUSE_MAX_MS = 60_000
 /** The agent ends everything in this time, and has some more for itself. */
 export const AGENT_STOP_MS = AGENT_CLOSE_MS + 10_000
@@ -24,6 +26,8 @@ export type AgentNotice =
   | { readonly level: LogLevel; readonly message: string }
   /** The answer to a REPORT_REQUEST. */
   | { readonly report: object }
+  /** A heartbeat, every second. */
+  | { readonly isAwake: true }
 
 export interface AvailabilityAgentOptions {
   readonly logger: Logger
@@ -41,6 +45,8 @@ export class AvailabilityAgent {
   #child: ChildProcess | undefined
   #pauseMs: number
   #restart: NodeJS.Timeout | undefined
+  /** Counted while the daemon runs, from the first heartbeat of an agent on. */
+  #silentSeconds: number | undefined
   #isStarted = false
   #isStopping = false
   #ended: () => void = () => {}
@@ -94,6 +100,7 @@ export class AvailabilityAgent {
 
   #received(message: AgentNotice): void {
     if ('level' in message) this.#log(message.level, message.message)
+    else if ('isAwake' in message) this.#silentSeconds = 0
     else for (const resolve of this.#waiting.splice(0)) resolve(message.report)
   }
 
@@ -115,10 +122,15 @@ export class AvailabilityAgent {
     this.#child = child
     this.#log('notice', `Started the agent of the availability manager. pid=${child.pid}`)
     child.on('message', message => this.#received(message as AgentNotice))
+    this.#silentSeconds = undefined
+    const watching = setInterval(() => {
+      if (this.#silentSeconds !== undefined && ++this.#silentSeconds > SILENT_SECONDS) child.kill('SIGKILL')
+    }, 1000).unref()
     let isOver = false
     const ended = (how: string) => {
       if (isOver) return
       isOver = true
+      clearInterval(watching)
       this.#child = undefined
       if (performance.now() - begun > PAUSE_MAX_MS) this.#pauseMs = this.#options.pauseMs ?? PAUSE_MS
       this.#review(how)

@@ -3,12 +3,14 @@
 // with it. Mistakes there never keep a node from its ring.
 
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
+import { checkAgents } from './amf/check-agents.js'
+import type { AmfModel } from './amf/model.js'
 import { readAmfModel } from './amf/read-model.js'
 import { stepsToEncrypt } from './crypto.js'
 import { errorText } from './errors.js'
 import type { LoadOptions } from './load.js'
 import type { Settings } from './settings.js'
-import { lossText } from './shared-state.js'
+import { commitRule, type SharedStateSetup, splitCause } from './shared-state.js'
 import type { AvailabilityConfiguration, ConfigProblem, Configuration, Place } from './types.js'
 
 const VARIABLES = ['COROSYNC_AMF_CONFIG_FILE', 'OPENAIS_AMF_CONFIG_FILE']
@@ -46,7 +48,16 @@ export function readAvailability(
   if (settings.text('amf.mode') !== 'enabled') return undefined
   const file = amfFilePath(options)
   if (!ring.usesKey) warnAboutOpenRing(settings, ring)
-  warnAboutMajority(settings, memberCount)
+  const { model, problems } = readModel(settings, options, file)
+  warnAboutQuorum(settings, setupOf(settings, memberCount), model)
+  return { file, problems }
+}
+
+function readModel(
+  settings: Settings,
+  options: LoadOptions,
+  file: string,
+): { readonly model?: AmfModel; readonly problems: readonly ConfigProblem[] } {
   let text: string
   try {
     text = withPlainBlanks(textFileText(options.read(file)))
@@ -54,21 +65,23 @@ export function readAvailability(
     // This node may get them from others.
     if (namedFile(options.environment) === undefined && (error as NodeJS.ErrnoException).code === 'ENOENT') {
       settings.warn(`amf.mode is enabled, and this node has no ${file}: it runs what other nodes have in theirs.`)
-      return { file, problems: [] }
+      return { problems: [] }
     }
     const message = `Can't read file ${file}: ${errorText(error)}`
     const help = `write the applications there, or name another file in ${VARIABLES[0]}`
-    return { file, problems: [problemAt({ file, line: 0, column: 0 }, message, help)] }
+    return { problems: [problemAt({ file, line: 0, column: 0 }, message, help)] }
   }
   const reading = readAmfModel(text)
   if ('problems' in reading) {
     const problems = reading.problems.map(({ line, message, help }) => problemAt(placeOf(file, line), message, help))
-    return { file, problems }
+    return { problems }
   }
-  for (const { line, message, help } of reading.warnings) settings.warn(`${file}:${line}: ${message}: ${help}.`)
-  const clusterNodes = reading.model.nodes.map(({ name, clusterNode }) => ({ name, clusterNode }))
-  warnAboutNodes(settings, file, clusterNodes, options.host.hostname)
-  return { file, problems: [] }
+  const { model } = reading
+  for (const { line, message, help } of [...reading.warnings, ...checkAgents(model, options.read)]) {
+    settings.warn(`${file}${line > 0 ? `:${line}` : ''}: ${message}: ${help}.`)
+  }
+  warnAboutNodes(settings, file, model.nodes, options.host.hostname)
+  return { model, problems: [] }
 }
 
 /** The model names the programs to start, and the manager accepts a new one from the ring. */
@@ -80,22 +93,44 @@ function warnAboutOpenRing(settings: Settings, ring: RingSecurity): void {
   )
 }
 
-/** Of two nodes, the one that is left is no majority. */
-function warnAboutMajority(settings: Settings, memberCount: number): void {
-  if (settings.legacy && memberCount === 0) {
-    const loss = lossText({ list: 'none', voters: 0, map: settings.map }, ['availability'])
-    settings.warn(
-      `amf.mode is enabled, and the file lists no nodes, so the manager follows the cluster's quorum. ${loss}`,
+function setupOf(settings: Settings, memberCount: number): SharedStateSetup {
+  const { map, legacy } = settings
+  if (legacy) return { list: memberCount > 0 ? 'members' : 'none', voters: memberCount, map }
+  const nodes = map.keys('nodelist.node.').filter(key => key.endsWith('.ring0_addr'))
+  const voters = nodes.filter(key => settings.given(key.replace('ring0_addr', 'shared_state')) !== 'no')
+  return { list: 'nodelist', voters: voters.length, map }
+}
+
+/** Says what happens when a node is lost, unless another one simply takes over. `model` is undefined without a file. */
+function warnAboutQuorum(settings: Settings, setup: SharedStateSetup, model: AmfModel | undefined): void {
+  const warn = (text: string): void => settings.warn(`amf.mode is enabled. ${text}`)
+  const follows = commitRule(setup, 'availability') === 'quorum'
+  const cause = follows ? splitCause(setup) : undefined
+  if (!follows && setup.voters === 2) {
+    warn(
+      'Only two nodes vote on what runs where: when one is lost, the other one stops its applications. Add a third node or a quorum device, or set two_node and configure fencing.',
     )
+  }
+  if (cause === undefined) {
+    const keys = [model?.acceptSplitBrain && 'accept_split_brain', model?.fenceDelayMs !== undefined && 'fence_delay']
+    for (const key of keys.filter(Boolean))
+      warn(`${key} has no effect, because only one side of a partition can continue.`)
     return
   }
-  const nodes = settings.map.keys('nodelist.node.').filter(key => key.endsWith('.ring0_addr'))
-  const voters = nodes.filter(key => settings.given(key.replace('ring0_addr', 'shared_state')) !== 'no')
-  if ((settings.legacy ? memberCount : voters.length) !== 2) return
-  settings.warn(
-    'amf.mode is enabled, and only two nodes vote on what runs where: when one is lost, the other one ends its ' +
-      'applications. Add a third node, which may have no applications.',
+  const split = `${cause}, both sides of a partition can be quorate`
+  const hosts = model?.applications.flatMap(({ groups }) =>
+    groups.flatMap(({ units }) => units.map(({ node }) => node)),
   )
+  const unfenced = model?.nodes.filter(({ name, fence }) => fence === undefined && hosts!.includes(name))
+  if (model?.acceptSplitBrain) warn(`${split}. With accept_split_brain, both then run the applications.`)
+  else if (unfenced?.length !== 0) {
+    const nodes = unfenced?.map(({ name }) => name).join(' or ') ?? 'a node without a fence agent'
+    const watchdog = unfenced?.some(node => node.watchdog) ? ' A watchdog does not help here.' : ''
+    warn(
+      `${split}, so no node takes over from ${nodes} unless it has left cleanly, or until "corosync-amf confirm-down".` +
+        `${watchdog} Add a quorum device or fence agents, or set accept_split_brain in amf.conf.`,
+    )
+  } else if (hosts!.length > 0) warn(`${split}, so a node takes over only after a clean leave or a successful fence.`)
 }
 
 function problemAt(place: Place, message: string, help: string): ConfigProblem {
@@ -121,8 +156,10 @@ function warnAboutNodes(
     if (listed.includes(clusterNode) || clusterNode === hostname) continue
     const names = `which has ${listed.join(', ')}`
     settings.warn(
-      `${file}: safAmfNode = ${name} is on '${clusterNode}', and the nodelist has no such name, ${names}. ` +
-        'Correct saAmfNodeClmNode, unless it is the name of a host.',
+      name === clusterNode
+        ? `${file}: the node '${name}' is not in the nodelist, ${names}. Correct it, unless it is the name of a host.`
+        : `${file}: safAmfNode = ${name} is on '${clusterNode}', and the nodelist has no such name, ${names}. ` +
+            'Correct saAmfNodeClmNode, unless it is the name of a host.',
     )
   }
 }

@@ -37,8 +37,12 @@ export function commitRule(setup: SharedStateSetup, kind: ServiceKind): CommitRu
   const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
   if (mode === 'majority') return majority
   if (mode !== 'auto' && mode !== 'follow') return undefined
-  if (kind === 'availability') return majority ?? 'quorum'
   if (mode === 'follow') return 'quorum'
+  if (kind === 'availability') {
+    const oneMayContinue = voters === 2 && (letsOneContinue(setup) || !hasProvider(setup))
+    const hasDevice = hasProvider(setup) && Boolean(setting(setup, 'quorum.device.model'))
+    return oneMayContinue || hasDevice ? 'quorum' : (majority ?? 'quorum')
+  }
   if (kind === 'coordination') return majority
   if (list !== 'nodelist') return listsVoters(setup) ? 'majority' : 'quorum'
   return kind === 'sa data' && voters === 2 && hasProvider(setup) ? 'quorum' : 'majority'
@@ -84,9 +88,10 @@ export function lossText(setup: SharedStateSetup, kinds: readonly ServiceKind[])
   const locks = kinds.some(kind => kind === 'coordination' || kind === 'sa locks')
     ? ' both can grant the same lock,'
     : ''
-  const applications = kinds.includes('availability') ? ' both run the applications,' : ''
-  const both = locks + applications
-  return `${cause}, both sides of a partition can continue,${both} and the writes of one side are discarded and reported when they merge.`
+  if (kinds.includes('availability')) {
+    return `${cause}, both sides of a partition can be quorate, so a takeover needs a clean leave, a successful fence or accept_split_brain.`
+  }
+  return `${cause}, both sides of a partition can continue,${locks} and the writes of one side are discarded and reported when they merge.`
 }
 
 export function sharedStateSetup({ legacy, members, legacyWire, map }: Configuration): SharedStateSetup {

@@ -16,17 +16,16 @@ import { checkName } from '../core/values.js'
 import { AmfAgent } from './agent/agent.js'
 import { managerChanges } from './agent/manager-changes.js'
 import { type AmfService, amfServiceOf } from './agent/manager-service.js'
-import { loadAmfModel } from './agent/model-source.js'
+import { loadAmfModel, type ModelSource } from './agent/model-source.js'
 import { guardProblem } from './agent/process-guard.js'
 import type { AmfOperation } from './manager/administration.js'
 import type { Catalog } from './manager/catalog.js'
-import type { ModelDescription } from './manager/describe-model.js'
 import { explainAmf } from './manager/explain.js'
-import type { AmfManager } from './manager/manager.js'
+import type { AmfAnswer, AmfManager } from './manager/manager.js'
 import { AmfNames } from './manager/names.js'
-import { type AmfOverview, overviewOfAmf } from './manager/overview.js'
+import { type AmfOverview, nameInDn, overviewOfAmf } from './manager/overview.js'
 import { isAmfSettled } from './manager/progress.js'
-import type { AmfState } from './manager/state.js'
+import { type AmfState, FAILOVER_LEVEL } from './manager/state.js'
 
 export interface AvailabilityOptions {
   /** This program starts and ends the components of that node of the model. */
@@ -35,7 +34,7 @@ export interface AvailabilityOptions {
    * What is managed: an object, the path of an `amf.conf`, or its text. The first model counts that any program gives
    * to the cluster.
    */
-  readonly model?: ModelDescription | string | URL
+  readonly model?: ModelSource
   /**
    * With `node`: the path of a socket for programs that the manager has not started. They look for it at
    * /run/corosync-amf.sock, or where COROSYNC_AMF_SOCKET says.
@@ -49,6 +48,7 @@ const LISTED_MAX = 10
 export class Availability {
   readonly #service: AmfService
   readonly #strictness: Strictness
+  readonly #warn: (line: string) => void
   readonly #agent: AmfAgent | undefined
   readonly #closed = new AbortController()
   /** Why the cluster has ended, if the program has not closed it. */
@@ -61,7 +61,7 @@ export class Availability {
     openService: OpenService,
   ): Promise<Availability> {
     checkOptions(options, { node: checkName, model: checkModel, socket: checkText }, 'availability', cluster.context)
-    const model = options.model === undefined ? undefined : loadAmfModel(options.model)
+    const model = options.model === undefined ? undefined : loadAmfModel(options.model, warningsTo(cluster))
     const { node } = options
     const problem = node === undefined ? undefined : guardProblem()
     if (problem !== undefined) throw new EngineError(`no components can be started: ${problem}`)
@@ -91,6 +91,7 @@ export class Availability {
     socket: string | undefined,
   ) {
     this.#strictness = cluster.context
+    this.#warn = warningsTo(cluster)
     this.#service = amfServiceOf(cluster)
     cluster.once('end', error => {
       this.#lost = error
@@ -200,12 +201,24 @@ export class Availability {
   }
 
   /**
+   * Confirms that a lost node is powered off or runs nothing, so that others take over. If that is not true, its work
+   * runs twice. False: the node was already known to be down.
+   */
+  async confirmDown(typed: string): Promise<boolean> {
+    checkText('name', typed)
+    const node = nameInDn(findName((await this.#managed()).catalog, typed, 'confirm-down'))
+    const { replica } = this.#service
+    if (replica.level < FAILOVER_LEVEL) throw replica.unsupported('confirm-down')
+    return resultOf(await this.#service.submit({ do: 'confirm-down', node }), `confirm-down ${typed}`)
+  }
+
+  /**
    * The model takes the place of the one that the cluster has. Service groups that are the same in both go on; the
    * others end, and begin again as the new model has them. False: there is no difference.
    */
-  replaceModel(model: ModelDescription | string | URL): Promise<boolean> {
+  replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)
-    return this.#service.replace(loadAmfModel(model))
+    return this.#service.replace(loadAmfModel(model, this.#warn))
   }
 
   /** The components that this program has started end. */
@@ -223,19 +236,26 @@ export class Availability {
     checkText('name', typed)
     const { catalog } = await this.#managed()
     const name = findName(catalog, typed, operation)
-    const { isDone, refusal, reason } = await this.#service.submit({ do: 'administer', operation, name })
-    if (isDone || refusal === 'no_op') return isDone
-    throw new ClusterError(
-      CsError.BAD_OPERATION,
-      `${operation === 'repaired' ? 'repair' : operation} ${typed}: ${reason}`,
-    )
+    const answer = await this.#service.submit({ do: 'administer', operation, name })
+    return resultOf(answer, `${operation === 'repaired' ? 'repair' : operation} ${typed}`)
   }
+}
+
+type Operation = AmfOperation | 'explain' | 'confirm-down'
+
+function resultOf({ isDone, refusal, reason }: AmfAnswer, call: string): boolean {
+  if (isDone || refusal === 'no_op') return isDone
+  throw new ClusterError(CsError.BAD_OPERATION, `${call}: ${reason}`)
 }
 
 const OTHER_MODEL =
   'The cluster has another availability model than this program: the one that it was given first stays until ' +
   'somebody replaces it (corosync-amf load, or replaceModel()).'
 const NO_MODEL = 'there is nothing to manage yet: no program has given the cluster a model'
+
+function warningsTo({ context }: ClusterHandle): (line: string) => void {
+  return line => context.log('warning', `${line}.`)
+}
 
 function checkModel(name: string, value: unknown): void {
   if (typeof value !== 'string' && typeof value !== 'object') {
@@ -251,9 +271,10 @@ function checkNode(node: string, { nodes }: AmfModel): void {
 }
 
 /** What the operation is possible with. */
-function namesFor(operation: AmfOperation | 'explain', catalog: Catalog): readonly string[] {
+function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   const { nodes, units, components, groups, instances, lockable } = catalog
   if (operation === 'explain') return [...lockable, ...components.keys()]
+  if (operation === 'confirm-down') return [...nodes.keys()]
   if (operation === 'swap') return [...instances.keys()]
   if (operation === 'adjust') return [...groups.keys()]
   if (operation === 'repaired') return [...nodes.keys(), ...units.keys(), ...components.keys()]
@@ -261,11 +282,15 @@ function namesFor(operation: AmfOperation | 'explain', catalog: Catalog): readon
   return [...lockable]
 }
 
-function findName(catalog: Catalog, typed: string, operation: AmfOperation | 'explain'): string {
+function findName(catalog: Catalog, typed: string, operation: Operation): string {
   const possible = namesFor(operation, catalog)
   const found = new AmfNames(catalog).match(typed).filter(name => possible.includes(name))
   const [name, another] = found
   if (name !== undefined && another === undefined) return name
+  // A service of the short form is an instance, a group and an application of one name.
+  const service = ['safSi', 'safSg'].map(each => `${each}=${typed},safApp=${typed}`).concat(`safApp=${typed}`)
+  if (name !== undefined && found.every(each => service.includes(each)))
+    return service.find(each => found.includes(each))!
   if (name !== undefined) {
     throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: say which one`)
   }

@@ -10,6 +10,7 @@ import { ClientFeed } from './backend/client-feed.js'
 import { serveSnapshots } from './backend/server-backup.js'
 import {
   CLIENT_FRAME_BYTES_MAX,
+  CLIENT_LEVELS,
   type ClientFrame,
   decodeFrame,
   encodeFrame,
@@ -17,7 +18,6 @@ import {
   SERVER_VERSION,
   type ServerFrame,
   STATUS_QUERY,
-  TIMED_CLIENT,
 } from './backend/server-frames.js'
 import type { ServerStatus } from './backend/server-requests.js'
 import type { AnyServiceReplica } from './backend/service-replica.js'
@@ -226,9 +226,9 @@ class ServedClient {
     }
     this.#isOpening = true
     try {
-      const isLegacy = !service.endsWith(TIMED_CLIENT)
-      const replica = await this.#serviceOf(isLegacy ? service : service.slice(0, -TIMED_CLIENT.length))
-      await this.#awaitState(replica, isLegacy)
+      const suffix = CLIENT_LEVELS.find(each => service.endsWith(`?${each}`))
+      const replica = await this.#serviceOf(suffix === undefined ? service : service.slice(0, service.lastIndexOf('?')))
+      await this.#awaitState(replica, suffix === undefined)
       if (this.#socket.destroyed) return
       this.#replica = replica
       const self = { nodeId: replica.self.nodeId, pid: this.#connection }
@@ -237,7 +237,7 @@ class ServedClient {
         socket: this.#socket,
         replica,
         self,
-        isLegacy,
+        level: suffix ?? 1,
         unreadBytesMax,
         onBehind: () => this.#count(0, 0),
       })

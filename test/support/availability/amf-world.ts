@@ -12,7 +12,7 @@ import {
   type AmfOrder,
   amfCommand,
 } from '../../../src/library/availability/manager/manager.js'
-import type { AmfOwner } from '../../../src/library/availability/manager/state.js'
+import { type AmfOwner, FAILOVER_LEVEL } from '../../../src/library/availability/manager/state.js'
 import { AmfWork } from './amf-work.js'
 
 /** What becomes of an order; undefined: it is done. `hangs`: the time for it runs out. */
@@ -74,6 +74,7 @@ export class AmfWorld {
   tell: (line: string) => void = () => {}
   /** The second one has its state from a snapshot. */
   readonly #replicas: [AmfManager, AmfManager] = [new AmfManager(), new AmfManager()]
+  readonly #level: number
   readonly #work = new AmfWork()
   readonly #nodes: readonly WorldNode[]
   /** Numbers of timers that run. */
@@ -84,7 +85,9 @@ export class AmfWorld {
   #pids = 100
   #sessions = 0
 
-  constructor(model: AmfModel) {
+  constructor(model: AmfModel, level = FAILOVER_LEVEL) {
+    this.#level = level
+    for (const replica of this.#replicas) replica.featureLevelChanged(level)
     this.#nodes = model.nodes.map(({ name }, at) => ({
       name,
       id: at + 1,
@@ -171,6 +174,7 @@ export class AmfWorld {
   /** A replica gets the state from the other one, and goes on with it. */
   handOver(): void {
     const late = new AmfManager()
+    late.featureLevelChanged(this.#level)
     late.restore(this.#replicas[0].snapshot())
     this.#replicas[0] = this.#replicas[1]
     this.#replicas[1] = late

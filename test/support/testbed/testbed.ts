@@ -209,6 +209,11 @@ export class Host implements Seat {
     this.#holder = holder
   }
 
+  /** Of its first process, in the machine's own namespace. */
+  get pid(): number {
+    return this.#holder.pid
+  }
+
   address(link = 0, ip: 4 | 6 = 4): string {
     // As tools print them: without groups that are zero.
     return ip === 4 ? `10.77.${link}.${this.index}` : `fd77:${link === 0 ? '' : `${link}:`}:${this.index}`

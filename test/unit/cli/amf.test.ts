@@ -90,7 +90,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     )
     assert.match((await run('lock', 'u1')).stdout, /^lock u1: it is so already\nUnit u1 does not work/)
     assert.equal(JSON.parse((await run('--json')).stdout).applications[0].instances[0].active[0], 'u2')
-    await watching.until(/An administrator's order: lock unit u1/)
+    await watching.until(/Administrative command: lock unit u1/)
     watching.kill('SIGTERM')
     assert.equal((await watching.ended).code, 0)
   })

@@ -4,6 +4,7 @@
 import type {
   AmfApplication,
   AmfModel,
+  AmfNode,
   Component,
   ComponentCapability,
   RedundancyModel,
@@ -21,10 +22,29 @@ const NEEDED: Readonly<Record<RedundancyModel, readonly ComponentCapability[] | 
   noredundancy: 'any',
 }
 const WITHOUT_STANDBY: readonly ComponentCapability[] = ['x_active', '1_active']
+const FENCE_ACTIONS: readonly string[] = ['reboot', 'off']
 
 export function checkAmfModel(model: AmfModel): readonly AmfProblem[] {
   const nodes = new Set(model.nodes.map(({ name }) => name))
-  return model.applications.flatMap(application => [...problemsOf(application, nodes)])
+  const ofApplications = model.applications.flatMap(application => [...problemsOf(application, nodes)])
+  return [...model.nodes.flatMap(node => [...fencingProblems(node)]), ...ofApplications]
+}
+
+function* fencingProblems({ name, fence, watchdog }: AmfNode): Generator<AmfProblem> {
+  for (const [key, path] of [
+    ['fence', fence?.path],
+    ['watchdog', watchdog?.device],
+  ]) {
+    if (path?.startsWith('/') === false) yield problem(`${key} of node ${name} is '${path}'`, 'write an absolute path')
+  }
+  for (const [key, value] of Object.entries(fence?.parameters ?? {})) {
+    // An action such as `status` would succeed while the node keeps running.
+    if ((key === 'action' || key === 'option') && !FENCE_ACTIONS.includes(value)) {
+      yield problem(`${key}=${value} does not stop node ${name}`, 'write action=reboot or action=off')
+    }
+    if (`${key}${value}`.includes('\n'))
+      yield problem(`${key} in the fence of node ${name} has a line break`, 'remove it')
+  }
 }
 
 function* problemsOf(application: AmfApplication, nodes: ReadonlySet<string>): Generator<AmfProblem> {

@@ -45,6 +45,9 @@ interface OpenBlock extends AmfBlock {
 
 /** Objects whose content is lines, as in a block. */
 const OF_LINES: readonly string[] = ['safCSIAttr']
+/** A misspelt class of the short form is still an object. A command that ends with a brace is not. */
+const NAMED_OPENING = /^\w+\s*=\s*[^\s'"]*\s*\{$/
+const SHORT_CLASSES: readonly string[] = ['service', 'component', 'node']
 
 /** An object without a class that has those of the file. Throws at the first line that is none. */
 export function parseAmf(text: string): AmfObject {
@@ -69,7 +72,9 @@ export function parseAmf(text: string): AmfObject {
     const equals = content.indexOf('=')
     const key = (equals < 0 ? content : content.slice(0, equals)).replace(/\{$/, '').trimEnd()
     const value = equals < 0 ? undefined : content.slice(equals + 1).trim()
-    const isOpening = content.endsWith('{') && (value === undefined || key.startsWith('saf'))
+    const isClass =
+      key.startsWith('saf') || SHORT_CLASSES.includes(key) || (!key.startsWith('saAmf') && NAMED_OPENING.test(content))
+    const isOpening = content.endsWith('{') && (value === undefined || isClass)
     if (!isOpening) {
       if (value === undefined) {
         throw new AmfSyntaxError(line, `'${content}' is no attribute`, 'write KEY = VALUE, or CLASS = NAME {')

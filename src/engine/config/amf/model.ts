@@ -9,6 +9,10 @@ export interface AmfModel {
   readonly startupTimeoutMs: number
   readonly nodes: readonly AmfNode[]
   readonly applications: readonly AmfApplication[]
+  /** Where both sides of a partition can be quorate, take over without a fence. Both sides may then be active. */
+  readonly acceptSplitBrain?: boolean
+  /** Where both sides of a partition can be quorate, the standby waits this long before it fences. */
+  readonly fenceDelayMs?: number
 }
 
 export interface AmfNode {
@@ -20,6 +24,17 @@ export interface AmfNode {
   readonly isRepaired: boolean
   readonly rebootsOnInstantiationFailure: boolean
   readonly rebootsOnTerminationFailure: boolean
+  readonly fence?: FenceAgent
+  /** It resets this node if its components cannot be stopped in time. */
+  readonly watchdog?: { readonly device: string; readonly timeoutMs: number }
+}
+
+/** A program that another node runs to power off or reset this one. */
+export interface FenceAgent {
+  readonly path: string
+  /** It reads them from standard input. */
+  readonly parameters: Readonly<Record<string, string>>
+  readonly timeoutMs: number
 }
 
 export interface Limit {
@@ -55,6 +70,8 @@ export interface ServiceGroup {
   readonly isAdjusted: boolean
   readonly adjustAfterMs: number
   readonly isRepaired: boolean
+  /** A unit that was disabled after failures is used again after this time. Absent: only after `repair`. */
+  readonly retryAfterMs?: number
   readonly units: readonly ServiceUnit[]
 }
 
@@ -110,6 +127,9 @@ export interface Component {
   /** Components of lower levels start first. */
   readonly level: number
   readonly commands: Readonly<Partial<Record<CommandName, ComponentCommand>>>
+  readonly monitor?: PeriodicMonitor
+  /** From SIGTERM to SIGKILL, for a program without a stop command. Absent: the timeout of its start. */
+  readonly stopTimeoutMs?: number
   readonly environment: Readonly<Record<string, string>>
   readonly healthchecks: readonly Healthcheck[]
   readonly callbacks: Readonly<Record<CallbackName, number>>
@@ -129,6 +149,15 @@ export interface ComponentCommand {
   readonly path: string
   readonly arguments: readonly string[]
   readonly timeoutMs: number
+  /** In addition to that of the component. */
+  readonly environment?: Readonly<Record<string, string>>
+}
+
+/** A command that exits with 0 while the component runs on this host. */
+export interface PeriodicMonitor extends ComponentCommand {
+  readonly intervalMs: number
+  /** The exit codes for a component that has stopped; others mean that it has failed. Absent: all but 0. */
+  readonly stoppedCodes?: readonly number[]
 }
 
 /** How long a component may take to answer, in ms. */

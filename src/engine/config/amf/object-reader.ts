@@ -2,6 +2,7 @@
 // type. Out: values, or defaults. Afterwards, `finish` reports whatever nobody has asked for.
 
 import type { AmfObject } from './grammar.js'
+import { splitWords } from './words.js'
 
 export interface AmfProblem {
   /** 0: the file as a whole, or a model from a program. */
@@ -17,11 +18,13 @@ const NO_LINES: AmfObject['blocks'][number]['lines'] = []
 export class ObjectReader {
   readonly object: AmfObject
   readonly #problems: AmfProblem[]
+  readonly #warnings: AmfProblem[]
   readonly #asked = new Set<string>()
 
-  constructor(object: AmfObject, problems: AmfProblem[]) {
+  constructor(object: AmfObject, problems: AmfProblem[], warnings: AmfProblem[]) {
     this.object = object
     this.#problems = problems
+    this.#warnings = warnings
   }
 
   get name(): string {
@@ -30,6 +33,44 @@ export class ObjectReader {
 
   report(message: string, help: string, line = this.object.line): void {
     this.#problems.push({ line, message, help })
+  }
+
+  warn(message: string, help: string, line = this.object.line): void {
+    this.#warnings.push({ line, message, help })
+  }
+
+  has(key: string): boolean {
+    return this.object.attributes.some(attribute => attribute.key === key)
+  }
+
+  /** The line of an attribute, or else that of the object. */
+  lineOf(key: string): number {
+    return this.object.attributes.find(attribute => attribute.key === key)?.line ?? this.object.line
+  }
+
+  /** A value with quoted words. Undefined if it is missing or wrong. */
+  words(key: string): readonly string[] | undefined {
+    const words = splitWords(this.text(key) ?? '')
+    if ('message' in words) this.report(`${key} ${words.message}`, words.help, this.lineOf(key))
+    else if (words.length > 0) return words
+    else if (this.has(key)) this.report(`${key} is empty`, 'give it a value, or remove it', this.lineOf(key))
+    return undefined
+  }
+
+  /** Words of that attribute that are `NAME=VALUE`. Errors do not quote values, which may be passwords. */
+  pairs(key: string, words: readonly string[]): Readonly<Record<string, string>> {
+    const pairs = new Map<string, string>()
+    for (const [i, word] of words.entries()) {
+      const [, name, value = ''] = /^([A-Za-z_][\w-]*)=(.*)$/.exec(word) ?? []
+      if (name === undefined) {
+        const help = 'write NAME=VALUE without spaces around =, and quote a value that has spaces'
+        this.report(`parameter ${i + 1} of ${key} is not NAME=VALUE`, help, this.lineOf(key))
+        break
+      }
+      if (pairs.has(name)) this.report(`${key} has ${name} twice`, 'keep one of them', this.lineOf(key))
+      pairs.set(name, value)
+    }
+    return Object.fromEntries(pairs)
   }
 
   #take(key: string): { readonly value: string; readonly line: number } | undefined {
@@ -102,7 +143,7 @@ export class ObjectReader {
     return this.object.objects
       .filter(object => object.class === objectClass)
       .map(object => {
-        const reader = new ObjectReader(object, this.#problems)
+        const reader = new ObjectReader(object, this.#problems, this.#warnings)
         if (object.name === '') reader.report(`${objectClass} has no name`, `write ${objectClass} = NAME {`)
         else if (names.has(object.name)) reader.report(`${describeObject(object)} is there twice`, 'rename one of them')
         names.add(object.name)

@@ -2,7 +2,9 @@
 // its line. What a value means beyond its own object is checked in check-model.ts.
 
 import { checkAmfModel } from './check-model.js'
-import { AmfSyntaxError, parseAmf } from './grammar.js'
+import { COMPONENT_TYPES, readComponentSetup } from './component-types.js'
+import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
+import { type AmfObject, AmfSyntaxError, parseAmf } from './grammar.js'
 import {
   type AmfApplication,
   type AmfModel,
@@ -20,7 +22,10 @@ import {
   type ServiceInstance,
   type ServiceUnit,
 } from './model.js'
+import { adviceOnModel } from './model-advice.js'
 import { type AmfProblem, ObjectReader } from './object-reader.js'
+import { readShortForm } from './short-form.js'
+import { warnOfUnusedKeys } from './unused-keys.js'
 
 export type AmfReading =
   | { readonly model: AmfModel; readonly warnings: readonly AmfProblem[] }
@@ -58,69 +63,116 @@ const HEALTHCHECK_KEY_BYTES_MAX = 32
 
 /** `text`: with plain blanks and line feeds (see base/wire/text-file.ts). */
 export function readAmfModel(text: string): AmfReading {
-  const problems: AmfProblem[] = []
-  const warnings: AmfProblem[] = []
-  let model: AmfModel | undefined
   try {
-    const reader = new ObjectReader(parseAmf(text), problems)
-    const clusters = reader.objects('safAmfCluster', cluster => readCluster(cluster, warnings))
-    reader.finish()
-    if (clusters.length !== 1) reader.report('the file has no cluster, or several', 'write one safAmfCluster = NAME {')
-    model = clusters[0]
+    return readAmfTree(parseAmf(text))
   } catch (error) {
     if (!(error instanceof AmfSyntaxError)) throw error
     const { line, message, help } = error
-    problems.push({ line, message, help })
+    return { problems: [{ line, message, help }] }
+  }
+}
+
+export function readAmfTree(file: AmfObject): AmfReading {
+  const problems: AmfProblem[] = []
+  const warnings: AmfProblem[] = []
+  const reader = new ObjectReader(file, problems, warnings)
+  const isLong = file.objects.some(object => /^saf/i.test(object.class))
+  const models = isLong ? reader.objects('safAmfCluster', readCluster) : [readShortForm(reader, defaultModel())]
+  reader.finish()
+  const [model] = models
+  if (models.length !== 1 || (!isLong && model?.applications.length === 0)) {
+    const message = isLong ? 'the file has no cluster, or several' : 'the file has no service and no cluster'
+    reader.report(message, `write ${isLong ? '' : 'service = NAME {, or '}one safAmfCluster = NAME {`)
   }
   if (model !== undefined && problems.length === 0) problems.push(...checkAmfModel(model))
-  return model === undefined || problems.length > 0 ? { problems } : { model, warnings }
+  if (model === undefined || problems.length > 0) return { problems }
+  return { model, warnings: [...warnings, ...adviceOnModel(model)] }
+}
+
+/** The type of parts and components that name none. */
+const DEFAULT_TYPE = 'work'
+
+/** One object of each class, with all defaults. Throws a RangeError for an unknown capability. */
+export function defaultModel(capability = 'x_active_or_y_standby'): AmfModel {
+  const reading = readAmfModel(`safAmfCluster = cluster {
+safAmfNode = node {
+}
+safApp = application {
+safSg = group {
+saAmfSGRedundancyModel = noredundancy
+safSu = unit {
+saAmfSUHostedByNode = node
+safComp = component {
+saAmfCompCategory = sa_aware
+saAmfCompCapability = ${capability}
+saAmfCompInstantiateCmd = /program
+saAmfCompCsTypes {
+${DEFAULT_TYPE}
+}
+}
+}
+}
+safSi = instance {
+safCsi = part {
+saAmfCSTypeName = ${DEFAULT_TYPE}
+}
+}
+}
+}`)
+  if ('problems' in reading) throw new RangeError(reading.problems[0]?.message)
+  return reading.model
 }
 
 /** Where commands without an absolute path are: of the innermost object that says it. */
 type CommandFolder = string | undefined
 
-function readCluster(reader: ObjectReader, warnings: AmfProblem[]): AmfModel {
+function readCluster(reader: ObjectReader): AmfModel {
   // Kept by openais, and never used.
   reader.text('saAmfClusterClmCluster')
   return {
     name: reader.name,
     startupTimeoutMs: reader.whole('saAmfClusterStartupTimeout', STARTUP_MS) || STARTUP_MS,
     nodes: reader.objects('safAmfNode', readNode),
-    applications: reader.objects('safApp', application => readApplication(application, warnings)),
+    applications: reader.objects('safApp', readApplication),
+    ...readClusterFencing(reader),
   }
 }
 
 function readNode(reader: ObjectReader): AmfNode {
-  return {
+  const node = {
     name: reader.name,
     clusterNode: reader.text('saAmfNodeClmNode') ?? reader.name,
     unitFailovers: readLimit(reader, 'saAmfNodeSuFailOverProb', 'saAmfNodeSuFailoverMax'),
     isRepaired: reader.flag('saAmfNodeAutoRepair', true),
     rebootsOnInstantiationFailure: reader.flag('saAmfNodeRebootOnInstantiationFailure', false),
     rebootsOnTerminationFailure: reader.flag('saAmfNodeRebootOnTerminationFailure', false),
+    ...readNodeFencing(reader),
   }
+  warnOfUnusedKeys(reader, 'node', node)
+  return node
 }
 
 function readLimit(reader: ObjectReader, within: string, max: string): AmfNode['unitFailovers'] {
   return { withinMs: reader.whole(within, LIMIT_MS), max: reader.whole(max, LIMIT_MAX) }
 }
 
-function readApplication(reader: ObjectReader, warnings: AmfProblem[]): AmfApplication {
+function readApplication(reader: ObjectReader): AmfApplication {
   const folder = reader.text('clccli_path')
-  const groups = reader.objects('safSg', group => readGroup(group, folder, warnings))
+  const groups = reader.objects('safSg', group => readGroup(group, folder))
   // Informative only.
   reader.objects('safCSType', type => type.all('safAmfCSAttrName'))
   return {
     name: reader.name,
     groups,
-    instances: reader.objects('safSi', instance => readInstance(instance, groups, warnings)),
+    instances: reader.objects('safSi', instance => readInstance(instance, groups)),
   }
 }
 
-function readGroup(reader: ObjectReader, outer: CommandFolder, warnings: AmfProblem[]): ServiceGroup {
+function readGroup(reader: ObjectReader, outer: CommandFolder): ServiceGroup {
   const folder = reader.text('clccli_path') ?? outer
   const inServiceUnits = reader.whole('saAmfSGNumPrefInserviceSUs', 0) || Number.POSITIVE_INFINITY
-  return {
+  const retryAfterMs = reader.whole('retry_after', 0, 1)
+  const group = {
     name: reader.name,
     redundancy: reader.word('saAmfSGRedundancyModel', REDUNDANCY_MODELS, undefined),
     activeUnits: reader.whole('saAmfSGNumPrefActiveSUs', 1, 1),
@@ -134,8 +186,11 @@ function readGroup(reader: ObjectReader, outer: CommandFolder, warnings: AmfProb
     isAdjusted: reader.flag('saAmfSGAutoAdjust', false),
     adjustAfterMs: reader.whole('saAmfSGAutoAdjustProb', ADJUST_AFTER_MS),
     isRepaired: reader.flag('saAmfSGAutoRepair', true),
-    units: reader.objects('safSu', unit => readUnit(unit, folder, warnings)),
+    units: reader.objects('safSu', unit => readUnit(unit, folder)),
+    ...(retryAfterMs > 0 && { retryAfterMs }),
   }
+  warnOfUnusedKeys(reader, 'group', group)
+  return group
 }
 
 /** 0 stands for no rank, and comes last. */
@@ -143,11 +198,11 @@ function readRank(reader: ObjectReader, key: string): number {
   return reader.whole(key, 0) || Number.POSITIVE_INFINITY
 }
 
-function readUnit(reader: ObjectReader, outer: CommandFolder, warnings: AmfProblem[]): ServiceUnit {
+function readUnit(reader: ObjectReader, outer: CommandFolder): ServiceUnit {
   const folder = reader.text('clccli_path') ?? outer
   const components = reader.objects('safComp', component => readComponent(component, folder))
-  warnOfCount(reader, 'saAmfSUNumComponents', components.length, warnings)
-  return {
+  warnOfCount(reader, 'saAmfSUNumComponents', components.length)
+  const unit = {
     name: reader.name,
     node: reader.needed('saAmfSUHostedByNode', 'which safAmfNode it runs on'),
     rank: readRank(reader, 'saAmfSURank'),
@@ -155,14 +210,15 @@ function readUnit(reader: ObjectReader, outer: CommandFolder, warnings: AmfProbl
     failsWhole: reader.flag('saAmfSUFailover', false),
     components,
   }
+  warnOfUnusedKeys(reader, 'unit', unit)
+  return unit
 }
 
 /** A number that the file could leave out. Old files have wrong ones. */
-function warnOfCount(reader: ObjectReader, key: string, count: number, warnings: AmfProblem[]): void {
+function warnOfCount(reader: ObjectReader, key: string, count: number): void {
   const said = reader.whole(key, count)
   if (said === count) return
-  const line = reader.object.attributes.find(attribute => attribute.key === key)?.line ?? 0
-  warnings.push({ line, message: `${key} is ${said}, and there are ${count}`, help: 'correct it, or remove the line' })
+  reader.warn(`${key} is ${said}, and there are ${count}`, 'correct it, or remove the line', reader.lineOf(key))
 }
 
 function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
@@ -170,7 +226,7 @@ function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
   const capability = reader.word('saAmfCompCapability', CAPABILITIES, undefined)
   const most = capability.startsWith('x_') ? Number.POSITIVE_INFINITY : 1
   const answerMs = reader.whole('saAmfCompDefaultCallbackTimeOut', ANSWER_MS, 1)
-  return {
+  const component: Component = {
     name: reader.name,
     category: reader.word('saAmfCompCategory', ['sa_aware', 'proxy', 'proxied', 'local'], undefined),
     capability,
@@ -197,6 +253,32 @@ function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
       startMonitor: reader.whole('saAmfCompNumMaxAmStartAttempt', 2, 1),
       stopMonitor: reader.whole('saAmfCompNumMaxAmStopAttempt', 2, 1),
     },
+  }
+  const complete = withSetup(reader, component)
+  warnOfUnusedKeys(reader, 'component', complete)
+  return complete
+}
+
+/** Adds what the keys of the short form say. */
+function withSetup(reader: ObjectReader, component: Component): Component {
+  const setup = readComponentSetup(reader)
+  const type = COMPONENT_TYPES.find(key => reader.has(key))
+  const own =
+    type === undefined ? Object.keys(setup.commands) : ['instantiate', 'terminate', ...Object.keys(setup.commands)]
+  for (const [name, word] of COMMANDS) {
+    if (!own.includes(name) || component.commands[name] === undefined) continue
+    const key = `saAmfComp${word}Cmd`
+    reader.report(`${key} conflicts with ${name === 'cleanup' ? name : type}`, 'keep one of them', reader.lineOf(key))
+  }
+  if (type !== undefined && type !== 'run' && component.category !== 'local') {
+    reader.report(`${type} is for local components`, 'write saAmfCompCategory = local', reader.lineOf(type))
+  }
+  const instance = type === 'ocf' && { OCF_RESOURCE_INSTANCE: component.name }
+  return {
+    ...component,
+    ...setup,
+    commands: { ...component.commands, ...setup.commands },
+    environment: { ...instance, ...setup.environment, ...component.environment },
   }
 }
 
@@ -242,9 +324,9 @@ function readHealthcheck(reader: ObjectReader): Healthcheck {
   return { key: reader.name, periodMs, maxDurationMs: reader.whole('saAmfHealthcheckMaxDuration', periodMs, 1) }
 }
 
-function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[], warnings: AmfProblem[]): ServiceInstance {
+function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[]): ServiceInstance {
   const parts = reader.objects('safCsi', readPart)
-  warnOfCount(reader, 'saAmfSINumCSIs', parts.length, warnings)
+  warnOfCount(reader, 'saAmfSINumCSIs', parts.length)
   const [only, another] = groups
   const group = reader.text('saAmfSIProtectedbySG')
   if (group === undefined && another !== undefined) {
@@ -253,7 +335,7 @@ function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[], war
       'the application has several service groups: say which one',
     )
   }
-  return {
+  const instance = {
     name: reader.name,
     group: group ?? only?.name ?? '',
     rank: readRank(reader, 'saAmfSIRank'),
@@ -268,6 +350,9 @@ function readInstance(reader: ObjectReader, groups: readonly ServiceGroup[], war
       toleranceMs: dependency.whole('saAmfToleranceTime', 0),
     })),
   }
+  const redundancy = groups.find(({ name }) => name === instance.group)?.redundancy
+  warnOfUnusedKeys(reader, 'instance', { ...instance, redundancy })
+  return instance
 }
 
 function readPart(reader: ObjectReader): ComponentServiceInstance {

@@ -3,25 +3,35 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { LogLevel } from '../../../base/log-types.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
-import { type CatalogComponent, nodeDnOf } from '../manager/catalog.js'
+import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
+import { backoffMs } from '../manager/fencing.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
+import type { AgentFacts } from '../manager/membership.js'
+import { FAILOVER_LEVEL, isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS } from '../manager/times.js'
-import { cleanupCommandName } from './component-cleanups.js'
+import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
+import { EventLog } from './event-log.js'
+import { Fencer } from './fencer.js'
 import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
-import { CLEANUP_BACKOFF_MAX_MS, CLEANUP_BACKOFF_MS, runScopeOf } from './leftovers.js'
+import { runScopeOf } from './leftovers.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { NodeComponents } from './node-components.js'
+import { NodeWatchdog } from './node-watchdog.js'
 import { GUARD_NAME, guardReady, isGuarded } from './process-guard.js'
+import { BOOT_ID } from './run-records.js'
 
 const AGAIN_MS = 1000
 const LOOK_MS = 20
+/** The kernel feeds a watchdog once more when the process that holds it is killed. */
+const WATCHDOG_TIMEOUTS = 2
 
 export class AmfAgent {
   readonly #cluster: ClusterHandle
@@ -37,15 +47,18 @@ export class AmfAgent {
   }
   readonly #lease = new NodeLease(randomUUID(), {
     times: () => this.#times,
-    renew: async endsWithinMs => (await this.submit({ do: 'alive', endsWithinMs })).isDone,
+    renew: endsWithinMs => this.#renew(endsWithinMs),
     expired: () => this.#expired(),
   })
   readonly #ringChange: RingChangeTime
+  readonly #watchdog = new NodeWatchdog((level, words) => this.#log(level, words))
+  readonly #fencer: Fencer
+  readonly #events: EventLog
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
   /** Failed cleanups that are in the log, and the next attempt. */
-  #failures: readonly string[] = []
-  #backoffMs = CLEANUP_BACKOFF_MS
+  #failures: readonly CleanupFailure[] = []
+  #failedAttempts = 0
   #nextCleanup: NodeJS.Timeout | undefined
   #nextJoin: NodeJS.Timeout | undefined
   #isClosed = false
@@ -55,6 +68,10 @@ export class AmfAgent {
   #isJoining = false
   /** Why it does not take part, as the log has it. */
   #refusal: string | undefined
+  /** The model that was last checked for components that already run. Orders wait until that is done. */
+  #probedModel: AmfModel | undefined
+  #isProbing = false
+  #hasWarnedOfLevel = false
 
   /** `path`: of a socket for programs that are no components of this agent, from `listen` on. */
   constructor(cluster: ClusterHandle, node: string, openService: OpenService, path?: string) {
@@ -63,6 +80,9 @@ export class AmfAgent {
     this.#ringChange = new RingChangeTime(cluster)
     const sharing = cluster.engine === 'daemon' ? undefined : new CoordinationSocket(cluster, openService)
     this.#components = new NodeComponents(node, this, path, sharing)
+    this.#events = new EventLog(node, (level, message) => cluster.context.log(level, message))
+    this.#fencer = new Fencer(node, this, { members: () => cluster.members, isJoined: () => this.#isJoined })
+    cluster.on('ring', this.#reviewFences)
     cluster.once('end', () => {
       this.#stopRetries()
       this.#components.close()
@@ -101,10 +121,12 @@ export class AmfAgent {
   async close(): Promise<void> {
     await Promise.race([this.#withdraw().catch(() => {}), pause(AGENT_CLOSE_MS, undefined, { ref: false })])
     this.#service.unlisten(this.#listener)
+    this.#cluster.off('ring', this.#reviewFences)
     this.#isActive = false
     this.#timers.close()
     this.#stopRetries()
     const hasEnded = await this.#endAll()
+    if (hasEnded) await this.#watchdog.use(undefined)
     if (hasEnded && this.#hasJoined) await this.submit({ do: 'leave' }).catch(() => {})
     this.#hasJoined = false
     await this.#components.close()
@@ -120,8 +142,34 @@ export class AmfAgent {
     this.#isActive = isActive
     // The manager may not have heard that everything has ended here.
     this.#hasJoined = false
+    // A merge may replace the state with that of the other side, whose timers have the same numbers.
+    if (!isActive && this.#ringChange.quorum !== 'majority') this.#timers.close()
     if (isActive) this.#review()
     else this.#endAll()
+  }
+
+  get #isJoined(): boolean {
+    return this.#isActive && this.#hasJoined && this.manager.hasJoined(this.#service.self)
+  }
+
+  readonly #reviewFences = (): void => this.#fencer.review()
+
+  get #facts(): AgentFacts {
+    const hasWatchdog = this.#watchdog.timeoutMs !== undefined
+    return { endsWithinMs: this.#times.endsWithinMs, quorum: this.#ringChange.quorum, hasWatchdog, bootId: BOOT_ID }
+  }
+
+  async #renew(endsWithinMs: number): Promise<boolean> {
+    const { scene } = this.manager
+    const isBusy = this.#units.some(({ dn }) => scene!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+    const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
+    // The model may have changed, or a cleanup that had failed at the join may have succeeded.
+    if (!this.#components.hasFailure) this.#useWatchdog()
+    return (await answer).isDone
+  }
+
+  #useWatchdog(): Promise<boolean> {
+    return this.#watchdog.use(this.manager.catalog?.nodes.get(nodeDnOf(this.#node))?.watchdog)
   }
 
   /** Nothing was committed for so long that others may take over. */
@@ -145,17 +193,27 @@ export class AmfAgent {
     return this.#ending
   }
 
+  /** Does not repeat cleanups that have failed, which wait for their backoff. */
+  async #endAllOnce(): Promise<void> {
+    await this.#ending
+    const failed = this.#failures.map(({ component }) => component)
+    if (failed.length === 0 || this.#components.mayRunOthersThan(failed)) await this.#endAll()
+  }
+
   /** Logs each failed cleanup once, and tries again with backoff. */
-  #retryAfter(failures: readonly string[]): void {
-    for (const failure of failures) if (!this.#failures.includes(failure)) this.#log('error', failure)
-    if (failures.length === 0 && this.#failures.length > 0) this.#log('info', 'all its components have stopped now')
+  #retryAfter(failures: readonly CleanupFailure[]): void {
+    const logged = this.#failures.map(({ component }) => component)
+    for (const { component, line } of failures) if (!logged.includes(component)) this.#log('error', line)
+    if (failures.length === 0 && logged.length > 0) this.#log('info', 'all its components have stopped now')
     this.#failures = failures
     clearTimeout(this.#nextCleanup)
-    if (failures.length === 0) this.#backoffMs = CLEANUP_BACKOFF_MS
-    else if (!this.#isClosed) {
-      this.#nextCleanup = setTimeout(() => this.#endAll().then(() => this.#review()), this.#backoffMs).unref()
-      this.#backoffMs = Math.min(2 * this.#backoffMs, CLEANUP_BACKOFF_MAX_MS)
-    }
+    if (failures.length === 0) this.#failedAttempts = 0
+    else this.#retryIn(backoffMs(this.#failedAttempts++))
+  }
+
+  #retryIn(ms: number): void {
+    const retry = (): unknown => (this.#isJoining ? this.#retryIn(LOOK_MS) : this.#endAll().then(() => this.#review()))
+    if (!this.#isClosed) this.#nextCleanup = setTimeout(retry, ms).unref()
   }
 
   #stopRetries(): void {
@@ -169,18 +227,23 @@ export class AmfAgent {
     return this.#components.adoptLeftovers([await runScopeOf(this.#cluster), this.#node])
   }
 
+  get #units(): readonly CatalogUnit[] {
+    return this.manager.scene?.unitsOn(nodeDnOf(this.#node)) ?? []
+  }
+
   get #times(): LeaseTimes {
-    const units = [...(this.manager.catalog?.units.values() ?? [])].filter(unit => unit.nodeDn === nodeDnOf(this.#node))
     const timeoutOf = ({ component }: CatalogComponent): number => {
       const name = cleanupCommandName(component)
       return name === undefined ? 0 : component.commands[name]!.timeoutMs
     }
     // The cleanups of one unit run one after another.
-    const sums = units.map(({ components }) => components.reduce((sum, each) => sum + timeoutOf(each), 0))
-    return leaseTimesOf(this.#ringChange.ms, Math.max(0, ...sums))
+    const sums = this.#units.map(({ components }) => components.reduce((sum, each) => sum + timeoutOf(each), 0))
+    const { timeoutMs } = this.#watchdog
+    const stopMs = timeoutMs === undefined ? Math.max(0, ...sums) : WATCHDOG_TIMEOUTS * timeoutMs
+    return leaseTimesOf(this.#ringChange.ms, stopMs, this.#ringChange.decisionMs)
   }
 
-  #log(level: 'info' | 'warning' | 'error', words: string): void {
+  #log(level: LogLevel, words: string): void {
     this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
   }
 
@@ -189,10 +252,15 @@ export class AmfAgent {
     this.#components.review()
     if (!this.#isActive || this.manager.state === undefined) return
     this.#timers.review(this.manager.timers)
-    if (!this.#hasJoined || !this.manager.hasJoined(this.#service.self)) {
+    this.#events.review(this.manager.state, this.manager.catalog!, this.#failures.length > 0)
+    this.#fencer.review()
+    if (!this.#isJoined) {
       this.#join()
       return
     }
+    this.#warnOfLevel(this.manager.state.model)
+    if (!this.#isProbing && this.manager.state.model !== this.#probedModel) this.#probeNewModel()
+    if (this.#isProbing) return
     const orders = this.manager.ordersOf(this.#service.self)
     for (const number of this.#begun) if (orders.every(order => order.number !== number)) this.#begun.delete(number)
     for (const order of orders) {
@@ -202,15 +270,40 @@ export class AmfAgent {
     }
   }
 
+  #warnOfLevel({ nodes }: AmfModel): void {
+    if (this.#hasWarnedOfLevel || this.#service.replica.level >= FAILOVER_LEVEL) return
+    this.#hasWarnedOfLevel = nodes.some(({ fence }) => fence !== undefined)
+    if (this.#hasWarnedOfLevel) this.warn('no node is fenced until every voter runs this release with amf.mode enabled')
+  }
+
+  async #probeNewModel(): Promise<void> {
+    this.#isProbing = true
+    this.#probedModel = this.manager.state!.model
+    const failures = await this.#components.endAll(await this.#components.probe())
+    this.#isProbing = false
+    // The manager learns of a failure from the next join.
+    if (failures.length > 0) this.#hasJoined = false
+    this.#review()
+  }
+
+  /** The manager can be told of the failed cleanups. Otherwise the agent does not join until they have succeeded. */
+  get #mayJoin(): boolean {
+    const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
+    const isKnown = this.#service.replica.level >= FAILOVER_LEVEL
+    return this.#failures.every(({ component }) => isKnown && own.includes(component))
+  }
+
   async #join(): Promise<void> {
-    // After a failed cleanup, only its next attempt leads here.
-    if (this.#isJoining || this.#failures.length > 0) return
+    if (this.#isJoining || this.#isClosed || !this.#mayJoin) return
     clearTimeout(this.#nextJoin)
     this.#isJoining = true
     const since = await this.#askToJoin().catch(() => undefined)
     this.#isJoining = false
     this.#hasJoined = since !== undefined
     if (since !== undefined) {
+      // The manager orders the next attempts.
+      clearTimeout(this.#nextCleanup)
+      this.#failures = []
       this.#lease.begin(since)
       this.#review()
     } else this.#nextJoin = setTimeout(() => this.#review(), AGAIN_MS).unref()
@@ -223,23 +316,24 @@ export class AmfAgent {
   async #askToJoin(): Promise<number | undefined> {
     await this.#adopting
     // First, because the steps below may wait for a daemon or a guard that hangs.
-    if (!(await this.#endAll())) return undefined
+    await this.#endAllOnce()
     await this.#ringChange.follow()
     await guardReady()
     const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
     const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
     // After that check, because a guard that ends now leaves its failed cleanups to this agent.
     const isAlone = await this.#adoptLeftovers()
-    if (!(await this.#endAll()) || !isAlone) return undefined
+    const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
+    // What runs here may belong to another agent of this node.
+    // rule: probe-before-join
+    if (isAlone && isSameOwner(owner, this.#service.self)) await this.#components.probe()
+    await this.#endAllOnce()
+    if (!isAlone || !this.#mayJoin) return undefined
+    if (this.#failures.length === 0 && !(await this.#useWatchdog())) return undefined
     const since = hostClock()
-    const { endsWithinMs } = this.#times
-    const { isDone, reason } = await this.submit({
-      do: 'join',
-      node: this.#node,
-      endsWithinMs,
-      isUnsure,
-      guard: GUARD_NAME,
-    })
+    const failed = this.#failures.map(({ component, reason }) => ({ component, reason }))
+    const request = { node: this.#node, ...this.#facts, isUnsure, guard: GUARD_NAME, failed }
+    const { isDone, reason } = await this.submit({ do: 'join', ...request })
     if (isDone) {
       this.#refusal = undefined
       return since

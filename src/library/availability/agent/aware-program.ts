@@ -4,9 +4,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { assignWork } from './component-calls.js'
-import { endGroup, KILL_MS, startCommand } from './component-commands.js'
+import { commandOf, endGroup, KILL_MS, startCommand } from './component-commands.js'
 import type { ComponentProgram, WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
+import { outcomeText } from './guard-messages.js'
 import type { ProcessGroup } from './process-group.js'
 import { exitInWords, type ProcessOutcome } from './process-table.js'
 
@@ -37,7 +38,9 @@ export class AwareProgram implements ComponentProgram {
     this.#group = group
     // The command may end when it has started the program. Otherwise that ends with it.
     const failed = group.ended.then(outcome => {
-      if (outcome !== 0) throw new Error(`${exitInWords(outcome)} before it has registered`)
+      const command = commandOf(this.#dn, this.#component, 'instantiate')!
+      if (outcome !== 0)
+        throw new Error(outcomeText(command, `${exitInWords(outcome)} before it has registered`, group.output()))
       return registered
     })
     await Promise.race([registered, failed])

@@ -2,19 +2,33 @@
 // host. In: starts, stops and failures of components. Out: cleanups for the guard, and why one has failed.
 
 import { randomUUID } from 'node:crypto'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
-import { commandOf, guardKeyOf, KILL_MS } from './component-commands.js'
+import { commandOf, guardKeyOf, KILL_MS, monitorOf, runMonitor } from './component-commands.js'
 import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
-import { dropCleanup, guardPid, keepCleanup, runCleanup } from './process-guard.js'
+import { dropCleanup, guardPid, hasCleanup, keepCleanup, runCleanup } from './process-guard.js'
+import { readProcess, signalGroup } from './process-table.js'
 import { openRunFolder, readLeftovers } from './run-records.js'
 
 interface KnownCleanup {
   readonly key: string
   cleanup: Cleanup
+  /** A leftover without processes. Its monitor says whether there is anything to stop. */
+  needsProbe?: boolean
 }
+
+export interface CleanupFailure {
+  readonly component: string
+  readonly reason: string
+  /** For the log. */
+  readonly line: string
+}
+
+/** Resource agents keep their state here. Pacemaker creates it, and their package does only under systemd. */
+const OCF_STATE_FOLDER = '/run/resource-agents'
 
 /** Without a cleanup command, the stop command is the cleanup. */
 export function cleanupCommandName(component: Component): 'cleanup' | 'terminate' | undefined {
@@ -45,6 +59,15 @@ export class ComponentCleanups {
     return [...this.#known.keys()]
   }
 
+  componentOf(name: string): string {
+    return this.#known.get(name)?.cleanup.component ?? name
+  }
+
+  /** The names under which that component is known, as a leftover too. */
+  namesOf(dn: string): readonly string[] {
+    return [...new Set([dn, ...this.names.filter(name => this.componentOf(name) === dn)])]
+  }
+
   /**
    * Adds what earlier agents have left. `scope`: names that tell the node from others on this host. Returns false while
    * the guard of such an agent is still responsible for a component.
@@ -56,18 +79,42 @@ export class ComponentCleanups {
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
     const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file))
     for (const { cleanup, groups, guard } of others) {
-      if (guard !== undefined) continue
+      // This process may have begun with it before it knew its node.
+      const isOwn = hasCleanup(cleanup.file)
+      if (guard !== undefined && !isOwn) continue
+      this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 && !isOwn })
+      if (isOwn) continue
       this.warn(`it cleans up ${cleanup.component}, which an earlier agent has left`)
-      this.#known.set(cleanup.file, { key: cleanup.file, cleanup })
       keepCleanup(cleanup.file, cleanup, groups)
     }
     const busy = others.find(({ guard }) => guard !== undefined && guard !== guardPid())
     if (busy) this.warn(`it waits for process ${busy.guard}, which guards ${busy.cleanup.component} for another agent`)
+    // A frozen guard would stop components whenever it is continued.
+    if (busy && readProcess(busy.guard!)?.isStopped) signalGroup(busy.guard!, 'SIGKILL')
     return busy === undefined
+  }
+
+  /** Asks the monitor of a component that has no record. Resolves with true if it has to be cleaned up. */
+  async probe(dn: string, component: Component): Promise<boolean> {
+    const monitor = monitorOf(dn, component)
+    const isKnown = (): boolean => this.namesOf(dn).some(name => this.#known.has(name))
+    if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return false
+    createOcfFolder(component)
+    const { verdict, text } = await runMonitor(monitor)
+    if (verdict === 'stopped' || isKnown()) return false
+    const state = verdict === 'running' ? 'is running' : `may be running (monitor ${text})`
+    this.warn(`it stops ${dn}, which ${state}, although the manager has not started it here`)
+    this.#keep(dn, component, { isStopCommand: true, state: verdict === 'running' ? 'running' : 'unknown' })
+    return true
   }
 
   /** Before the start command. */
   starting(dn: string, component: Component): void {
+    createOcfFolder(component)
+    this.#keep(dn, component, { isStopCommand: cleanupCommandName(component) === 'terminate', state: 'starting' })
+  }
+
+  #keep(dn: string, component: Component, how: Pick<Cleanup, 'isStopCommand' | 'state'>): void {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)
     const folder = this.#folder()
@@ -81,8 +128,8 @@ export class ComponentCleanups {
       component: dn,
       unit,
       command,
-      isStopCommand: name === 'terminate',
-      state: 'starting',
+      monitor: command && monitorOf(dn, component),
+      ...how,
       file,
     }
     this.#known.set(dn, { key, cleanup })
@@ -108,6 +155,10 @@ export class ComponentCleanups {
     const known = this.#known.get(name)
     if (known === undefined) return kill()
     const { key, cleanup } = known
+    if (known.needsProbe && cleanup.monitor !== undefined) {
+      known.needsProbe = false
+      if ((await runMonitor(cleanup.monitor)).verdict === 'stopped') return this.stopped(name)
+    }
     if (!stopsBeforeKill(cleanup)) await kill()
     if (cleanup.command !== undefined || key === cleanup.file) {
       const all = [...this.#known.values()].filter(each => each.cleanup.unit === cleanup.unit)
@@ -121,11 +172,14 @@ export class ComponentCleanups {
     if (this.#known.get(name) === known) this.stopped(name)
   }
 
-  /** For the log. */
-  describeFailure(name: string, reason: string): string {
+  describeFailure(name: string, reason: string): CleanupFailure {
     const { component = name, file } = this.#known.get(name)?.cleanup ?? {}
     const advice = file === undefined ? '' : `. If you have stopped it by hand, delete ${file}`
-    return `the cleanup of ${component} has failed, so it may still be running: ${reason}${advice}`
+    return {
+      component,
+      reason,
+      line: `the cleanup of ${component} has failed, so it may still be running: ${reason}${advice}`,
+    }
   }
 
   #folder(): string | undefined {
@@ -136,5 +190,13 @@ export class ComponentCleanups {
       this.warn(`it cannot clean up after a crash of its guard: ${(error as Error).message}. ${advice}`)
       return undefined
     }
+  }
+}
+
+function createOcfFolder({ environment }: Component): void {
+  try {
+    if ('OCF_ROOT' in environment) mkdirSync(OCF_STATE_FOLDER, { recursive: true, mode: 0o755 })
+  } catch {
+    // A resource agent that needs it reports that.
   }
 }

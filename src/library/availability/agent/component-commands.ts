@@ -5,12 +5,20 @@
 // one, that command is the program itself: it runs until it gets SIGTERM.
 
 import { setTimeout as pause } from 'node:timers/promises'
-import type { CommandName, Component } from '../../../engine/config/amf/model.js'
+import { OCF_INTERVAL } from '../../../engine/config/amf/component-types.js'
+import type { CommandName, Component, ComponentCommand } from '../../../engine/config/amf/model.js'
 import { AGENT_VARIABLE } from './component-frames.js'
-import { COMPONENT_VARIABLE, type GuardedCommand } from './guard-messages.js'
+import {
+  COMPONENT_VARIABLE,
+  type MonitorCommand,
+  type MonitorVerdict,
+  outcomeText,
+  type TimedCommand,
+  verdictOf,
+} from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
 import { ProcessGroup } from './process-group.js'
-import { exitInWords } from './process-table.js'
+import type { ProcessOutcome } from './process-table.js'
 
 export type CommandVariables = Readonly<Record<string, string>>
 
@@ -26,11 +34,18 @@ export function commandOf(
   component: Component,
   name: CommandName,
   variables: CommandVariables = {},
-): (GuardedCommand & { readonly timeoutMs: number }) | undefined {
+): TimedCommand | undefined {
   const command = component.commands[name]
-  if (command === undefined) return undefined
-  const path = { PATH: process.env.PATH ?? '' }
-  return { ...command, environment: { ...path, ...variables, ...component.environment, [COMPONENT_VARIABLE]: dn } }
+  return command && withEnvironment(dn, component, command, variables)
+}
+
+export function monitorOf(dn: string, component: Component): MonitorCommand | undefined {
+  return component.monitor && { ...withEnvironment(dn, component, component.monitor), isQuiet: true }
+}
+
+function withEnvironment(dn: string, component: Component, command: ComponentCommand, variables = {}): TimedCommand {
+  const all = { PATH: process.env.PATH ?? '', ...variables, ...command.environment, ...component.environment }
+  return { ...command, environment: { ...all, [COMPONENT_VARIABLE]: dn } }
 }
 
 /** Names the component in the guard, which may serve several agents. */
@@ -56,13 +71,38 @@ async function runCommand(dn: string, component: Component, name: CommandName): 
 }
 
 async function checkCommand(group: ProcessGroup, { commands }: Component, name: CommandName): Promise<void> {
-  const { path, timeoutMs } = commands[name]!
-  const outcome = await resultWithin(timeoutMs, group.ended)
-  if (outcome === undefined) {
-    await group.end('SIGKILL', KILL_MS)
-    throw new Error(`${path} has not ended within ${timeoutMs} ms`)
-  }
-  if (outcome !== 0) throw new Error(`${path}: ${exitInWords(outcome)}`)
+  const { outcome, text } = await awaitEnd(group, { environment: {}, ...commands[name]! })
+  if (outcome !== 0) throw new Error(text)
+}
+
+interface CommandEnd {
+  /** Undefined after a timeout. */
+  readonly outcome: ProcessOutcome | undefined
+  /** For error messages. */
+  readonly text: string
+}
+
+async function awaitEnd(group: ProcessGroup, command: TimedCommand): Promise<CommandEnd> {
+  const outcome = await resultWithin(command.timeoutMs, group.ended)
+  // The guard reports the output when the process has ended.
+  if (outcome === undefined) await resultWithin(KILL_MS, Promise.all([group.end('SIGKILL', KILL_MS), group.ended]))
+  return { outcome, text: outcomeText(command, outcome, group.output()) }
+}
+
+/** Kills the command after its timeout. It does not start after the lease has expired. */
+export function runToEnd(command: TimedCommand): Promise<CommandEnd> {
+  return awaitEnd(new ProcessGroup(command), command)
+}
+
+/** Without the key of a component's cleanup, it is a probe: the component may well have stopped. */
+export async function runMonitor(
+  monitor: MonitorCommand,
+  key?: string,
+): Promise<CommandEnd & { readonly verdict: MonitorVerdict }> {
+  const probe = key === undefined && OCF_INTERVAL in monitor.environment && { [OCF_INTERVAL]: '0' }
+  const command = { ...monitor, environment: { ...monitor.environment, ...probe } }
+  const end = await awaitEnd(new ProcessGroup(command, true, key), command)
+  return { ...end, verdict: verdictOf(monitor, end.outcome) }
 }
 
 /** Of processes that get a signal. Rejects if some go on. */
@@ -108,25 +148,33 @@ export class StartedByCommand {
     else {
       await group.started
       const outcome = await Promise.race([group.ended, pause(STARTED_MS, undefined)])
-      if (outcome !== undefined && (outcome !== 0 || !group.isAlive)) throw new Error(exitInWords(outcome))
+      if (outcome !== undefined && (outcome !== 0 || !group.isAlive)) {
+        const hint = outcome === 0 ? '. A program without a stop command must stay in the foreground' : ''
+        throw new Error(`${this.#exitText(group, outcome)}${hint}`)
+      }
       if (outcome === undefined) return void this.#watch(group, group.ended)
     }
     // rule: monitor-decides
-    const isMonitored = this.#start === 'instantiate' && this.#component.commands.startMonitor !== undefined
+    const isMonitored =
+      this.#start === 'instantiate' && (this.#component.monitor ?? this.#component.commands.startMonitor)
     // What the command has started may have left the group. Its exit then goes unnoticed.
     if (group.isAlive && !isMonitored) this.#watch(group, group.gone)
   }
 
   async #watch(group: ProcessGroup, end: Promise<unknown>): Promise<void> {
     await end
-    if (this.#group === group && !this.#isEnding) this.#ended(exitInWords(group.outcome))
+    if (this.#group === group && !this.#isEnding) this.#ended(this.#exitText(group, group.outcome ?? 'has ended'))
+  }
+
+  #exitText(group: ProcessGroup, outcome: ProcessOutcome): string {
+    return outcomeText({ environment: {}, ...this.#component.commands[this.#start]! }, outcome, group.output())
   }
 
   async stop(): Promise<void> {
     this.#isEnding = true
     const { [this.#start]: start, [this.#stop]: stop } = this.#component.commands
     if (stop !== undefined) await runCommand(this.#dn, this.#component, this.#stop)
-    return this.#end('SIGTERM', (stop ?? start)?.timeoutMs ?? KILL_MS)
+    return this.#end('SIGTERM', stop?.timeoutMs ?? this.#component.stopTimeoutMs ?? start?.timeoutMs ?? KILL_MS)
   }
 
   /** Whatever it does. */

@@ -3,10 +3,19 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { type Cleanup, type GuardedCommand, stopsBeforeKill } from './guard-messages.js'
-import { killGroups, type SpawnedGroup, spawnGroup } from './guard-processes.js'
+import {
+  type Cleanup,
+  type GuardedCommand,
+  outcomeText,
+  stopsBeforeKill,
+  type TimedCommand,
+  verdictOf,
+} from './guard-messages.js'
+import { logFromGuard } from './guard-output.js'
+import { killGroups, notStarted, type SpawnedGroup, spawnGroup } from './guard-processes.js'
+import { hostClock } from './host-clock.js'
 import { resultWithin } from './long-timer.js'
-import { exitInWords, type ProcessOutcome } from './process-table.js'
+import type { ProcessOutcome } from './process-table.js'
 import { identityOfProcess, writeRunRecord } from './run-records.js'
 
 interface KeptCleanup {
@@ -25,6 +34,15 @@ export class GuardCleanups {
   /** Process groups of no component. */
   readonly #others = new Set<number>()
 
+  /** No component may be running. */
+  get isEmpty(): boolean {
+    return this.#kept.size === 0
+  }
+
+  get hasFailure(): boolean {
+    return [...this.#kept.values()].some(({ hasFailed }) => hasFailed)
+  }
+
   keep(key: string, cleanup: Cleanup, groups: readonly number[] = []): void {
     const fresh = { groups: new Map(), running: undefined, isRecorded: false, hasFailed: false }
     const kept = Object.assign(this.#kept.get(key) ?? fresh, { cleanup })
@@ -41,14 +59,14 @@ export class GuardCleanups {
     try {
       if (kept.cleanup.file !== undefined) rmSync(kept.cleanup.file, { force: true })
     } catch (error) {
-      console.error(`corosync-amf: ${(error as Error).message}`)
+      logFromGuard((error as Error).message)
     }
   }
 
   /** Starts a command of the agent, and notes its process group. */
   spawn(key: string | undefined, command: GuardedCommand): SpawnedGroup {
     const kept = this.#kept.get(key ?? '')
-    if (kept?.running !== undefined) return { pid: undefined, ended: Promise.resolve('it is being cleaned up') }
+    if (kept?.running !== undefined) return notStarted('it is being cleaned up')
     const spawned = spawnGroup(command)
     if (spawned.pid === undefined) return spawned
     if (kept === undefined) this.#others.add(spawned.pid)
@@ -100,7 +118,7 @@ function record(kept: KeptCleanup): void {
     writeRunRecord(cleanup.file, cleanup, [...groups.values()])
     kept.isRecorded = true
   } catch (error) {
-    console.error(`corosync-amf: cannot record that ${cleanup.component} runs: ${(error as Error).message}`)
+    logFromGuard(`cannot record that ${cleanup.component} runs: ${(error as Error).message}`)
   }
 }
 
@@ -112,40 +130,52 @@ async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): P
   await turn
   // rule: stop-runs-once
   const begun = kept.stop
-  let outcome = isConfirmed ? 0 : await runCleanupCommand(cleanup, begun)
+  const { command } = cleanup
+  let result = isConfirmed || command === undefined ? undefined : await runWithin(command, begun)
   // A stop command may wait for a frozen process. With a turn, there is no time for a second attempt.
   // rule: hung-stop-is-repeated
-  if (outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
+  if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
     await killGroups(groups.keys())
-    outcome = await runCleanupCommand(cleanup)
+    result = await runWithin(command!)
   }
   const left = await killGroups(groups.keys())
   for (const group of groups.keys()) if (!left.includes(group)) groups.delete(group)
-  return left.length > 0
-    ? `process ${left[0]} or one of its descendants still runs after SIGKILL`
-    : failureOf(cleanup, outcome)
+  if (left.length > 0) return `process ${left[0]} or one of its descendants still runs after SIGKILL`
+  return result !== undefined && (await mayStillRun(cleanup, result)) ? result.text : undefined
 }
 
-/** Resolves with undefined after a timeout. */
-async function runCleanupCommand({ command }: Cleanup, begun?: SpawnedGroup): Promise<ProcessOutcome | undefined> {
-  if (command === undefined) return 0
-  const { pid, ended } = begun ?? spawnGroup(command)
+interface CommandResult {
+  /** Undefined after a timeout. */
+  readonly outcome: ProcessOutcome | undefined
+  readonly text: string
+  /** The unused part of its timeout. */
+  readonly leftMs: number
+}
+
+async function runWithin(command: TimedCommand, begun?: SpawnedGroup): Promise<CommandResult> {
+  const deadline = hostClock() + command.timeoutMs
+  const { pid, ended, output } = begun ?? spawnGroup(command)
   const outcome = await resultWithin(command.timeoutMs, ended)
   if (outcome === undefined) await killGroups([pid!])
-  return outcome
+  return { outcome, text: outcomeText(command, outcome, output()), leftMs: deadline - hostClock() }
 }
 
-function failureOf(
-  { command, isStopCommand, state }: Cleanup,
-  outcome: ProcessOutcome | undefined,
-): string | undefined {
-  if (command === undefined || outcome === 0) return undefined
-  const words = [command.path, ...command.arguments].join(' ')
-  if (outcome === undefined) return `'${words}' has not ended within ${command.timeoutMs} ms`
+async function mayStillRun(
+  { monitor, isStopCommand, state }: Cleanup,
+  { outcome, leftMs }: CommandResult,
+): Promise<boolean> {
+  if (outcome === 0 || outcome === undefined) return outcome === undefined
+  if (monitor !== undefined) {
+    // The other nodes wait only for the timeout of the command.
+    const answer = await runWithin({ ...monitor, timeoutMs: Math.max(1, Math.min(monitor.timeoutMs, leftMs)) })
+    const verdict = verdictOf(monitor, answer.outcome)
+    // rule: monitor-judges-failed-stop
+    if (verdict !== 'unclear') return verdict === 'running'
+  }
   // Stop commands fail if there is nothing to stop: `ip addr del` exits with 2.
   // rule: stop-may-find-nothing
-  if (isStopCommand && state !== 'running') return undefined
-  return `'${words}': ${exitInWords(outcome)}`
+  if (isStopCommand && state !== 'running') return false
+  return true
 }
 
 function isSameCommand(a: GuardedCommand, b: GuardedCommand): boolean {

@@ -1,6 +1,6 @@
 // The messages between an agent and its guard (guard-program.ts): one JSON text per line.
 
-import type { ProcessOutcome } from './process-table.js'
+import { exitInWords, type ProcessOutcome } from './process-table.js'
 
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
 
@@ -9,6 +9,42 @@ export interface GuardedCommand {
   readonly path: string
   readonly arguments: readonly string[]
   readonly environment: Readonly<Record<string, string>>
+  /** Its standard input. */
+  readonly input?: string
+  /** Its output appears only in error messages. */
+  readonly isQuiet?: boolean
+}
+
+export interface TimedCommand extends GuardedCommand {
+  readonly timeoutMs: number
+}
+
+export interface MonitorCommand extends TimedCommand {
+  /** See PeriodicMonitor. */
+  readonly stoppedCodes?: readonly number[]
+}
+
+export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
+
+/** `outcome` is undefined after a timeout. */
+export function verdictOf({ stoppedCodes }: MonitorCommand, outcome: ProcessOutcome | undefined): MonitorVerdict {
+  if (typeof outcome !== 'number') return 'unclear'
+  return outcome === 0 ? 'running' : (stoppedCodes?.includes(outcome) ?? true) ? 'stopped' : 'unclear'
+}
+
+const COMMAND_LENGTH_MAX = 200
+
+/** The command, its exit code and its last output. `outcome` is undefined after a timeout. */
+export function outcomeText(command: TimedCommand, outcome: ProcessOutcome | undefined, output: string): string {
+  const whole = [command.path, ...command.arguments].join(' ')
+  const words = whole.length > COMMAND_LENGTH_MAX ? `${whole.slice(0, COMMAND_LENGTH_MAX)}...` : whole
+  const result = outcome === undefined ? ` has not ended within ${command.timeoutMs} ms` : `: ${exitInWords(outcome)}`
+  return `'${words}'${result}${output === '' ? '' : `; last output: ${output}`}`
+}
+
+export interface WatchdogSetting {
+  readonly device: string
+  readonly timeoutMs: number
 }
 
 /** The steps to stop a component that may be running. */
@@ -16,7 +52,9 @@ export interface Cleanup {
   readonly component: string
   /** The components of one unit are cleaned up in the reverse order of their starts. */
   readonly unit: string
-  readonly command?: (GuardedCommand & { readonly timeoutMs: number }) | undefined
+  readonly command?: TimedCommand | undefined
+  /** If the command fails, it decides whether the component still runs. */
+  readonly monitor?: MonitorCommand | undefined
   /** There is no cleanup command, and this is the stop command. */
   readonly isStopCommand: boolean
   /** `unknown`: it has started, but may have stopped since. */
@@ -52,6 +90,10 @@ export type GuardMessage =
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
   /** After that time everything is stopped. Null: there is no such time. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
+  /** Arms the device, or disarms the current one. The outcome is its timeout in ms, or why that has failed. */
+  | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
+  /** The guard replies, unless it hangs. */
+  | { readonly do: 'ping' }
   /** A folder to remove when the agent has exited. */
   | { readonly do: 'folder'; readonly path: string }
   /** After that time the agent's process is killed. */
@@ -59,7 +101,8 @@ export type GuardMessage =
 
 export type GuardReport =
   | { readonly id: number; readonly pid: number }
-  /** The exit code of a process, or why it has none. For a cleanup: 0, or why it has failed. */
-  | { readonly id: number; readonly outcome: ProcessOutcome }
+  /** The exit code of a process, or why it has none, and its last output. For a cleanup: 0, or why it has failed. */
+  | { readonly id: number; readonly outcome: ProcessOutcome; readonly output?: string }
+  | { readonly pong: true }
   /** The guard stops all components, because one of these leases has expired. */
   | { readonly expired: readonly string[] }

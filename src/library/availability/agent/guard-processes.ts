@@ -1,9 +1,13 @@
 // Starts and kills process groups in the guard. In: commands. Out: process ids and outcomes.
 
-import { spawn } from 'node:child_process'
+import { type StdioOptions, spawn } from 'node:child_process'
+import { closeSync } from 'node:fs'
+import { Socket } from 'node:net'
 import { constants, getPriority, setPriority } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
+import { openPipe } from '../../../base/sys/pipe.js'
 import type { GuardedCommand } from './guard-messages.js'
+import { followOutput } from './guard-output.js'
 import { GroupLife, type ProcessOutcome, signalGroup } from './process-table.js'
 
 /** How long killed processes may take to end. */
@@ -15,23 +19,46 @@ export interface SpawnedGroup {
   /** Undefined if it could not be started. */
   readonly pid: number | undefined
   readonly ended: Promise<ProcessOutcome>
+  /** Its last lines so far. */
+  output(): string
 }
 
 /** Never throws. The output appears with that of the agent. */
-export function spawnGroup({ path, arguments: words, environment }: GuardedCommand): SpawnedGroup {
+export function spawnGroup({ path, arguments: words, environment, input, isQuiet }: GuardedCommand): SpawnedGroup {
+  const pipes = [realPipe(), realPipe()]
   prioritize(USUAL_PRIORITY)
   try {
-    const child = spawn(path, words, { cwd: '/', env: environment, stdio: ['ignore', 1, 2], detached: true })
+    const stdio: StdioOptions = [input === undefined ? 'ignore' : 'pipe', ...pipes.map(pipe => pipe?.writeFd ?? 'pipe')]
+    const child = spawn(path, words, { cwd: '/', env: environment, stdio, detached: true })
+    child.stdin?.on('error', () => {}).end(input)
+    const output = followOutput([pipes[0]?.reader ?? child.stdout, pipes[1]?.reader ?? child.stderr], isQuiet !== true)
     const ended = new Promise<ProcessOutcome>(resolve => {
       child.on('error', ({ message }) => resolve(message))
-      child.on('exit', (code, signal) => resolve(code ?? `ended by ${signal}`))
+      // Its last output is read in the next turn of the event loop. A descendant may keep the pipes open for good.
+      child.on('exit', (code, signal) => setImmediate(() => setImmediate(resolve, code ?? `ended by ${signal}`)))
     })
-    return { pid: child.pid, ended }
+    return { pid: child.pid, ended, output }
   } catch (error) {
+    for (const pipe of pipes) pipe?.reader.destroy()
     // Node.js throws most errors, such as ETXTBSY, and emits only a few.
-    return { pid: undefined, ended: Promise.resolve((error as Error).message) }
+    return notStarted((error as Error).message)
   } finally {
+    for (const pipe of pipes) if (pipe !== undefined) closeSync(pipe.writeFd)
     prioritize()
+  }
+}
+
+export function notStarted(reason: string): SpawnedGroup {
+  return { pid: undefined, ended: Promise.resolve(reason), output: () => '' }
+}
+
+/** Undefined where the C library cannot be called. */
+function realPipe(): { readonly reader: Socket; readonly writeFd: number } | undefined {
+  try {
+    const { readFd, writeFd } = openPipe()
+    return { reader: new Socket({ fd: readFd, readable: true, writable: false }).unref(), writeFd }
+  } catch {
+    return undefined
   }
 }
 

@@ -5,17 +5,22 @@
 import { createWriteStream, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
 import { GuardCleanups } from './guard-cleanups.js'
 import type { GuardMessage, GuardReport } from './guard-messages.js'
+import { flushOutput, logFromGuard } from './guard-output.js'
 import { prioritize } from './guard-processes.js'
+import { GuardWatchdog } from './guard-watchdog.js'
 import { hostClock } from './host-clock.js'
 
 /** The clock is read at least this often: timers stall while the host is suspended. */
 const CHECK_MS = 250
+const FLUSH_MS = 1000
 const OWNER = Number(process.argv[2])
 const REPORTS = createWriteStream('', { fd: 3 }).on('error', () => {})
 
 const cleanups = new GuardCleanups()
+const watchdog = new GuardWatchdog(logFromGuard)
 const folders = new Set<string>()
 /** Until when components may run, for each agent of the program. */
 const leases = new Map<string, number>()
@@ -85,9 +90,21 @@ function perform(message: GuardMessage): void {
     case 'cleanUp':
       cleanups.run(message.key, message.isInOrder).then(failure => report({ id: message.id, outcome: failure ?? 0 }))
       break
+    case 'watchdog':
+      report({ id: message.id, outcome: watchdog.use(message.setting, isSafe()) })
+      scheduleTurn()
+      break
+    case 'ping':
+      report({ pong: true })
+      break
     case 'folder':
       folders.add(message.path)
   }
+}
+
+/** No other node can be waiting for a reset of this host. */
+function isSafe(): boolean {
+  return cleanups.isEmpty || (leases.size > 0 && Math.min(...leases.values()) > hostClock() && !cleanups.hasFailure)
 }
 
 function report(line: GuardReport): void {
@@ -99,9 +116,9 @@ function start({ id, command, isEnding, key }: GuardMessage & { do: 'start' }): 
     report({ id, outcome: 'the lease of the node has expired' })
     return
   }
-  const { pid, ended } = cleanups.spawn(key, command)
+  const { pid, ended, output } = cleanups.spawn(key, command)
   if (pid !== undefined) report({ id, pid })
-  ended.then(outcome => report({ id, outcome }))
+  ended.then(outcome => report({ id, outcome, output: output() }))
 }
 
 function checkDeadlines(): void {
@@ -115,21 +132,30 @@ function checkDeadlines(): void {
   }
   // Once the agent has ended, the parent is another process.
   if (awakeUntil <= now && process.ppid === OWNER) process.kill(OWNER, 'SIGKILL')
-  const next = Math.min(awakeUntil, ...leases.values())
+  watchdog.review(isSafe())
+  const next = Math.min(awakeUntil, ...leases.values(), watchdog.isArmed ? now + CHECK_MS : Number.POSITIVE_INFINITY)
   if (next !== Number.POSITIVE_INFINITY) timer = setTimeout(scheduleTurn, Math.min(Math.max(next - now, 1), CHECK_MS))
 }
 
 prioritize()
 // A service manager may send these to all processes of a service. This one ends last.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => {})
-process.stderr.on('error', () => {})
 createInterface({ input: process.stdin })
   .on('line', line => receive(parse(line)))
   .on('close', async () => {
-    for (const message of inbox.splice(0)) if (message.do !== 'start') perform(message)
+    for (const message of inbox.splice(0)) if (message.do !== 'start' && message.do !== 'watchdog') perform(message)
+    leases.clear()
+    awakeUntil = Number.POSITIVE_INFINITY
     // The timers of cleanups do not keep a process running.
     setInterval(() => {}, CHECK_MS)
     await cleanups.runAll()
     for (const folder of folders) rmSync(folder, { recursive: true, force: true })
+    // An exit would feed the watchdog once more, so after a failure the guard stays until the reset.
+    while (watchdog.isArmed && watchdog.use(undefined, isSafe()) !== 0) {
+      await pause(FLUSH_MS)
+      await cleanups.runAll()
+    }
+    // An exit would wait for a write that hangs.
+    if (!(await flushOutput(FLUSH_MS))) process.kill(process.pid, 'SIGKILL')
     process.exit()
   })

@@ -6,8 +6,10 @@
 // the defaults of three nodes: token 3650 ms, consensus 4380 ms, so components end 10.9 s after the last sign of life,
 // and others take over after 11.5 s.
 
+import { serviceVoters } from '../../coordination/backend/service-voters.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRingChangeMs } from '../../core/ring-change-time.js'
+import type { QuorumRule } from '../manager/state.js'
 
 export interface LeaseTimes {
   /** From one sign of life to the next. */
@@ -27,11 +29,17 @@ const RENEWALS = 10
 const RENEW_MAX_MS = 1000
 const CHANGES = 1.25
 const SPARE_MS = 100
+const QUORUM_KEYS = 'quorum.'
+/** The defaults of `quorum.device`. */
+const DEVICE_TIMEOUTS_MS = { timeout: 10_000, sync_timeout: 30_000 }
 
-/** `ringChangeMs`: token timeout and consensus. `commandMs`: what a command may take that cleans up a component. */
-export function leaseTimesOf(ringChangeMs: number, commandMs: number): LeaseTimes {
+/**
+ * `ringChangeMs`: token timeout and consensus. `commandMs`: the time for the cleanups. `decisionMs`: the time in which a
+ * quorum device decides about a new ring.
+ */
+export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs = 0): LeaseTimes {
   const renewMs = Math.min(ringChangeMs / RENEWALS, RENEW_MAX_MS)
-  const leaseMs = Math.ceil(ringChangeMs * CHANGES + renewMs + SPARE_MS)
+  const leaseMs = Math.ceil(ringChangeMs * CHANGES + decisionMs + renewMs + SPARE_MS)
   const killMs = KILL_MS + ringChangeMs * KILL_PART
   return { renewMs, leaseMs, endsWithinMs: Math.ceil(leaseMs + GUARD_LATE_MS + killMs + commandMs) }
 }
@@ -40,6 +48,9 @@ export class RingChangeTime {
   readonly #cluster: ClusterHandle
   /** Token timeout and consensus, as this node uses them now. */
   ms = DEFAULT_RING_CHANGE_MS
+  /** See `leaseTimesOf`. */
+  decisionMs = 0
+  quorum: QuorumRule = 'majority'
   #following: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
@@ -48,20 +59,39 @@ export class RingChangeTime {
 
   /** Until the cluster is closed. Resolves when the time is known. */
   follow(): Promise<void> {
-    this.#following ??= this.#follow()
+    this.#following ??= this.#follow().catch(error => {
+      this.#following = undefined
+      throw error
+    })
     return this.#following
   }
 
   async #follow(): Promise<void> {
-    const changes = await this.#cluster.cmap.track(RING_TIMER_KEYS, { prefix: true }).catch(() => undefined)
+    const tracking = [RING_TIMER_KEYS, QUORUM_KEYS].map(keys =>
+      this.#cluster.cmap.track(keys, { prefix: true }).catch(() => []),
+    )
+    const all = await Promise.all(tracking)
     await this.#load()
-    const follow = async () => {
-      for await (const _ of changes ?? []) await this.#load()
+    const follow = async (changes: (typeof all)[number]) => {
+      for await (const _ of changes) await this.#load().catch(() => {})
     }
-    follow().catch(() => {})
+    for (const changes of all) follow(changes).catch(() => {})
   }
 
   async #load(): Promise<void> {
-    this.ms = (await readRingChangeMs(this.#cluster)) ?? this.ms
+    const cluster = this.#cluster
+    this.ms = (await readRingChangeMs(cluster)) ?? this.ms
+    const { followsQuorum, canSplit } = await serviceVoters(cluster, 'amf')
+    // A replica that follows the quorum keeps doing so until it restarts.
+    if (followsQuorum || this.quorum !== 'majority') this.quorum = canSplit ? 'split' : 'follow'
+    if (this.quorum === 'majority') return
+    const [model, timeout, sync] = await Promise.all(
+      ['model', 'timeout', 'sync_timeout'].map(
+        async key => (await cluster.cmap.get(`${QUORUM_KEYS}device.${key}`))?.value,
+      ),
+    )
+    // The server of the device gives up on a lost node within two timeouts, and votequorum waits no longer than the other.
+    const timeoutMs = Number(timeout ?? DEVICE_TIMEOUTS_MS.timeout)
+    this.decisionMs = model ? Math.min(2 * timeoutMs, Number(sync ?? DEVICE_TIMEOUTS_MS.sync_timeout)) : 0
   }
 }

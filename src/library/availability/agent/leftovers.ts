@@ -1,11 +1,8 @@
 // Finds a node's records on this host, and cleans up after earlier agents before the cluster is available.
 
-import { setTimeout as pause } from 'node:timers/promises'
 import type { ClusterHandle } from '../../core/handle.js'
+import { backoffMs } from '../manager/fencing.js'
 import { ComponentCleanups } from './component-cleanups.js'
-
-export const CLEANUP_BACKOFF_MS = 1000
-export const CLEANUP_BACKOFF_MAX_MS = 30_000
 
 /** Tells the cluster node from others on this host. */
 export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promise<string> {
@@ -15,18 +12,21 @@ export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promi
   return ['embedded', nodeId, ...(entries?.map(entry => entry?.value ?? '') ?? [process.pid])].join('-')
 }
 
-/** Needs neither a quorum nor a model. Resolves when nothing is left. */
+/** Needs neither a quorum nor a model. Resolves after the first attempt, and repeats those that have failed. */
 export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: string) => void): Promise<void> {
   const cleanups = new ComponentCleanups(warn)
   cleanups.adopt([await runScopeOf(cluster)])
-  for (let backoffMs = CLEANUP_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, CLEANUP_BACKOFF_MAX_MS)) {
-    const runs = cleanups.names.map(name =>
-      cleanups
-        .run(name, true, () => undefined)
-        .catch(({ message }) => cleanups.warn(cleanups.describeFailure(name, message))),
-    )
-    await Promise.all(runs)
-    if (cleanups.names.length === 0) return
-    await pause(backoffMs, undefined, { ref: false })
+  const logged = new Set<string>()
+  const clean = (name: string): Promise<void> =>
+    cleanups
+      .run(name, true, () => undefined)
+      .catch(({ message }) => {
+        if (!logged.has(name)) warn(cleanups.describeFailure(name, message).line)
+        logged.add(name)
+      })
+  const attempt = async (failures: number): Promise<void> => {
+    await Promise.all(cleanups.names.map(clean))
+    if (cleanups.names.length > 0) setTimeout(() => attempt(failures + 1), backoffMs(failures)).unref()
   }
+  await attempt(0)
 }

@@ -8,23 +8,31 @@ import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
-import { readAmfModel } from '../../../engine/config/amf/read-model.js'
+import { type AmfReading, readAmfModel } from '../../../engine/config/amf/read-model.js'
 import { ClusterError } from '../../core/errors.js'
 import { describeModel, type ModelDescription } from '../manager/describe-model.js'
+import { describeServices, type ServicesDescription } from '../manager/describe-services.js'
 
-export function loadAmfModel(source: ModelDescription | string | URL): AmfModel {
+export type ModelSource = ModelDescription | ServicesDescription | string | URL
+
+/** `warn` gets a line for each setting that is valid, but unlikely to be meant. */
+export function loadAmfModel(source: ModelSource, warn: (line: string) => void = () => {}): AmfModel {
+  const { reading, place } = read(source)
+  if ('problems' in reading) throw new ClusterError(CsError.INVALID_PARAM, linesOf(reading.problems, place).join('\n'))
+  for (const line of linesOf(reading.warnings, place)) warn(line)
+  return reading.model
+}
+
+function read(source: ModelSource): { readonly reading: AmfReading; readonly place: string } {
   if (typeof source === 'object' && !(source instanceof URL)) {
-    const description = describeModel(source)
-    const problems = 'model' in description ? checkAmfModel(description.model) : description.problems
-    if ('model' in description && problems.length === 0) return description.model
-    throw modelError(problems, 'the model')
+    const reading = source !== null && 'services' in source ? describeServices(source) : describeModel(source)
+    const problems = 'model' in reading ? checkAmfModel(reading.model) : []
+    return { reading: problems.length > 0 ? { problems } : reading, place: 'the model' }
   }
   const path = source instanceof URL ? fileURLToPath(source) : source
   // No path has braces or several lines.
   const isText = /[{\n]/.test(path)
-  const reading = readAmfModel(withPlainBlanks(isText ? path : textOf(path)))
-  if ('problems' in reading) throw modelError(reading.problems, isText ? 'the model' : path)
-  return reading.model
+  return { reading: readAmfModel(withPlainBlanks(isText ? path : textOf(path))), place: isText ? 'the model' : path }
 }
 
 function textOf(path: string): string {
@@ -36,7 +44,6 @@ function textOf(path: string): string {
   }
 }
 
-function modelError(problems: readonly AmfProblem[], place: string): ClusterError {
-  const lines = problems.map(({ line, message, help }) => `${place}${line > 0 ? `:${line}` : ''}: ${message} (${help})`)
-  return new ClusterError(CsError.INVALID_PARAM, lines.join('\n'))
+function linesOf(problems: readonly AmfProblem[], place: string): readonly string[] {
+  return problems.map(({ line, message, help }) => `${place}${line > 0 ? `:${line}` : ''}: ${message} (${help})`)
 }

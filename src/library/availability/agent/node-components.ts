@@ -10,7 +10,7 @@ import { ClosedError, ClusterError } from '../../core/errors.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
 import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
 import { AwareProgram } from './aware-program.js'
-import { ComponentCleanups } from './component-cleanups.js'
+import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { AGENT_VARIABLE, type ComponentWork } from './component-frames.js'
 import { MonitoredProgram } from './component-monitor.js'
 import type { ComponentProgram } from './component-program.js'
@@ -20,6 +20,7 @@ import { ComponentServer, type ComponentServerListener } from './component-serve
 import { ActiveHistory, standbyRankOf, workNameOf } from './component-work.js'
 import type { CoordinationSocket } from './coordination-socket.js'
 import { LocalProgram } from './local-program.js'
+import { PolledProgram } from './polled-program.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 import { ProxiedProgram } from './proxied-program.js'
 
@@ -58,6 +59,8 @@ export class NodeComponents {
   readonly #cleaning = new Map<string, Promise<void>>()
   /** The number of each component's last order to clean up, if that has failed. */
   readonly #failedOrders = new Map<string, number>()
+  /** The components whose monitor was asked before their first start, as they were configured then. */
+  readonly #probed = new Map<string, Component>()
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
@@ -134,12 +137,43 @@ export class NodeComponents {
     return this.#cleanups.adopt(scope)
   }
 
-  /** Resolves with a line for each component that may still be running. */
-  async endAll(): Promise<readonly string[]> {
-    const failures = [...new Set([...this.#programs.keys(), ...this.#cleanups.names])].map(name =>
+  /** Asks the monitor of each component that is new to this agent. Resolves with those that have to be cleaned up. */
+  async probe(): Promise<readonly string[]> {
+    const units = this.#access.manager.scene?.unitsOn(this.#nodeDn) ?? []
+    const probes = units.map(async ({ components }) => {
+      const found: string[] = []
+      // One after another, so that the cleanups reverse the order of the model.
+      for (const { dn, component } of components) {
+        if (component.monitor === undefined || isDeepStrictEqual(component, this.#probed.get(dn))) continue
+        this.#probed.set(dn, component)
+        if (await this.#cleanups.probe(dn, this.#withVariables(component))) found.push(dn)
+      }
+      return found
+    })
+    return (await Promise.all(probes)).flat()
+  }
+
+  get hasFailure(): boolean {
+    return this.#failedOrders.size > 0
+  }
+
+  mayRunOthersThan(components: readonly string[]): boolean {
+    const names = components.flatMap(dn => this.#cleanups.namesOf(dn))
+    return this.#cleanups.names.some(name => !names.includes(name))
+  }
+
+  /** Resolves with the components that may still be running. */
+  async endAll(
+    names: readonly string[] = [...new Set([...this.#programs.keys(), ...this.#cleanups.names])],
+  ): Promise<readonly CleanupFailure[]> {
+    const failures = names.map(name =>
       this.#cleanUp(name, true).then(
         () => [],
-        ({ message }: Error) => this.#cleanups.describeFailure(name, message),
+        ({ message }: Error) => {
+          const failure = this.#cleanups.describeFailure(name, message)
+          this.#failedOrders.set(failure.component, 0)
+          return failure
+        },
       ),
     )
     return (await Promise.all(failures)).flat()
@@ -165,7 +199,7 @@ export class NodeComponents {
       case 'terminate':
         return this.#terminate(dn, program)
       case 'cleanup':
-        return this.#cleanUpByOrder(dn, order.number)
+        return this.#cleanUpByOrder(dn, order.number, order.isRetry === true)
       case 'assign': {
         const { to, isGraceful, instance, part } = order
         const work = this.#workOf(instance, part)
@@ -184,20 +218,28 @@ export class NodeComponents {
     if (this.#ends.get(dn) === ends) this.#cleanups.stopped(dn)
   }
 
-  async #cleanUpByOrder(dn: string, number: number): Promise<void> {
-    // A new order after a failed one comes from `repair`: the administrator may have stopped the component.
-    if ((this.#failedOrders.get(dn) ?? number) !== number) this.#cleanups.move(dn, 'running', 'unknown')
-    this.#failedOrders.set(dn, number)
-    await this.#cleanUp(dn, false)
+  async #cleanUpByOrder(dn: string, number: number, isRetry: boolean): Promise<void> {
+    const names = this.#cleanups.namesOf(dn)
+    // Any other order after a failed one comes from `repair`: the administrator may have stopped the component.
+    // rule: retry-is-no-repair
+    const isRepair = !isRetry && (this.#failedOrders.get(dn) ?? number) !== number
+    for (const name of isRepair ? names : []) this.#cleanups.move(name, 'running', 'unknown')
+    try {
+      await Promise.all(names.map(name => this.#cleanUp(name, false)))
+    } catch (error) {
+      this.#failedOrders.set(dn, number)
+      throw error
+    }
   }
 
   #cleanUp(name: string, isInOrder: boolean): Promise<void> {
     const running = this.#cleaning.get(name)
     if (running !== undefined) return running
     this.#ends.set(name, (this.#ends.get(name) ?? 0) + 1)
+    const dn = this.#cleanups.componentOf(name)
     const cleaning = this.#cleanups
       .run(name, isInOrder, () => this.#programs.get(name)?.cleanUp())
-      .then(() => void this.#failedOrders.delete(name))
+      .then(() => void this.#failedOrders.delete(dn))
       .finally(() => this.#cleaning.delete(name))
     this.#cleaning.set(name, cleaning)
     return cleaning
@@ -223,7 +265,8 @@ export class NodeComponents {
         await pause(ANSWER_POLL_MS, undefined, { ref: false })
         continue
       }
-      this.#cleanups.move(component, 'running', 'unknown')
+      // A monitor is asked again if the stop command fails.
+      if (this.#runnable.get(component)?.monitor === undefined) this.#cleanups.move(component, 'running', 'unknown')
       try {
         await this.#access.submit({ do: 'error', component, recovery, reason })
         return
@@ -251,21 +294,21 @@ export class NodeComponents {
     if (known !== undefined) return known
     const configured = this.#access.manager.componentOf(dn) as Component
     this.#configured.set(dn, configured)
-    const environment = {
-      ...daemonVariables(),
-      ...this.#sharing?.variables,
-      [AGENT_VARIABLE]: this.#socketPath,
-      ...configured.environment,
-    }
-    const component: Component = { ...configured, environment }
+    const component = this.#withVariables(configured)
     this.#runnable.set(dn, component)
     const failed = (reason: string) => this.#failed(dn, 'no_recommendation', reason)
-    const program = this.#createProgram(dn, component, failed)
+    const create = (ended: (reason: string) => void) => this.#createProgram(dn, component, ended)
+    const program = component.monitor === undefined ? create(failed) : new PolledProgram(dn, component, create, failed)
     const { startMonitor } = component.commands
-    const monitorFailed = (reason: string) => failed(`its monitor says so: ${reason}`)
+    const monitorFailed = (reason: string) => failed(`monitor ${reason}`)
     const watched = startMonitor === undefined ? program : new MonitoredProgram(dn, component, program, monitorFailed)
     this.#programs.set(dn, watched)
     return watched
+  }
+
+  #withVariables(component: Component): Component {
+    const own = { ...daemonVariables(), ...this.#sharing?.variables, [AGENT_VARIABLE]: this.#socketPath }
+    return { ...component, environment: { ...own, ...component.environment } }
   }
 
   #createProgram(dn: string, component: Component, failed: (reason: string) => void): ComponentProgram {

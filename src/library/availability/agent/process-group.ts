@@ -23,12 +23,15 @@ export class ProcessGroup {
   readonly ended: Promise<number | string>
   /** The same once it has ended. */
   outcome: number | string | undefined
+  /** Its last lines, once the first process has ended. */
+  readonly output: () => string
   /** Resolves when nothing of it is left, which may be later. */
   readonly gone: Promise<void>
 
   /** `isEnding`: the command ends something, so it is also run when components may not run. */
   constructor(command: GuardedCommand, isEnding = false, key?: string) {
-    const { started, ended } = startGuarded(command, isEnding, key)
+    const { started, ended, output } = startGuarded(command, isEnding, key)
+    this.output = output
     this.started = started.then(pid => {
       this.#isStarting = false
       this.#id = pid

@@ -2,7 +2,7 @@
 // or was stopped. So no component goes on without its node's agent. In: commands, and until when what they start may
 // run. Out: processes.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
@@ -10,10 +10,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { BUNDLE_ADVICE, isInPlace } from '../../../base/sys/bundle.js'
-import { inheritedNodeFlags } from '../../../base/sys/jit.js'
-import type { Cleanup, GuardedCommand, GuardMessage, GuardReport } from './guard-messages.js'
+import { launchGuard } from './guard-launcher.js'
+import type { Cleanup, GuardedCommand, GuardMessage, GuardReport, WatchdogSetting } from './guard-messages.js'
 import { signalGroup } from './process-table.js'
 
 export interface GuardedProcess {
@@ -21,15 +20,19 @@ export interface GuardedProcess {
   readonly started: Promise<number | undefined>
   /** Resolves with its exit code, or why it has none. */
   readonly ended: Promise<number | string>
+  /** Its last lines, once it has ended. */
+  output(): string
 }
 
 interface OpenProcess {
   readonly started: (pid: number | undefined) => void
-  readonly ended: (outcome: number | string) => void
+  readonly ended: (outcome: number | string, output: string) => void
 }
 
-/** It has next to nothing to remember. */
-const FLAGS = ['--max-old-space-size=32', '--max-semi-space-size=1', '--no-warnings']
+/** A guard that does not reply for this long is replaced. A new one has more time. */
+const SILENT_SECONDS = 10
+const START_SECONDS = 50
+const RESTART_MS = 100
 const READY_MS = 10
 
 /** Names this program's guard: somebody listens there until everything that this program has started has ended. */
@@ -42,6 +45,11 @@ const leases = new Map<string, { readonly until: number; readonly expired: (() =
 const folders = new Set<string>()
 let lastId = 0
 let guard: ChildProcess | undefined
+/** Counted while this process runs, so that its own stall is not blamed on the guard. Negative until the first reply. */
+let silentSeconds = 0
+let pinging: NodeJS.Timeout | undefined
+let mayUseScope = true
+let watchdog: WatchdogSetting | undefined
 
 /** Names of sockets that begin with a NUL character leave no files behind. Only Linux has them. */
 function placeOf(name: string): string {
@@ -68,14 +76,9 @@ function reportsOf(child: ChildProcess | undefined): Socket | undefined {
 
 function startGuard(): void {
   if (guard !== undefined) return
-  const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
-  // In a group of its own: what ends this program with its group leaves the guard alone.
-  const child = spawn(process.execPath, [...inheritedNodeFlags(), ...FLAGS, program, `${process.pid}`], {
-    cwd: '/',
-    env: {},
-    stdio: ['pipe', 'inherit', 'inherit', 'pipe'],
-    detached: true,
-  })
+  const child = launchGuard(mayUseScope)
+  silentSeconds = -START_SECONDS
+  pinging = setInterval(ping, 1000).unref()
   guard = child
   child.on('error', () => lost(child))
   child.on('exit', () => lost(child))
@@ -92,17 +95,33 @@ function startGuard(): void {
   for (const [key, cleanup] of cleanups) tell({ do: 'keep', key, cleanup })
   for (const [key, { until }] of leases) tell({ do: 'lease', key, until })
   for (const path of folders) tell({ do: 'folder', path })
+  if (watchdog !== undefined) tell({ do: 'watchdog', id: 0, setting: watchdog })
+  tell({ do: 'ping' })
+}
+
+function ping(): void {
+  // rule: silent-guard-is-replaced
+  if (++silentSeconds > SILENT_SECONDS) guard?.kill('SIGKILL')
+  tell({ do: 'ping' })
 }
 
 /** Something has killed it. What it has started ends, too, as nobody would end it later. */
 function lost(child: ChildProcess): void {
   if (guard !== child) return
   guard = undefined
+  clearInterval(pinging)
+  mayUseScope = silentSeconds >= 0
+  // The device keeps counting down.
+  if (watchdog !== undefined) setTimeout(startGuard, RESTART_MS).unref()
   for (const group of groups) signalGroup(group, 'SIGKILL')
   for (const id of processes.keys()) take({ id, outcome: 'its guard has ended' })
 }
 
 function take(report: GuardReport): void {
+  if ('pong' in report) {
+    silentSeconds = 0
+    return
+  }
   if ('expired' in report) {
     for (const key of report.expired) leases.get(key)?.expired?.()
     return
@@ -117,13 +136,12 @@ function take(report: GuardReport): void {
   processes.delete(report.id)
   if (processes.size === 0) reportsOf(guard)?.unref()
   open.started(undefined)
-  open.ended(report.outcome)
+  open.ended(report.outcome, report.output ?? '')
 }
 
 /** `isEnding`: it stops something, so it also starts after the lease. `key`: that of its cleanup. */
 export function startGuarded(command: GuardedCommand, isEnding = false, key?: string): GuardedProcess {
-  const { path, arguments: words, environment } = command
-  return request(id => ({ do: 'start', id, command: { path, arguments: words, environment }, isEnding, key }))
+  return request(id => ({ do: 'start', id, command, isEnding, key }))
 }
 
 function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
@@ -133,12 +151,17 @@ function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
   const started = new Promise<number | undefined>(resolve => {
     setStarted = resolve
   })
+  let output = ''
   const ended = new Promise<number | string>(resolve => {
-    processes.set(id, { started: setStarted, ended: resolve })
+    const setEnded: OpenProcess['ended'] = (outcome, lines) => {
+      output = lines
+      resolve(outcome)
+    }
+    processes.set(id, { started: setStarted, ended: setEnded })
   })
   reportsOf(guard)?.ref()
   tell(messageOf(id))
-  return { started, ended }
+  return { started, ended, output: () => output }
 }
 
 /** Nothing of it is left. Another group may get its id. */
@@ -165,6 +188,17 @@ export function keepCleanup(key: string, cleanup: Cleanup, groups: readonly numb
   startGuard()
   cleanups.set(key, cleanup)
   tell({ do: 'keep', key, cleanup, groups })
+}
+
+export function hasCleanup(key: string): boolean {
+  return cleanups.has(key)
+}
+
+/** Resolves with the timeout of the device in ms, or with why it cannot be armed. Undefined disarms it. */
+export async function useWatchdog(setting: WatchdogSetting | undefined): Promise<number | string> {
+  const outcome = await request(id => ({ do: 'watchdog', id, setting })).ended
+  if (typeof outcome === 'number') watchdog = setting
+  return outcome
 }
 
 export function dropCleanup(key: string): void {

@@ -15,6 +15,8 @@ export interface ListedProcess {
   readonly startTime: string
   /** Of ProcessEnd. Undefined while it runs. */
   readonly ends: number | undefined
+  /** By SIGSTOP. */
+  readonly isStopped: boolean
 }
 
 /** Fields of /proc/PID/stat behind the name, which may contain anything. */
@@ -45,6 +47,7 @@ export function readProcess(pid: number): ListedProcess | undefined {
     group: Number(fields[GROUP]),
     startTime: fields[START_TIME] ?? '',
     ends: hasEnded ? endOf(outcome) : undefined,
+    isStopped: fields[STATE] === 'T',
   }
 }
 

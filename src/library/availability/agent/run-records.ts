@@ -41,7 +41,7 @@ export interface Leftover {
 
 const OWNER_ONLY = 0o700
 const WRITABLE_BY_OTHERS = 0o022
-const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
+export const BOOT_ID = orEmpty(() => readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim())
 const NETWORK = orEmpty(() => readlinkSync('/proc/self/ns/net'))
 
 function orEmpty(read: () => string): string {
@@ -101,7 +101,7 @@ function leftoverOf(
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK) return undefined
   const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
-  const state = cleanup.state === 'starting' ? 'starting' : 'unknown'
+  const state = cleanup.state === 'starting' || cleanup.monitor !== undefined ? cleanup.state : 'unknown'
   return { cleanup: { ...cleanup, state, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
 }
 

@@ -127,7 +127,11 @@ export class Administration {
       for (const component of unit.components) {
         const state = this.#scene.component(component)
         if (state.presence === 'instantiation_failed') state.presence = 'uninstantiated'
-        else if (state.presence === 'termination_failed') this.#scene.stop(component, 'terminating')
+        else if (state.presence === 'termination_failed') {
+          if (this.#scene.hasFailoverRules) state.attempts = 0
+          this.#scene.stopTimer(`cleanup ${component.dn}`)
+          this.#scene.stop(component, 'terminating')
+        }
       }
     }
     return undefined

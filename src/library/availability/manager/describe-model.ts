@@ -1,6 +1,8 @@
 // A model as a program describes it: an object in which everything can be left out that has a default in amf.conf. In:
 // the description, perhaps of a program without types. Out: the whole model, or everything that is wrong.
 
+import { DEFAULT_MONITOR } from '../../../engine/config/amf/component-types.js'
+import { DEFAULT_FENCE, DEFAULT_WATCHDOG } from '../../../engine/config/amf/fencing-keys.js'
 import {
   type AmfApplication,
   type AmfModel,
@@ -13,21 +15,29 @@ import {
   type ComponentCommand,
   type ComponentServiceInstance,
   ERROR_RECOVERIES,
+  type FenceAgent,
+  type PeriodicMonitor,
   type RedundancyModel,
   type ServiceGroup,
   type ServiceInstance,
   type ServiceUnit,
 } from '../../../engine/config/amf/model.js'
+import { adviceOnModel } from '../../../engine/config/amf/model-advice.js'
 import type { AmfProblem } from '../../../engine/config/amf/object-reader.js'
-import { type AmfReading, readAmfModel } from '../../../engine/config/amf/read-model.js'
+import { type AmfReading, defaultModel } from '../../../engine/config/amf/read-model.js'
 
 type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<Thing>
 type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
 
-export interface ModelDescription extends Partial<Pick<AmfModel, 'name' | 'startupTimeoutMs'>> {
+export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications'>> {
   /** Their names in the cluster, or more than that. */
-  readonly nodes: readonly (string | Needing<AmfNode, 'name'>)[]
+  readonly nodes: readonly (string | AmfNodeDescription)[]
   readonly applications: readonly ApplicationDescription[]
+}
+
+export interface AmfNodeDescription extends Needing<Omit<AmfNode, 'fence' | 'watchdog'>, 'name'> {
+  readonly fence?: Needing<FenceAgent, 'path'>
+  readonly watchdog?: Needing<Required<AmfNode>['watchdog'], 'device'>
 }
 
 export interface ApplicationDescription {
@@ -46,9 +56,10 @@ export interface UnitDescription extends Needing<Omit<ServiceUnit, 'components'>
 }
 
 export interface ComponentDescription
-  extends Needing<Omit<Component, 'commands' | 'callbacks' | 'attempts'>, 'name' | 'category'> {
+  extends Needing<Omit<Component, 'commands' | 'callbacks' | 'attempts' | 'monitor'>, 'name' | 'category'> {
   /** Each as the path of a program and its arguments, or with the time that it may take. */
   readonly commands?: Readonly<Partial<Record<CommandName, readonly string[] | Needing<ComponentCommand, 'path'>>>>
+  readonly monitor?: Needing<PeriodicMonitor, 'path'>
   readonly callbacks?: Readonly<Partial<Record<CallbackName, number>>>
   readonly attempts?: Partial<Component['attempts']>
 }
@@ -63,8 +74,6 @@ export interface PartDescription extends Needing<Omit<ComponentServiceInstance, 
   readonly attributes?: Attributes
 }
 
-/** Of parts and components that do not say what they are for. */
-const TYPE = 'work'
 const CAPABILITIES: Readonly<Record<RedundancyModel, ComponentCapability>> = {
   '2n': 'x_active_or_y_standby',
   nplusm: 'x_active_or_y_standby',
@@ -76,46 +85,15 @@ const CAPABILITIES: Readonly<Record<RedundancyModel, ComponentCapability>> = {
 const CATEGORIES: readonly ComponentCategory[] = ['sa_aware', 'proxy', 'proxied', 'local']
 const COMMANDS: readonly CommandName[] = ['instantiate', 'terminate', 'cleanup', 'startMonitor', 'stopMonitor']
 
-/** What amf.conf makes of the least that it may say. */
-function leastModel(capability: string): AmfModel {
-  const reading = readAmfModel(`safAmfCluster = cluster {
-safAmfNode = node {
-}
-safApp = application {
-safSg = group {
-saAmfSGRedundancyModel = noredundancy
-safSu = unit {
-saAmfSUHostedByNode = node
-safComp = component {
-saAmfCompCategory = sa_aware
-saAmfCompCapability = ${capability}
-saAmfCompInstantiateCmd = /program
-saAmfCompCsTypes {
-${TYPE}
-}
-}
-}
-}
-safSi = instance {
-safCsi = part {
-saAmfCSTypeName = ${TYPE}
-}
-}
-}
-}`)
-  if ('problems' in reading) throw new RangeError(reading.problems[0]?.message)
-  return reading.model
-}
-
 export function describeModel(description: ModelDescription): AmfReading {
   const problems: AmfProblem[] = []
   const model = new Describer(problems).model(description)
-  return problems.length > 0 ? { problems } : { model, warnings: [] }
+  return problems.length > 0 ? { problems } : { model, warnings: adviceOnModel(model) }
 }
 
 class Describer {
   readonly #problems: AmfProblem[]
-  readonly #least = leastModel(CAPABILITIES.noredundancy)
+  readonly #least = defaultModel()
 
   constructor(problems: AmfProblem[]) {
     this.#problems = problems
@@ -130,18 +108,24 @@ class Describer {
   }
 
   model(description: ModelDescription): AmfModel {
-    const { applications, nodes, ...own } = this.#complete('the model', this.#least, description, [
-      'nodes',
-      'applications',
-    ])
-    const [leastNode] = this.#least.nodes
+    const needed = ['nodes', 'applications']
+    const optional = { acceptSplitBrain: false, fenceDelayMs: 0 }
+    const { applications, nodes, ...own } = this.#complete('the model', this.#least, description, needed, optional)
     return {
       ...own,
-      nodes: this.#each('nodes', nodes, node => {
-        const given = typeof node === 'string' ? { name: node } : node
-        return this.#complete('a node', { ...leastNode!, clusterNode: given?.name }, given, ['name'])
-      }),
+      nodes: this.#each('nodes', nodes, node => this.#node(typeof node === 'string' ? { name: node } : node)),
       applications: this.#each('applications', applications, application => this.#application(application)),
+    }
+  }
+
+  #node(description: object): AmfNode {
+    const least = { ...this.#least.nodes[0]!, clusterNode: (description as AmfNode | undefined)?.name ?? '' }
+    const node = this.#complete('a node', least, description, ['name'], { fence: {}, watchdog: {} })
+    const { name, fence, watchdog } = node
+    return {
+      ...node,
+      ...(fence && { fence: this.#complete(`fence of ${name}`, DEFAULT_FENCE, fence, ['path']) }),
+      ...(watchdog && { watchdog: this.#complete(`watchdog of ${name}`, DEFAULT_WATCHDOG, watchdog, ['device']) }),
     }
   }
 
@@ -159,11 +143,9 @@ class Describer {
   }
 
   #group(description: GroupDescription, types: readonly string[]): ServiceGroup {
-    const { units, ...own } = this.#complete('a group', this.#least.applications[0]!.groups[0]!, description, [
-      'name',
-      'redundancy',
-      'units',
-    ])
+    const least = this.#least.applications[0]!.groups[0]!
+    const needed = ['name', 'redundancy', 'units']
+    const { units, ...own } = this.#complete('a group', least, description, needed, { retryAfterMs: 0 })
     this.#checkWord(`redundancy of group ${own.name}`, own.redundancy, Object.keys(CAPABILITIES))
     const capability = CAPABILITIES[own.redundancy] ?? CAPABILITIES.noredundancy
     return {
@@ -184,7 +166,10 @@ class Describer {
 
   #component(description: ComponentDescription, usual: ComponentCapability, types: readonly string[]): Component {
     const least = this.#leastComponent(description?.capability ?? usual)
-    const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'])
+    const given = this.#complete('a component', { ...least, types }, description, ['name', 'category'], {
+      monitor: {},
+      stopTimeoutMs: 0,
+    })
     const where = `of component ${given.name}`
     this.#checkWord(`category ${where}`, given.category, CATEGORIES)
     this.#checkWord(`recovery ${where}`, given.recovery, ERROR_RECOVERIES)
@@ -196,6 +181,8 @@ class Describer {
         `the command ${name} ${where}`,
         usualCommand,
         Array.isArray(command) ? { path, arguments: words } : command,
+        [],
+        { environment: {} },
       )
       if (!`${whole.path}`.startsWith('/')) {
         this.#report(`the path of ${name} ${where} is '${whole.path}'`, 'write the whole path')
@@ -205,6 +192,12 @@ class Describer {
     return {
       ...given,
       commands: Object.fromEntries(commands),
+      ...(given.monitor && {
+        monitor: this.#complete(`monitor ${where}`, DEFAULT_MONITOR, given.monitor, ['path'], {
+          environment: {},
+          stoppedCodes: [],
+        }),
+      }),
       callbacks: this.#complete(`callbacks ${where}`, least.callbacks, description?.callbacks ?? {}),
       attempts: this.#complete(`attempts ${where}`, least.attempts, description?.attempts ?? {}),
     }
@@ -212,7 +205,7 @@ class Describer {
 
   #leastComponent(capability: string): Component {
     try {
-      return leastModel(capability).applications[0]!.groups[0]!.units[0]!.components[0]!
+      return defaultModel(capability).applications[0]!.groups[0]!.units[0]!.components[0]!
     } catch (error) {
       this.#report((error as Error).message, 'see corosync.conf(5)')
       return this.#leastComponent(CAPABILITIES.noredundancy)
@@ -247,8 +240,14 @@ class Describer {
     return made
   }
 
-  /** `least`: says which keys there are, and of which type. */
-  #complete<Whole extends object>(what: string, least: Whole, given: object, needed: readonly string[] = []): Whole {
+  /** `least` has the keys with their defaults. `optional` has those without a default, with a value of their type. */
+  #complete<Whole extends object>(
+    what: string,
+    least: Whole,
+    given: object,
+    needed: readonly string[] = [],
+    optional: object = {},
+  ): Whole {
     if (typeof given !== 'object' || given === null || Array.isArray(given)) {
       this.#report(`${what} is ${JSON.stringify(given)}`, 'write an object')
       return least
@@ -258,11 +257,12 @@ class Describer {
       if ((given as Record<string, unknown>)[key] === undefined) this.#report(`${thing} has no ${key}`, `write ${key}`)
     }
     const whole = { ...least } as Record<string, unknown>
+    const known = { ...whole, ...optional } as Record<string, unknown>
     for (const [key, value] of Object.entries(given)) {
       if (value === undefined) continue
-      const usual = (least as Record<string, unknown>)[key]
-      if (!Object.hasOwn(least, key)) {
-        this.#report(`${thing} has an unknown key: '${key}'`, `it may have: ${Object.keys(least).join(', ')}`)
+      const usual = known[key]
+      if (!Object.hasOwn(known, key)) {
+        this.#report(`${thing} has an unknown key: '${key}'`, `it may have: ${Object.keys(known).join(', ')}`)
       } else if (usual !== undefined && kindOf(value) !== kindOf(usual)) {
         this.#report(`${key} of ${thing} is ${JSON.stringify(value)}`, `write a ${kindOf(usual)}`)
       } else whole[key] = value

@@ -16,6 +16,9 @@ export interface AmfEventLine {
 const BAD: readonly AmfEvent['what'][] = [
   'lost',
   'given_up',
+  'unconfirmed',
+  'fenced',
+  'fence_failed',
   'failed_over',
   'failed',
   'refused',
@@ -53,6 +56,12 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
       return `${thing} runs nothing any more`
     case 'given_up':
       return `${thing} is given up after failures`
+    case 'unconfirmed':
+      return `${thing} is not confirmed to be down, so no other node takes over`
+    case 'fenced':
+      return `${thing} was fenced ${reason}`
+    case 'fence_failed':
+      return `fencing of ${thing} has failed${why}`
     case 'failed_over':
       return `${thing} does no more work`
     case 'repaired':
@@ -60,7 +69,7 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'failed':
       return `${thing} has failed${why}`
     case 'refused':
-      return `${thing} did not do what it was told${why}`
+      return `a command of ${thing} has failed${why}`
     case 'instantiated':
       return `${thing} runs`
     case 'terminated':
@@ -76,7 +85,7 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'standby':
       return `${thing} is ready to take over ${wordsOf(instance!)}`
     case 'administered':
-      return `an administrator's order: ${reason === 'repaired' ? 'repair' : reason} ${thing}`
+      return `administrative command: ${reason === 'repaired' ? 'repair' : reason} ${thing}`
     case 'locked':
       return `${thing} has finished its work, and is locked`
   }

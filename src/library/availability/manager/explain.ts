@@ -3,6 +3,7 @@
 
 import type { RedundancyModel } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
+import { doubtfulUnit } from './fencing.js'
 import { AmfNames } from './names.js'
 import { Obstacles, type UnitObstacle } from './obstacles.js'
 import { unitsWith, wantedAssignments } from './overview.js'
@@ -217,9 +218,12 @@ class Explainer {
     )
     if (planned !== undefined) {
       const next = `safSu=${planned.unit},${groupDn}`
-      const before = this.#scene.partsOf({ instance: dn }).find(part => part.mayBeActive && part.unit !== next)
+      const active = this.#scene.partsOf({ instance: dn }).filter(part => part.mayBeActive)
+      const doubtful =
+        active.length > 0 ? undefined : doubtfulUnit(this.#scene, this.#scene.catalog.groups.get(groupDn)!)
+      const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       if (before === undefined) return [`${this.#words(next)} is becoming active.`]
-      return [`${this.#words(next)} takes over when ${this.#words(before.unit)} has certainly stopped.`]
+      return [`${this.#words(next)} takes over when ${this.#words(before)} has certainly stopped.`]
     }
     const free = units.filter(unit => this.#obstacles.ofUnit(unit) === undefined)
     if (free.length === 0) return ['No unit can work:']

@@ -5,6 +5,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../../engine/config/amf/model.js'
 import { type PlannedAssignment, planAssignments } from './assignment.js'
 import type { CatalogGroup, CatalogInstance, CatalogUnit } from './catalog.js'
+import { dependentParts, hasDependencies } from './dependencies.js'
+import { doubtfulUnit } from './fencing.js'
 import { partKey, type Scene } from './scene.js'
 import type { HaState, PartState } from './state.js'
 
@@ -23,6 +25,7 @@ export class Handover {
   /** `wanted`: units whose components should run. */
   step(group: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
     this.#plan(group, wanted)
+    this.#notePrecedence(group)
     const waiting = new Set(group.instances.filter(instance => !this.#hasWhatItNeeds(instance)))
     this.#wants = new Map(group.instances.flatMap(instance => this.#partsOf(group, instance, waiting.has(instance))))
     for (const [part, want] of this.#wants) this.#stepPart(part, want, 'active')
@@ -32,6 +35,27 @@ export class Handover {
         state !== 'active' && (mayBeActive || (want === 'active' && order !== undefined)),
     )
     if (!isActivating) for (const [part, want] of this.#wants) this.#stepPart(part, want, 'standby')
+  }
+
+  /** While a unit is in doubt, the other side has to know which unit may restart the work, so that must not change. */
+  #notePrecedence(group: CatalogGroup): void {
+    if (!this.#scene.hasFailoverRules || doubtfulUnit(this.#scene, group) !== undefined) return
+    for (const { dn } of group.instances) {
+      const state = this.#scene.state.instances.get(dn)!
+      const started = this.#scene.partsOf({ instance: dn }).filter(({ mayBeActive }) => mayBeActive)
+      const unit = [state.lastUnit, started[0]?.unit].find(
+        each => each !== undefined && this.#isPlannedActive(dn, each),
+      )
+      if (unit === undefined) delete state.lastUnit
+      else state.lastUnit = unit
+    }
+  }
+
+  #isPlannedActive(instanceDn: string, unitDn: string): boolean {
+    const { instance, groupDn } = this.#scene.catalog.instances.get(instanceDn)!
+    return (this.#scene.state.plans.get(groupDn) ?? []).some(
+      each => each.role === 'active' && each.instance === instance.name && unitDn === `safSu=${each.unit},${groupDn}`,
+    )
   }
 
   #plan({ dn, group, units, instances }: CatalogGroup, wanted: ReadonlySet<CatalogUnit>): void {
@@ -154,7 +178,8 @@ export class Handover {
 
   /** Of a component that runs only while it is active: it is started and ended for that (lifecycle.ts). */
   #stepPassive(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
-    if (part.mayBeActive) {
+    if (part.mayBeActive && this.#isCancelled(part, want)) Object.assign(part, { mayBeActive: false, state: 'none' })
+    else if (part.mayBeActive) {
       // It ends with its component, which has nothing else to do.
       if (part.state !== 'active' || !this.#mayStop(part)) return
       part.state = 'quiesced'
@@ -164,6 +189,13 @@ export class Handover {
       part.state = 'none'
     } else part.state = want
     this.#scene.isChanged = true
+  }
+
+  /** Its component has not started, and now must not. */
+  #isCancelled(part: PartState, want: HaState): boolean {
+    const { presence, order } = this.#scene.state.components.get(part.component)!
+    const hasStopped = order === undefined && (presence === 'uninstantiated' || presence === 'restarting')
+    return this.#scene.hasFailoverRules && hasStopped && (want !== 'active' || !hasDependencies(this.#scene, part))
   }
 
   #drop(part: PartState): void {
@@ -177,31 +209,23 @@ export class Handover {
   }
 
   /** Parts of the same instance on the same unit that depend on this one have stopped. */
-  #mayStop({ unit, instance, part }: PartState): boolean {
-    const { instance: configured } = this.#scene.catalog.instances.get(instance)!
-    const dependents = configured.parts.filter(({ dependencies }) => dependencies.includes(part))
-    const others = this.#scene.partsOf({ unit, instance })
-    return dependents.every(({ name }) => others.every(other => other.part !== name || !other.mayBeActive))
+  #mayStop(part: PartState): boolean {
+    return dependentParts(this.#scene, part).length === 0
   }
 
-  #mayActivate({ unit, instance, part, component }: PartState): boolean {
-    const { instance: configured, groupDn } = this.#scene.catalog.instances.get(instance)!
-    const others = this.#scene.partsOf({ instance })
-    const plan = this.#scene.state.plans.get(groupDn) ?? []
-    const isPlanned = (other: PartState) =>
-      plan.some(
-        each =>
-          each.role === 'active' && each.instance === configured.name && other.unit === `safSu=${each.unit},${groupDn}`,
-      )
+  #mayActivate(part: PartState): boolean {
+    const { unit, instance, component } = part
+    const { catalog, state } = this.#scene
+    const others = this.#scene.partsOf({ instance }).filter(other => other.unit !== unit)
     // rule: one-active-unit
-    if (others.some(other => other.unit !== unit && other.mayBeActive && !isPlanned(other))) return false
-    const needed = configured.parts.find(({ name }) => name === part)?.dependencies ?? []
-    const isThere = (name: string) =>
-      others.some(
-        other => other.unit === unit && other.part === name && other.state === 'active' && other.order === undefined,
-      )
+    if (others.some(other => other.mayBeActive && !this.#isPlannedActive(instance, other.unit))) return false
+    const group = catalog.groups.get(catalog.instances.get(instance)!.groupDn)!
+    const isExclusive = group.group.redundancy !== 'nwayactive'
+    // rule: doubt-blocks-activation
+    if (isExclusive && state.instances.get(instance)!.lastUnit !== unit && doubtfulUnit(this.#scene, group))
+      return false
     // rule: dependencies-first
-    if (!needed.every(isThere)) return false
+    if (!hasDependencies(this.#scene, part)) return false
     // rule: release-other-work-first
     return !this.#mustGiveUpOthers(component)
   }

@@ -2,10 +2,11 @@
 // state, and the latest changes. In: the scene after an event, and the time that a command tells. Out: facts and events
 // in the state, so that every node knows them. No decision follows from them.
 
-import type { Catalog, CatalogInstance } from './catalog.js'
+import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
+import { claimedNode, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
 import type { Scene } from './scene.js'
-import type { AmfEvent, AmfEventKind, PartState } from './state.js'
+import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
 
 const EVENTS_MAX = 200
 
@@ -13,6 +14,7 @@ const EVENTS_MAX = 200
 const TOLD: Readonly<Record<string, AmfEventKind>> = {
   'node present': 'joined',
   'node lost': 'lost',
+  'node unconfirmed': 'unconfirmed',
   'node disabled': 'given_up',
   'node absent': 'stopped',
   'unit enabled': 'repaired',
@@ -40,8 +42,22 @@ export function adminKey(dn: string): string {
   return `admin ${dn}`
 }
 
-/** What the command itself tells, if it is done. Before it is. */
-export function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
+/** The events that the command is, if it succeeds. To be called before it is applied. */
+export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
+  if (command.do === 'join' && scene.hasFailoverRules) {
+    const known = (command.failed ?? []).filter(({ component }) => scene.catalog.components.has(component))
+    return known.map(({ component, reason }) => ({ what: 'refused', name: component, reason }))
+  }
+  if (command.do === 'confirm-down') return [{ what: 'administered', name: nodeDnOf(command.node), reason: command.do }]
+  if (command.do !== 'fenced') return [causeOf(scene, command) ?? []].flat()
+  const name = claimedNode(scene, command.number)
+  if (name === undefined) return []
+  if (command.isDone) return [{ what: 'fenced', name, reason: `by node id ${nodeId}` }]
+  // Repeated failures would push all other events out of the history.
+  return scene.state.nodes.get(name)!.fenceFailure ? [] : [{ what: 'fence_failed', name, reason: command.reason }]
+}
+
+function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
   if (command.do === 'error') {
     const component = scene.state.components.get(command.component)
     // One that ends already does not fail.
@@ -54,11 +70,12 @@ export function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined
   const isIt = ([, { order }]: readonly [string, { readonly order: { readonly number: number } | undefined }]) =>
     order?.number === command.number
   const name = [...components].find(isIt)?.[0] ?? [...parts].find(isIt)?.[1].component
-  return name === undefined ? undefined : { what: 'refused', name, reason: command.reason }
+  const isRetry = components.get(name ?? '')?.presence === 'termination_failed'
+  return name === undefined || isRetry ? undefined : { what: 'refused', name, reason: command.reason }
 }
 
 /** `at`: ms since 1970; undefined until the next command that knows. True: something waits for that. */
-export function recordHistory(scene: Scene, at: number | undefined, cause?: AmfCause): boolean {
+export function recordHistory(scene: Scene, at: number | undefined, causes: readonly AmfCause[] = []): boolean {
   const { facts, events } = scene.state
   if (at !== undefined) {
     for (const fact of facts.values()) fact.since ??= at
@@ -67,7 +84,7 @@ export function recordHistory(scene: Scene, at: number | undefined, cause?: AmfC
   const tell = (event: AmfCause) => events.push({ number: ++scene.state.lastNumber, at, ...event })
   // At first, everything is as it is without having come to it.
   const isNew = facts.size === 0
-  if (cause !== undefined) tell(cause)
+  for (const cause of causes) tell(cause)
   const seen = new Set<string>()
   let isUndated = false
   for (const [kind, key, state] of factsOf(scene)) {
@@ -98,9 +115,9 @@ function isQuiet({ catalog, state }: Scene, dn: string, before: string | undefin
 function* factsOf(scene: Scene): Generator<readonly [kind: ThingKind, key: string, state: string]> {
   const { catalog, state } = scene
   for (const dn of catalog.lockable) yield ['admin', adminKey(dn), scene.adminOf(dn)]
-  for (const [dn, { owner, isEnabled }] of state.nodes) {
-    const isLost = state.timers.has(`lost ${dn}`)
-    yield ['node', dn, owner === undefined ? (isLost ? 'lost' : 'absent') : isEnabled ? 'present' : 'disabled']
+  for (const [dn, { owner, isEnabled, isUnconfirmed }] of state.nodes) {
+    const absent = isUnconfirmed ? 'unconfirmed' : state.timers.has(lostTimer(dn)) ? 'lost' : 'absent'
+    yield ['node', dn, owner === undefined ? absent : isEnabled ? 'present' : 'disabled']
   }
   for (const [dn, { isEnabled }] of state.units) yield ['unit', dn, isEnabled ? 'enabled' : 'disabled']
   for (const instance of catalog.instances.values()) yield ['instance', instance.dn, instanceState(scene, instance)]

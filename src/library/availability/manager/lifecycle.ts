@@ -2,6 +2,7 @@
 // orders to instantiate, terminate and clean up.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
+import { backoffMs } from './fencing.js'
 import type { Scene } from './scene.js'
 
 export class Lifecycle {
@@ -36,6 +37,9 @@ export class Lifecycle {
   #stepComponent(component: CatalogComponent, unit: CatalogUnit, isUnitWanted: boolean): void {
     const state = this.#scene.component(component)
     if (state.order !== undefined || state.isDelayed) return
+    if (state.presence === 'termination_failed' && this.#scene.hasFailoverRules) {
+      this.#scene.startTimer(`cleanup ${component.dn}`, backoffMs(state.attempts))
+    }
     const isWanted = isUnitWanted && (component.isPreinstantiable || this.#hasWork(component))
     const { level } = component.component
     if (state.presence === 'uninstantiated' || state.presence === 'restarting') {
@@ -70,7 +74,13 @@ export class Lifecycle {
 
   #repair(unit: CatalogUnit): void {
     const state = this.#scene.unit(unit)
-    if (!state.isRepairing || !this.#scene.hasEnded(unit)) return
+    const { retryAfterMs } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    const hasEnded = this.#scene.hasEnded(unit)
+    if (retryAfterMs !== undefined && this.#scene.hasFailoverRules) {
+      if (state.isEnabled || !hasEnded) this.#scene.stopTimer(`retry ${unit.dn}`)
+      else this.#scene.startTimer(`retry ${unit.dn}`, retryAfterMs)
+    }
+    if (!state.isRepairing || !hasEnded) return
     Object.assign(state, { isEnabled: true, isRepairing: false })
     this.#scene.isChanged = true
   }
@@ -78,11 +88,16 @@ export class Lifecycle {
   #repairNodes(): void {
     for (const [nodeDn, state] of this.#scene.state.nodes) {
       if (!state.isRepairing || state.owner === undefined) continue
-      const units = [...this.#scene.catalog.units.values()].filter(unit => unit.nodeDn === nodeDn)
-      if (!units.every(unit => this.#scene.hasEnded(unit))) continue
+      if (!this.#scene.unitsOn(nodeDn).every(unit => this.#scene.hasEnded(unit))) continue
       Object.assign(state, { isEnabled: true, isRepairing: false, unitFailovers: 0 })
       this.#scene.isChanged = true
     }
+  }
+
+  /** The backoff after a failed cleanup is over. */
+  retryCleanup(component: CatalogComponent): void {
+    const { presence, order } = this.#scene.component(component)
+    if (presence === 'termination_failed' && order === undefined) this.#scene.orderComponent(component, 'cleanup')
   }
 
   // Answers.
@@ -114,15 +129,21 @@ export class Lifecycle {
     const { attempts } = component.component
     const state = this.#scene.component(component)
     const unit = this.#scene.catalog.units.get(component.unitDn)!
+    const isRetry = state.presence === 'termination_failed'
     if (!isDone) {
-      // What it does may still be done, so nobody takes over.
+      if (this.#scene.hasFailoverRules) state.attempts = isRetry ? state.attempts + 1 : 0
+      // It may still be doing its work, so no other unit takes over.
       state.presence = 'termination_failed'
-      this.#disable(unit, 'rebootsOnTerminationFailure')
+      if (!isRetry) this.#disable(unit, 'rebootsOnTerminationFailure')
       // rule: no-takeover-after-failed-stop
       return
     }
     this.#scene.forget(component)
-    if (state.attempts >= attempts.atOnce + attempts.delayed) {
+    delete state.isStray
+    if (isRetry) {
+      this.#ended(component)
+      this.#reenable(unit)
+    } else if (state.attempts >= attempts.atOnce + attempts.delayed) {
       Object.assign(state, { presence: 'instantiation_failed', attempts: 0 })
       this.#disable(unit, 'rebootsOnInstantiationFailure')
     } else if (state.presence === 'terminating') this.#ended(component)
@@ -133,7 +154,14 @@ export class Lifecycle {
     if (state.presence === 'instantiating') state.presence = 'uninstantiated'
   }
 
-  /** Until somebody repairs it. */
+  /** After its last failed cleanup has succeeded. */
+  #reenable(unit: CatalogUnit): void {
+    const { isRepaired } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    const hasFailure = unit.components.some(each => this.#scene.component(each).presence.endsWith('_failed'))
+    this.#scene.unit(unit).isRepairing = isRepaired && !hasFailure
+  }
+
+  /** Until it is repaired. */
   #disable(unit: CatalogUnit, option: 'rebootsOnInstantiationFailure' | 'rebootsOnTerminationFailure'): void {
     Object.assign(this.#scene.unit(unit), { isEnabled: false, isRepairing: false })
     if (this.#scene.catalog.nodes.get(unit.nodeDn)![option]) this.#giveUpNode(unit.nodeDn)

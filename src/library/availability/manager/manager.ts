@@ -7,9 +7,13 @@ import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
 import type { AmfModel, Component, ComponentServiceInstance, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { Administration, type AmfOperation, type AmfRefusal, OPERATION_OBSTACLES } from './administration.js'
 import { Catalog, nodeDnOf } from './catalog.js'
+import { waitsForDependents } from './dependencies.js'
+import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fencing.js'
 import { Handover } from './handover.js'
-import { causeOf, recordHistory } from './history.js'
+import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
+import { type AgentFacts, type JoinRequest, Membership } from './membership.js'
+import { olderEffect, olderSnapshot } from './older-clients.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import { ErrorHandling } from './recovery.js'
 import { underNextModel } from './replace-model.js'
@@ -19,7 +23,9 @@ import {
   type AmfState,
   type ComponentOrderKind,
   createAmfState,
+  FAILOVER_LEVEL,
   type HaState,
+  isSameOwner,
   readAmfState,
   type TimerState,
   writeAmfState,
@@ -30,22 +36,15 @@ export type AmfCommand =
   | { readonly do: 'load'; readonly model: AmfModel }
   /** Another one for the present one. What is the same in both goes on. */
   | { readonly do: 'replace'; readonly model: AmfModel }
-  /** A program takes orders for that node, and no component runs there. */
-  | {
-      readonly do: 'join'
-      readonly node: string
-      /**
-       * Whatever happens to the program, its components have ended so long after it has last submitted `alive`. Without
-       * this, it need not do that.
-       */
-      readonly endsWithinMs?: number
-      /** What an earlier program has started there may still run. */
-      readonly isUnsure?: boolean
-      /** Ends the components if the program cannot: later ones of the same host can ask whether it has. */
-      readonly guard?: string
-    }
-  /** The program and its node take part in decisions. */
-  | { readonly do: 'alive'; readonly endsWithinMs?: number }
+  /** The sender becomes the agent of that node. */
+  | ({ readonly do: 'join' } & JoinRequest)
+  /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
+  | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
+  /** The sender wants to run the fence agent for that node. The answer has the number of its claim. */
+  | { readonly do: 'fence'; readonly node: string }
+  | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
+  /** An administrator has made sure that a lost node runs nothing. */
+  | { readonly do: 'confirm-down'; readonly node: string }
   /** The program will end: others take over what its nodes do, and then their components end. */
   | { readonly do: 'withdraw' }
   /** The program takes no orders any more, and nothing runs on its nodes. */
@@ -70,6 +69,8 @@ export interface AmfAnswer {
   readonly reason?: string
   /** Of an administrator's operation. */
   readonly refusal?: AmfRefusal
+  /** The number of an accepted claim to fence a node. */
+  readonly claim?: number
 }
 
 /** What a node has to do with one of its components. */
@@ -80,6 +81,8 @@ export type AmfOrder =
       readonly kind: ComponentOrderKind
       /** What a component is started for that runs only while it is active. */
       readonly work: readonly AmfWork[]
+      /** A failed cleanup is repeated, and no administrator has said that the component has stopped. */
+      readonly isRetry?: true
     }
   | {
       readonly number: number
@@ -99,14 +102,24 @@ export interface AmfWork {
 }
 
 const DONE: AmfAnswer = { isDone: true }
+const RETRY = { isRetry: true } as const
 const STARTUP = 'startup'
 /** Asks for the time. */
 const CLOCK = 'clock'
 /** Far more than any event needs. */
 const ROUNDS_MAX = 10_000
+const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'join', 'withdraw', 'leave', 'time', 'fence']
+const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
 
 export class AmfManager {
+  readonly legacy = {
+    level: FAILOVER_LEVEL,
+    snapshot: (): Uint8Array => olderSnapshot(this.state),
+    effect: (): ReturnType<typeof olderEffect> => olderEffect(this.#lastCommand),
+  }
   #scene: Scene | undefined
+  #hasFailoverRules = false
+  #lastCommand: AmfCommand['do'] | undefined
   readonly #decided: () => void
 
   /** `decided`: called after each event. */
@@ -118,6 +131,11 @@ export class AmfManager {
     return this.#scene?.state
   }
 
+  /** For questions about the state. */
+  get scene(): Scene | undefined {
+    return this.#scene
+  }
+
   /** Everything that the model names. */
   get catalog(): Catalog | undefined {
     return this.#scene?.catalog
@@ -125,28 +143,38 @@ export class AmfManager {
 
   /** Throws for what is no command. All nodes do, so nothing changes. */
   apply(bytes: Uint8Array, owner: AmfOwner): AmfAnswer {
-    const command = readPlainText(new TextDecoder().decode(bytes)) as DatedCommand
-    const cause = this.#scene && causeOf(this.#scene, command)
+    const command = parseCommand(bytes)
+    this.#lastCommand = command.do
+    // An older replica throws, too.
+    if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
+    const causes = this.#scene === undefined ? [] : causesOf(this.#scene, command, owner)
     const answer = this.#perform(command, owner)
     // Nothing follows from it, and it comes often.
     if (command.do !== 'alive') {
       this.#decide()
-      if (this.#scene !== undefined) recordHistory(this.#scene, command.at, answer.isDone ? cause : undefined)
+      if (this.#scene !== undefined) recordHistory(this.#scene, command.at, answer.isDone ? causes : [])
     }
     this.#decided()
     return answer
   }
 
-  /** These programs have gone. */
+  /** True for a command that leaves nothing worth keeping, so that the side with active work wins a merge. */
+  isBookkeeping(bytes: Uint8Array): boolean {
+    const command = parseCommand(bytes)
+    if (command.do === 'alive') return command.isBusy !== true
+    return command.do === 'fenced' ? !command.isDone : BOOKKEEPING.includes(command.do)
+  }
+
+  featureLevelChanged(level: number): void {
+    this.#hasFailoverRules = level >= FAILOVER_LEVEL
+    if (this.#scene !== undefined) this.#scene.hasFailoverRules = this.#hasFailoverRules
+  }
+
+  /** These processes have left. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
-    for (const [nodeDn, node] of scene?.state.nodes ?? []) {
-      if (!owners.some(owner => isSame(owner, node.owner))) continue
-      node.owner = undefined
-      // It may have begun with its last sign of life.
-      // rule: wait-for-lost-node
-      scene!.startTimer(lostTimer(nodeDn), node.endsWithinMs)
-    }
+    this.#lastCommand = undefined
+    if (scene !== undefined) new Membership(scene).left(owners)
     this.#decide()
     if (scene !== undefined && recordHistory(scene, undefined)) scene.startTimer(CLOCK, 0)
     this.#decided()
@@ -178,14 +206,22 @@ export class AmfManager {
       case 'replace':
         return this.#replace(scene, command.model)
       case 'join':
-        return this.#join(scene, command, owner)
+        return answerOf(new Membership(scene).join(command, owner))
       case 'alive':
-        return this.#alive(scene, command, owner)
+        return new Membership(scene).alive(command, owner) ? DONE : refused('this program is the agent of no node')
       case 'withdraw':
-        for (const node of scene.state.nodes.values()) if (isSame(owner, node.owner)) node.isLeaving = true
-        return DONE
       case 'leave':
-        return this.#leave(scene, owner)
+        new Membership(scene)[command.do](owner)
+        return DONE
+      case 'fence': {
+        const nodeDn = nodeDnOf(command.node)
+        const refusal = claimFence(scene, nodeDn, owner)
+        return refusal ? refused(refusal) : { ...DONE, claim: scene.state.timers.get(fenceTimer(nodeDn))!.number }
+      }
+      case 'fenced':
+        return this.#fenced(scene, command)
+      case 'confirm-down':
+        return this.#confirmDown(scene, nodeDnOf(command.node))
       case 'answer':
         return this.#answered(scene, command.number, command.isDone)
       case 'error': {
@@ -201,7 +237,7 @@ export class AmfManager {
       case 'time':
         return this.#timePassed(scene, command.number)
       default:
-        throw new RangeError(`unknown command: ${(command as { readonly do?: unknown }).do}`)
+        throw unknownCommand(command)
     }
   }
 
@@ -210,7 +246,7 @@ export class AmfManager {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     const catalog = new Catalog(model)
-    this.#scene = new Scene(catalog, createAmfState(model, catalog))
+    this.#scene = new Scene(catalog, createAmfState(model, catalog), this.#hasFailoverRules)
     this.#scene.startTimer(STARTUP, model.startupTimeoutMs)
     return DONE
   }
@@ -226,7 +262,7 @@ export class AmfManager {
     const [problem] = checkAmfModel(model)
     if (problem !== undefined) return refused(problem.message)
     state.next = model
-    this.#scene = new Scene(catalog, state)
+    this.#scene = new Scene(catalog, state, this.#hasFailoverRules)
     return DONE
   }
 
@@ -238,68 +274,26 @@ export class AmfManager {
     const units = [...scene.catalog.units.values()].filter(({ groupDn }) => scene.ending.has(groupDn))
     if (!units.every(unit => scene.hasEnded(unit) && scene.partsOf({ unit: unit.dn }).length === 0)) return false
     const state = underNextModel(scene.state, next)
-    this.#scene = new Scene(new Catalog(next), state)
+    this.#scene = new Scene(new Catalog(next), state, this.#hasFailoverRules)
     return true
   }
 
-  #join(scene: Scene, command: AmfCommand & { do: 'join' }, owner: AmfOwner): AmfAnswer {
-    const nodeDn = nodeDnOf(command.node)
+  #fenced(scene: Scene, { number, isDone, reason = '' }: AmfCommand & { do: 'fenced' }): AmfAnswer {
+    const nodeDn = claimedNode(scene, number)
+    if (nodeDn === undefined) return refused('the claim has expired')
+    // rule: only-success-releases
+    if (isDone) new Membership(scene).stopped(nodeDn)
+    else fenceFailed(scene, nodeDn, reason)
+    return DONE
+  }
+
+  #confirmDown(scene: Scene, nodeDn: string): AmfAnswer {
     const node = scene.state.nodes.get(nodeDn)
-    if (node === undefined) return refused(`there is no ${nodeDn}`)
-    if (node.owner !== undefined && !isSame(owner, node.owner)) {
-      return refused(`process ${node.owner.pid} on node ${node.owner.nodeId} is the agent of ${nodeDn}`)
-    }
-    const isSure = command.isUnsure !== true && node.lastNodeId === owner.nodeId
-    if (scene.state.timers.has(lostTimer(nodeDn)) && !isSure) {
-      return refused(`what the last agent of ${nodeDn} has started may still run`)
-    }
-    this.#nodeHasEnded(scene, nodeDn)
-    const last = { lastNodeId: owner.nodeId, lastGuard: command.guard }
-    Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
-    if (command.endsWithinMs !== undefined) {
-      node.endsWithinMs = command.endsWithinMs
-      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
-    }
+    if (node === undefined) return { ...refused(`there is no ${nodeDn}`), refusal: 'not_exist' }
+    if (node.owner !== undefined) return { ...refused('it is up, and its agent is running'), refusal: 'bad_operation' }
+    if (!isLost(scene, nodeDn)) return { ...refused('it is known to be down'), refusal: 'no_op' }
+    new Membership(scene).stopped(nodeDn)
     return DONE
-  }
-
-  /** The time after which its components have ended begins again. */
-  #alive(scene: Scene, { endsWithinMs }: AmfCommand & { do: 'alive' }, owner: AmfOwner): AmfAnswer {
-    const own = [...scene.state.nodes].filter(([, node]) => isSame(owner, node.owner))
-    for (const [nodeDn, node] of own) {
-      node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
-      // rule: heartbeat-stops-timer
-      scene.stopTimer(lostTimer(nodeDn))
-      // rule: heartbeat-starts-timer
-      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
-    }
-    return own.length > 0 ? DONE : refused('this program is the agent of no node')
-  }
-
-  #leave(scene: Scene, owner: AmfOwner): AmfAnswer {
-    for (const [nodeDn, node] of scene.state.nodes) {
-      if (!isSame(owner, node.owner)) continue
-      node.owner = undefined
-      this.#nodeHasEnded(scene, nodeDn)
-    }
-    return DONE
-  }
-
-  /** Nothing runs on it. */
-  #nodeHasEnded(scene: Scene, nodeDn: string): void {
-    scene.state.nodes.get(nodeDn)!.isLeaving = false
-    scene.stopTimer(lostTimer(nodeDn))
-    for (const unit of scene.catalog.units.values()) {
-      if (unit.nodeDn !== nodeDn) continue
-      for (const component of unit.components) {
-        scene.forget(component)
-        scene.stopTimer(`attempt ${component.dn}`)
-        const ended = { presence: 'uninstantiated', order: undefined, attempts: 0, isDelayed: false } as const
-        Object.assign(scene.component(component), ended)
-      }
-      const fresh = { isEnabled: true, isRepairing: false, componentRestarts: 0, unitRestarts: 0, failovers: 0 }
-      Object.assign(scene.unit(unit), fresh, { isRestartedWhole: false })
-    }
   }
 
   #answered(scene: Scene, number: number, isDone: boolean): AmfAnswer {
@@ -329,10 +323,11 @@ export class AmfManager {
     const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
     const { nodes, units, components, instances } = scene.state
     if (what === STARTUP) scene.state.isStarted = true
-    else if (what === 'lost') {
-      nodes.get(dn)!.owner = undefined
-      this.#nodeHasEnded(scene, dn)
-    } else if (what === 'attempt') components.get(dn)!.isDelayed = false
+    else if (what === 'lost') new Membership(scene).leaseExpired(dn)
+    else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(scene, dn, 'the agent that ran it has not reported')
+    else if (what === 'cleanup') this.#lifecycle(scene).retryCleanup(scene.catalog.components.get(dn)!)
+    else if (what === 'retry') new Administration(scene).perform('repaired', dn)
+    else if (what === 'attempt') components.get(dn)!.isDelayed = false
     else if (what === 'adjust') scene.state.plans.delete(dn)
     else if (what === 'missing') instances.get(dn)!.isSuspended = true
     else if (what === 'unit failovers') nodes.get(dn)!.unitFailovers = 0
@@ -388,18 +383,22 @@ export class AmfManager {
   ordersOf(owner: AmfOwner): readonly AmfOrder[] {
     const scene = this.#scene
     if (scene === undefined) return []
-    const units = [...scene.catalog.units.values()].filter(unit => isSame(owner, scene.node(unit).owner))
+    const units = [...scene.catalog.units.values()].filter(unit => isSameOwner(owner, scene.node(unit).owner))
     const components = units.flatMap(unit => unit.components)
     const names = new Set(components.map(({ dn }) => dn))
     return [
       ...components.flatMap(component => {
-        const { order } = scene.component(component)
-        if (order === undefined) return []
-        const work = scene.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
-        return [{ ...order, component: component.dn, work: work.map(({ instance, part }) => ({ instance, part })) }]
+        const { order, presence } = scene.component(component)
+        // rule: stops-reverse-the-starts
+        if (order === undefined || (order.kind !== 'instantiate' && waitsForDependents(scene, component.dn))) return []
+        const parts = scene.partsOf({ component: component.dn }).filter(part => part.mayBeActive)
+        const work = parts.map(({ instance, part }) => ({ instance, part }))
+        return [{ ...order, component: component.dn, work, ...(presence === 'termination_failed' && RETRY) }]
       }),
       ...[...scene.state.parts.values()].flatMap(({ component, instance, part, order }) =>
-        order === undefined || !names.has(component)
+        order === undefined ||
+        !names.has(component) ||
+        (order.to === 'quiesced' && waitsForDependents(scene, component))
           ? []
           : [{ ...order, component, kind: 'assign' as const, instance, part }],
       ),
@@ -408,13 +407,13 @@ export class AmfManager {
 
   /** That program takes orders for a node. */
   hasJoined(owner: AmfOwner): boolean {
-    return [...(this.#scene?.state.nodes.values() ?? [])].some(node => isSame(owner, node.owner))
+    return [...(this.#scene?.state.nodes.values() ?? [])].some(node => isSameOwner(owner, node.owner))
   }
 
   /** Nothing runs on the nodes that this program joined for. */
   hasEnded(owner: AmfOwner): boolean {
     const units = [...(this.#scene?.catalog.units.values() ?? [])]
-    return units.every(unit => !isSame(owner, this.#scene!.node(unit).owner) || this.#scene!.hasEnded(unit))
+    return units.every(unit => !isSameOwner(owner, this.#scene!.node(unit).owner) || this.#scene!.hasEnded(unit))
   }
 
   componentOf(dn: string): Component | undefined {
@@ -441,7 +440,7 @@ export class AmfManager {
   /** Replaces everything. */
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
-    this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state)
+    this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state, this.#hasFailoverRules)
   }
 }
 
@@ -450,18 +449,21 @@ export function amfCommand(command: AmfCommand, at?: number): Uint8Array {
   return new TextEncoder().encode(writePlainText({ ...command, at } satisfies DatedCommand))
 }
 
-/** What this node runs has ended when it has passed. */
-function lostTimer(nodeDn: string): string {
-  return `lost ${nodeDn}`
-}
-
-function isSame(owner: AmfOwner, other: AmfOwner | undefined): boolean {
-  return owner.nodeId === other?.nodeId && owner.pid === other.pid
+function parseCommand(bytes: Uint8Array): DatedCommand {
+  return readPlainText(new TextDecoder().decode(bytes)) as DatedCommand
 }
 
 function wordsOf(refusal: AmfRefusal, operation: AmfOperation): string {
   if (refusal === 'not_exist') return 'there is nothing of that name'
   return refusal === 'no_op' ? 'it is so already' : OPERATION_OBSTACLES[operation]
+}
+
+function unknownCommand(command: { readonly do?: unknown }): RangeError {
+  return new RangeError(`unknown command: ${command.do}`)
+}
+
+function answerOf(refusal: string | undefined): AmfAnswer {
+  return refusal === undefined ? DONE : refused(refusal)
 }
 
 function refused(reason: string): AmfAnswer {

@@ -2,9 +2,10 @@
 // Out: a cause in words, and what to do about it.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
+import { configuredDelayMs, isLost, lostTimer, mayBeSplit, needsConfirmation, needsFence } from './fencing.js'
 import { Lifecycle } from './lifecycle.js'
 import type { AmfNames } from './names.js'
-import { readinessOf } from './overview.js'
+import { readinessOf, unitsWith } from './overview.js'
 import type { Scene } from './scene.js'
 import type { AdminState } from './state.js'
 import { counted, seconds } from './words.js'
@@ -60,7 +61,8 @@ export class Obstacles {
     const { owner, isEnabled, isRepairing } = this.#scene.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {
-      const timer = this.#scene.state.timers.get(`lost ${nodeDn}`)
+      if (isLost(this.#scene, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
+      const timer = this.#scene.state.timers.get(lostTimer(nodeDn))
       const step = `Start corosync on ${node}, or the program that is its agent.`
       if (timer === undefined) return { cause: `${node} has no agent${this.since(nodeDn)}`, step }
       const within = `${seconds(timer.ms)} after that at the latest`
@@ -70,6 +72,32 @@ export class Obstacles {
     const cause = `${node} is given up after failures${this.since(nodeDn)}`
     if (isRepairing) return { cause: `${cause}, until everything on it has ended` }
     return { cause, step: `Once the cause is fixed: ${this.command('repair', nodeDn)}` }
+  }
+
+  #awaitsConfirmation(nodeDn: string): boolean {
+    return this.#scene.state.nodes.get(nodeDn)!.isUnconfirmed === true || needsConfirmation(this.#scene, nodeDn)
+  }
+
+  #ofUnconfirmed(nodeDn: string): UnitObstacle {
+    const isUnseen = this.#scene.state.nodes.get(nodeDn)!.lastNodeId === undefined
+    const lost = `${this.words(nodeDn)} ${isUnseen ? 'has not joined yet' : `is lost${this.since(nodeDn)}`}`
+    const risk = mayBeSplit(this.#scene) ? 'be active on the other side of a partition' : 'still run its components'
+    const confirm = `If you are sure that it is powered off or runs nothing: ${this.command('confirm-down', nodeDn)}`
+    return { cause: `${lost}, and may ${risk}${this.#fencingOf(nodeDn)}`, step: confirm }
+  }
+
+  /** A sentence to append, without its full stop. */
+  #fencingOf(nodeDn: string): string {
+    const { fencer, fenceFailure } = this.#scene.state.nodes.get(nodeDn)!
+    if (fenceFailure !== undefined) {
+      return `. Fencing has failed ${counted(fenceFailure.count, 'time')}, and is retried: ${fenceFailure.reason}`
+    }
+    if (fencer !== undefined) return `. Node id ${fencer.nodeId} is fencing it`
+    if (this.#scene.catalog.nodes.get(nodeDn)!.fence === undefined) return '. It has no fence agent'
+    const delay = mayBeSplit(this.#scene)
+      ? `, by a standby after ${seconds(configuredDelayMs(this.#scene.state.model))}`
+      : ''
+    return needsFence(this.#scene, nodeDn) ? `. It will be fenced${delay}` : ''
   }
 
   /** `around`: distinguished names, the outermost first. */
@@ -106,24 +134,34 @@ export class Obstacles {
     const stuck = having('termination_failed')
     const repair = this.command('repair', unit.dn)
     if (stuck !== undefined) {
+      const { instances } = this.#scene.catalog.groups.get(unit.groupDn)!
+      const elsewhere = instances.flatMap(({ dn }) => unitsWith(this.#scene, dn, 'active')).find(each => each !== unit)
+      const isTwice = this.#scene.component(stuck).isStray && elsewhere !== undefined
+      const twice = isTwice ? `, beside the active unit on ${this.words(elsewhere.nodeDn)}` : ''
+      const fencing = needsFence(this.#scene, unit.nodeDn) ? this.#fencingOf(unit.nodeDn) : ''
       return {
-        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run`,
-        step: `Others do not take over its work until it has ended. End it on ${this.words(unit.nodeDn)}, then: ${repair}`,
+        cause: `${this.words(stuck.dn)} could not be cleaned up${this.#errorOf(stuck)} and may still run${twice}${fencing}`,
+        step: `The cleanup is retried, and no unit takes over until it succeeds. Or stop it on ${this.words(unit.nodeDn)}, then: ${repair}`,
       }
     }
+    const { retryAfterMs } = this.#scene.catalog.groups.get(unit.groupDn)!.group
+    const retry =
+      retryAfterMs === undefined
+        ? 'Once the cause is fixed'
+        : `It is used again after ${seconds(retryAfterMs)}, or now with`
     const dead = having('instantiation_failed')
     if (dead !== undefined) {
       const { atOnce, delayed } = dead.component.attempts
       return {
         cause: `${this.words(dead.dn)} did not start in ${counted(atOnce + delayed, 'attempt')}${this.#errorOf(dead)}`,
-        step: `Once the cause is fixed: ${repair}`,
+        step: `${retry}: ${repair}`,
       }
     }
     if (isEnabled) return undefined
     const why = `${this.#errorOf(...unit.components)}${this.since(unit.dn)}`.replace(') (', ', ')
     const cause = `${this.words(unit.dn)} has failed${why}`
     if (isRepairing) return { cause: `${cause}, and starts again when its components have ended` }
-    return { cause, step: `Once the cause is fixed: ${repair}` }
+    return { cause, step: `${retry}: ${repair}` }
   }
 
   /** What was last said to be wrong with one of them. */

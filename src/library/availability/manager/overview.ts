@@ -4,6 +4,7 @@
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
 import { amfEventLines } from './event-lines.js'
+import { isLost } from './fencing.js'
 import { isDoneNow } from './history.js'
 import { Scene } from './scene.js'
 import type { AdminState, AmfEventKind, AmfOwner, AmfState, PartState, Presence } from './state.js'
@@ -34,6 +35,8 @@ export interface AmfNodeInfo extends NamedThing {
   readonly operational: OperationalState
   /** The program that starts and ends components there. */
   readonly agent: AmfOwner | undefined
+  /** Present while it has no agent, and may still run components. */
+  readonly isLost?: true
   readonly since: Date | undefined
 }
 
@@ -132,7 +135,15 @@ class Overview {
       nodes: Array.from(catalog.nodes, ([dn, { name }]) => {
         const { owner, isEnabled } = state.nodes.get(dn)!
         const operational = isEnabled ? 'enabled' : 'disabled'
-        return { name, dn, administrative: this.#admin(dn), operational, agent: owner, since: this.since(dn) }
+        return {
+          name,
+          dn,
+          administrative: this.#admin(dn),
+          operational,
+          agent: owner,
+          ...(isLost(this.#scene, dn) && { isLost: true }),
+          since: this.since(dn),
+        }
       }),
       applications: model.applications.map(({ name }) => {
         const dn = `safApp=${name}`

@@ -2,6 +2,7 @@
 // and timers. Must not know: why something is ordered.
 
 import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
+import { dependentParts, isServing } from './dependencies.js'
 import { endingGroups } from './replace-model.js'
 import {
   ADMIN_STATES,
@@ -26,10 +27,13 @@ export class Scene {
   readonly ending: ReadonlySet<string>
   /** Something was ordered or decided since this was last set to false. */
   isChanged = false
+  /** The feature level is FAILOVER_LEVEL or higher. */
+  hasFailoverRules: boolean
   /** Parts of each unit, component and instance. Distinguished names say which of these they name. */
   readonly #owned = new Map<string, PartState[]>()
 
-  constructor(catalog: Catalog, state: AmfState) {
+  constructor(catalog: Catalog, state: AmfState, hasFailoverRules = true) {
+    this.hasFailoverRules = hasFailoverRules
     this.catalog = catalog
     this.state = state
     this.ending = state.next === undefined ? new Set() : endingGroups(state.model, state.next)
@@ -48,7 +52,11 @@ export class Scene {
     return this.state.components.get(dn)!
   }
 
-  /** Somebody there does what is ordered. */
+  unitsOn(nodeDn: string): readonly CatalogUnit[] {
+    return [...this.catalog.units.values()].filter(unit => unit.nodeDn === nodeDn)
+  }
+
+  /** Its node has an agent. */
   isReachable(unit: CatalogUnit): boolean {
     return this.node(unit).owner !== undefined
   }
@@ -127,7 +135,7 @@ export class Scene {
     const parts = this.partsOf({ instance })
     const units = new Set(parts.map(({ unit }) => unit))
     return [...units].some(unit => {
-      const active = parts.filter(part => part.unit === unit && part.state === 'active' && part.order === undefined)
+      const active = parts.filter(part => part.unit === unit && isServing(this, part))
       return active.length === configured.parts.length
     })
   }
@@ -139,7 +147,7 @@ export class Scene {
     this.isChanged = true
   }
 
-  /** It ends, whatever it does. One that is restarted keeps its work. */
+  /** A component that is restarted keeps its work. Plain programs that depend on it are stopped with it. */
   stop(
     component: CatalogComponent,
     presence: 'restarting' | 'terminating',
@@ -148,6 +156,19 @@ export class Scene {
     this.component(component).presence = presence
     for (const part of this.partsOf({ component: component.dn })) part.order = undefined
     this.orderComponent(component, kind)
+    if (!this.hasFailoverRules) return
+    for (const part of this.partsOf({ component: component.dn }).flatMap(each => dependentParts(this, each))) {
+      const dependent = this.catalog.components.get(part.component)!
+      const { presence: current, order } = this.component(dependent)
+      if (dependent.isPreinstantiable) continue
+      // rule: dependents-stop-too
+      if (current === 'instantiated' && order === undefined) this.stop(dependent, presence, 'terminate')
+      else if (order?.kind === 'instantiate') {
+        // The failure is not its own.
+        this.component(dependent).attempts = 0
+        this.stop(dependent, presence)
+      }
+    }
   }
 
   orderPart(part: PartState, to: HaState, isGraceful = false): void {

@@ -25,6 +25,19 @@ export interface AmfOwner {
   readonly pid: number
 }
 
+export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boolean {
+  return owner.nodeId === other?.nodeId && owner.pid === other.pid
+}
+
+/** The first feature level with fencing, retries and the stop order. Optional fields of the state begin with it. */
+export const FAILOVER_LEVEL = 4
+
+/**
+ * What lets a side of a partition commit. `follow`: the cluster's quorum, which only one side has. `split`: the cluster's
+ * quorum, which both sides can have.
+ */
+export type QuorumRule = 'majority' | 'follow' | 'split'
+
 export interface AmfNodeState {
   /** The program that does what is ordered there. */
   owner: AmfOwner | undefined
@@ -40,6 +53,18 @@ export interface AmfNodeState {
   /** It is enabled again when all its components have ended. */
   isRepairing: boolean
   unitFailovers: number
+  /** As its agent has reported them. */
+  quorum?: QuorumRule
+  hasWatchdog?: boolean
+  bootId?: string
+  /** Its lease has expired, and its work waits for a fence, for its return, or for an administrator. */
+  isUnconfirmed?: true
+  /** It has never joined, and is known to be down. */
+  isConfirmed?: true
+  /** The agent that is fencing it. */
+  fencer?: AmfOwner
+  /** The failed attempts to fence it, and the reason of the last one. */
+  fenceFailure?: { readonly count: number; readonly reason: string }
 }
 
 export interface UnitState {
@@ -58,10 +83,12 @@ export interface ComponentState {
   presence: Presence
   /** What its node has to do, and has not answered yet. */
   order: { readonly number: number; readonly kind: ComponentOrderKind } | undefined
-  /** How often it was started since it last ran. */
+  /** How often it was started since it last ran, or how often a failed cleanup was repeated. */
   attempts: number
   /** It waits for the next attempt. */
   isDelayed: boolean
+  /** Its node has joined with a failed cleanup, and the state does not say which work it may still be doing. */
+  isStray?: true
 }
 
 export type ComponentOrderKind = 'instantiate' | 'terminate' | 'cleanup'
@@ -83,6 +110,8 @@ export interface PartState {
 export interface InstanceState {
   /** What it depends on has been missing for too long. */
   isSuspended: boolean
+  /** It was last active on this unit, and no other unit can have taken over since. */
+  lastUnit?: string
 }
 
 export interface TimerState {
@@ -103,6 +132,9 @@ export type AmfEventKind =
   | 'lost'
   | 'stopped'
   | 'given_up'
+  | 'unconfirmed'
+  | 'fenced'
+  | 'fence_failed'
   // Of a unit.
   | 'failed_over'
   | 'repaired'

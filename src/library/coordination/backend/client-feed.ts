@@ -23,7 +23,8 @@ export interface ClientFeedOptions {
   readonly replica: AnyServiceReplica
   /** The client as an owner. */
   readonly self: Owner
-  readonly isLegacy: boolean
+  /** The highest feature level that the client supports for this service. */
+  readonly level: number
   readonly unreadBytesMax?: number | undefined
   /** Called when `isBehind` has changed. */
   readonly onBehind: () => void
@@ -50,8 +51,15 @@ export class ClientFeed implements StateFollower {
 
   /** Undefined if the client gets commands and snapshots as they are. */
   get #legacy(): LegacyView | undefined {
-    const { isLegacy, replica } = this.#options
-    return isLegacy && replica.level >= TIMED_LEVEL ? replica.machine.legacy : undefined
+    const { level, replica } = this.#options
+    const view: LegacyView | undefined = replica.machine.legacy
+    const changedAt = view?.level ?? TIMED_LEVEL
+    return level < changedAt && replica.level >= changedAt ? view : undefined
+  }
+
+  /** The client knows neither levels nor the service time. */
+  get #isLegacy(): boolean {
+    return this.#options.level < TIMED_LEVEL
   }
 
   applied(owner: Owner, number: number, command: Uint8Array): void {
@@ -66,6 +74,7 @@ export class ClientFeed implements StateFollower {
     else {
       if (effect === 'snapshot') this.#sendState()
       if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command })
+      if (effect === 'snapshot after') this.#sendState()
     }
   }
 
@@ -73,7 +82,7 @@ export class ClientFeed implements StateFollower {
     if (this.#mustSkip()) return
     const effect = this.#legacy?.effect() ?? 'same'
     if (effect === 'same') this.#write({ kind: 'left', owners })
-    else if (effect === 'snapshot') this.#sendState()
+    else if (typeof effect === 'string') this.#sendState()
     else this.#sendCommands(effect, 0)
   }
 
@@ -85,12 +94,12 @@ export class ClientFeed implements StateFollower {
   }
 
   levelChanged(level: number): void {
-    if (!this.#options.isLegacy && !this.isBehind) this.#write({ kind: 'level', level })
+    if (!this.#isLegacy && !this.isBehind) this.#write({ kind: 'level', level })
   }
 
   advanced(stateMicros: number): void {
-    const { socket, replica, isLegacy } = this.#options
-    if (isLegacy || this.isBehind) return
+    const { socket, replica } = this.#options
+    if (this.#isLegacy || this.isBehind) return
     // Another frame follows, and they leave in one write.
     socket.cork()
     process.nextTick(() => socket.uncork())
@@ -106,7 +115,7 @@ export class ClientFeed implements StateFollower {
     this.#reminder?.cancel()
     const { isActive, keepsOwnership, blockingReason = '' } = this.#options.replica
     this.#sendIdentity()
-    if (isActive || this.#options.isLegacy) this.reply({ kind: 'active', isActive })
+    if (isActive || this.#isLegacy) this.reply({ kind: 'active', isActive })
     else {
       this.reply({ kind: 'blocked', keepsOwnership, reason: blockingReason })
       this.#reminder = this.#options.replica.timers.after(REMINDER_MS, () => this.#remind()).unref()

@@ -21,6 +21,7 @@ import type { OwnedMachine } from '../state/connections.js'
 import type { Owner } from '../state/tickets.js'
 import { LeaseLength } from './lease.js'
 import {
+  CLIENT_LEVELS,
   type ClientFrame,
   decodeFrame,
   encodeFrame,
@@ -28,7 +29,6 @@ import {
   SERVER_FRAME_BYTES_MAX,
   SERVER_VERSION,
   type ServerFrame,
-  TIMED_CLIENT,
 } from './server-frames.js'
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { ServiceClock } from './service-clock.js'
@@ -88,12 +88,14 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   static async open<Result>(
     options: ServerConnectionOptions<Result>,
   ): Promise<ServerConnection<Result> | 'ending' | undefined> {
-    try {
-      return await ServerConnection.#open(options, `${options.service}${TIMED_CLIENT}`)
-    } catch (error) {
-      if (!(error as Error).message.startsWith('there is no service')) throw error
-      return ServerConnection.#open(options, options.service)
+    for (const level of CLIENT_LEVELS) {
+      try {
+        return await ServerConnection.#open(options, `${options.service}?${level}`)
+      } catch (error) {
+        if (!(error as Error).message.startsWith('there is no service')) throw error
+      }
     }
+    return ServerConnection.#open(options, options.service)
   }
 
   static async #open<Result>(

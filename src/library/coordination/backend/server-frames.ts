@@ -33,10 +33,10 @@ export const SERVER_VERSION = 1
 /** Opened in place of a service to ask for the status. An older server replies that it has no such service. */
 export const STATUS_QUERY = '?status'
 /**
- * Appended to the name of a service by a client that supports feature level 3. An older server replies that it has no
- * such service, and the client asks again without it.
+ * A client appends `?` and its feature level to the name of a service. An older server replies that it has no such
+ * service, and the client asks again with the next of these levels, and finally without one.
  */
-export const TIMED_CLIENT = '?3'
+export const CLIENT_LEVELS: readonly number[] = [4, 3]
 /** A snapshot may be as large as 1 GiB. */
 export const SERVER_FRAME_BYTES_MAX = 2 ** 30 + 2 ** 20
 export const CLIENT_FRAME_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES + 1024

@@ -80,18 +80,21 @@ export interface OwnedMachine<Result> {
   stakeOf?(owner: Owner): Stake
   /** With `stakeOf`: a command that is applied in the owner's name when its replica leaves. It must not throw. */
   commandAtAbsence?(owner: Owner): Uint8Array | undefined
-  /** Present if level 3 changes commands or snapshots. */
+  /** Present if level 3 or 4 changes commands or snapshots. */
   readonly legacy?: LegacyView
 }
 
-/** The state as clients need it that predate level 3. They apply commands to their own, older state machine. */
+/** The state as older clients need it. They apply commands to their own, older state machine. */
 export interface LegacyView {
+  /** It is for clients that predate this level. The default is 3. */
+  readonly level?: number
   snapshot(): Uint8Array
   /**
    * What gives their copy the effect of the last `apply` or `left`: the `same` call, other commands, or a `snapshot`.
-   * The sender gets its result from the last of these commands, or from its own command after the snapshot.
+   * The sender gets its result from the last of these commands, or from its own command after the snapshot; with
+   * `snapshot after`, from its own command before the snapshot.
    */
-  effect(): 'same' | 'snapshot' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
+  effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
 }
 
 /** Notifications for the parts of a replica that measure time. */

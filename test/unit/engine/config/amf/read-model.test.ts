@@ -167,7 +167,7 @@ describe('amf.conf', () => {
     assert.deepEqual(problemsOf(file({ cluster: 'what is this' })), ["5: 'what is this' is no attribute"])
     assert.deepEqual(problemsOf(`${file()}}`), [`${file().split('\n').length}: a brace closes nothing`])
     assert.deepEqual(problemsOf(file().trimEnd().slice(0, -1)), ["3: 'safAmfCluster = tests' has no end"])
-    assert.deepEqual(problemsOf(''), ['0: the file has no cluster, or several'])
+    assert.deepEqual(problemsOf(''), ['0: the file has no service and no cluster'])
   })
 
   it('AMF-3: says which group has the work if there are several', () => {

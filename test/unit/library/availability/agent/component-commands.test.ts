@@ -83,14 +83,14 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
   it('has failed when that program ends by itself', async () => {
     await local(componentWith({ Instantiate: 'sleep 0.3; exit 3' })).instantiate([])
     while (ends.length === 0) await pause(5)
-    assert.deepEqual(ends, ['exit code 3'])
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 3$/)
   })
 
   it('has failed when that program exits with an error, even if it has left a child', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & exit 1' }))
     await program.instantiate([]).catch(({ message }) => ends.push(message))
     while (ends.length === 0) await pause(5)
-    assert.deepEqual(ends, ['exit code 1'])
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 1$/)
   })
 
   it('has not failed when a helper of its script ends, if it has a monitor', async () => {
@@ -128,14 +128,14 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
     await program.instantiate([])
     process.kill(Number(await read('lost')), 'SIGKILL')
     while (ends.length === 0) await pause(5)
-    assert.deepEqual(ends, ['exit code 0'])
+    assert.match(ends.join('\n'), /^'\S+script\d+': exit code 0$/)
   })
 
   it('ends with all that a script has started when it is cleaned up', async () => {
     const program = local(componentWith({ Instantiate: 'sleep 1000 & echo $! > left', Terminate: 'exit 1' }))
     await program.instantiate([])
     const pid = await read('left')
-    await assert.rejects(program.terminate(), /script\d+: exit code 1/)
+    await assert.rejects(program.terminate(), /script\d+': exit code 1/)
     assert.equal(isAlive(pid), true)
     await program.cleanUp()
     assert.equal(isAlive(pid), false)
@@ -144,8 +144,8 @@ describe('a component that knows nothing of the manager', { timeout: 60_000 }, (
   it('says why a command does not work', async () => {
     const start = (text: string, others = '') =>
       local(componentWith({ Instantiate: text, Terminate: 'exit 0' }, others)).instantiate([])
-    await assert.rejects(start('exit 4'), /script\d+: exit code 4$/)
-    await assert.rejects(start('kill -KILL $$'), /script\d+: ended by SIGKILL$/)
+    await assert.rejects(start('exit 4'), /script\d+': exit code 4$/)
+    await assert.rejects(start('kill -KILL $$'), /script\d+': ended by SIGKILL$/)
     await assert.rejects(start('sleep 1000', 'saAmfCompInstantiateTimeout=50'), /has not ended within 50 ms$/)
     await start('sleep 0.1', 'saAmfCompInstantiateTimeout=5000000000')
     await assert.rejects(local(componentWith({})).instantiate([]), /there is no command to instantiate it$/)
@@ -171,7 +171,7 @@ describe('a monitor of a component', { timeout: 60_000 }, () => {
     await program.instantiate([])
     writeFileSync(join(FOLDER, 'sick'), '')
     while (failures.length === 0) await pause(5)
-    assert.deepEqual(failures, ['exit code 7'])
+    assert.match(failures.join('\n'), /^'\S+script\d+': exit code 7$/)
     await program.cleanUp()
   })
 

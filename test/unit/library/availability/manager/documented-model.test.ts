@@ -1,4 +1,4 @@
-// The two examples of docs/availability.md: they are right, and mean the same.
+// The examples of docs/amf-conf.md: they are right, and mean the same.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -7,7 +7,7 @@ import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js
 import { describeModel, type ModelDescription } from '../../../../../src/library/availability/manager/describe-model.js'
 import { exampleOf } from '../../../../support/tools/page-examples.js'
 
-const PAGE = 'docs/availability.md'
+const PAGE = 'docs/amf-conf.md'
 
 describe('the application in the manual', () => {
   it('is the same as a file and as an object', async () => {

@@ -140,7 +140,7 @@ describe('an explanation', () => {
     stuck.run(SECOND_MS)
     assert.deepEqual(told(stuck, unit('u1')), [
       'Unit u1 does not work: component c of u1 could not be cleaned up (it hangs) and may still run.',
-      'Others do not take over its work until it has ended. End it on node n1, then: corosync-amf repair u1',
+      'The cleanup is retried, and no unit takes over until it succeeds. Or stop it on node n1, then: corosync-amf repair u1',
     ])
     assert.deepEqual(told(stuck, instance('w')).slice(0, 2), [
       'Instance w has no active unit (since 1).',

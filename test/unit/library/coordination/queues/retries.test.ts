@@ -343,7 +343,7 @@ describe('random commands', () => {
         assert.ok(table.stored.bytes + 60 + 80 * table.state('q').waiting.length >= table.snapshot().length)
         const effect = table.legacy.effect()
         if (effect === 'snapshot') old.restore(table.legacy.snapshot())
-        else if (effect !== 'same') for (const sent of effect) old.apply(sent.command, sent.owner)
+        else if (typeof effect !== 'string') for (const sent of effect) old.apply(sent.command, sent.owner)
         if (effect === 'same' || (effect === 'snapshot' && isOld)) assert.deepEqual(call(old), result)
         assert.deepEqual(old.snapshot(), table.legacy.snapshot(), `seed ${seed}, step ${step}`)
       }

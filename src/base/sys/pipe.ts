@@ -1,0 +1,19 @@
+// A real pipe. Those of Node.js are sockets, which a child cannot open again as /dev/stdout.
+
+import { bindFunctions, checkResult } from './native.js'
+
+const O_CLOEXEC = 0x80000
+
+interface PipeFunctions {
+  pipe2(fds: Int32Array, flags: number): number
+}
+
+let functions: PipeFunctions | undefined
+
+/** Throws where the C library cannot be called. */
+export function openPipe(): { readonly readFd: number; readonly writeFd: number } {
+  functions ??= bindFunctions<PipeFunctions>(null, { pipe2: ['int', ['void *', 'int']] })
+  const fds = new Int32Array(2)
+  checkResult(functions.pipe2(fds, O_CLOEXEC), 'pipe2')
+  return { readFd: fds[0]!, writeFd: fds[1]! }
+}

@@ -1,0 +1,137 @@
+// The keys that say how a component is started, stopped and monitored: `run`, `start` and `stop`, `ocf` or `systemd`.
+// In: one component of amf.conf, in either form. Out: its commands, its monitor and their environment.
+
+import type { Component, ComponentCommand, PeriodicMonitor } from './model.js'
+import { describeObject, type ObjectReader } from './object-reader.js'
+
+export type ComponentSetup = Pick<Component, 'commands' | 'environment' | 'monitor' | 'stopTimeoutMs'>
+
+export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd'] as const
+export const OCF_ROOT = '/usr/lib/ocf'
+export const OCF_PARAMETER = 'OCF_RESKEY_'
+/** It is 0 for a probe, in which a resource agent expects that the component has stopped. */
+export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
+
+const SYSTEMCTL = '/bin/systemctl'
+/** Exit codes of the OCF specification. */
+const OCF_NOT_INSTALLED = 5
+const OCF_NOT_RUNNING = 7
+/** `systemctl is-active` has one exit code for a unit that has stopped and for one that is still stopping. */
+const UNIT_MONITOR =
+  `state=$(${SYSTEMCTL} show --property=ActiveState --value -- "$0"); echo "$0 is $state"; ` +
+  `case $state in active|reloading) exit 0;; inactive|failed) exit ${OCF_NOT_RUNNING};; *) exit 1;; esac`
+/** The default of Pacemaker, which resource agents are written for. */
+const COMMAND_MS = 20_000
+const MONITOR_INTERVAL_MS = 5000
+
+export const DEFAULT_MONITOR: PeriodicMonitor = {
+  path: '',
+  arguments: [],
+  timeoutMs: COMMAND_MS,
+  intervalMs: MONITOR_INTERVAL_MS,
+}
+
+type Timeouts = Readonly<Record<'start' | 'stop' | 'monitor' | 'interval', number>>
+
+/** `commands` is empty if the component has none of the four keys. */
+export function readComponentSetup(reader: ObjectReader): ComponentSetup {
+  const [type, another] = COMPONENT_TYPES.filter(key => reader.has(key))
+  if (another !== undefined) {
+    reader.report(
+      `${describeObject(reader.object)} has both ${type} and ${another}`,
+      'keep one',
+      reader.lineOf(another),
+    )
+  }
+  const timeouts = {
+    start: reader.whole('start_timeout', COMMAND_MS, 1),
+    stop: reader.whole('stop_timeout', COMMAND_MS, 1),
+    monitor: reader.whole('monitor_timeout', COMMAND_MS, 1),
+    interval: reader.whole('monitor_interval', MONITOR_INTERVAL_MS, 1),
+  }
+  const setup = { ...readPrograms(reader, timeouts), ...readOcf(reader, timeouts), ...readUnit(reader, timeouts) }
+  const cleanup = readCommand(reader, 'cleanup', timeouts.stop)
+  const monitor = readCommand(reader, 'monitor', timeouts.monitor)
+  return {
+    ...setup,
+    commands: { ...setup.commands, ...(cleanup && { cleanup }) },
+    environment: { ...setup.environment, ...reader.pairs('env', reader.words('env') ?? []) },
+    ...(monitor && { monitor: { ...monitor, intervalMs: timeouts.interval } }),
+  }
+}
+
+function readCommand(reader: ObjectReader, key: string, timeoutMs: number): ComponentCommand | undefined {
+  const [path, ...words] = reader.words(key) ?? []
+  if (path === undefined) return undefined
+  if (!path.startsWith('/')) {
+    reader.report(`${key} needs an absolute path: '${path}'`, `write it like /usr/bin/${path}`, reader.lineOf(key))
+  }
+  return { path, arguments: words, timeoutMs }
+}
+
+function readPrograms(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSetup> {
+  const run = readCommand(reader, 'run', timeouts.start)
+  const start = readCommand(reader, 'start', timeouts.start)
+  const stop = readCommand(reader, 'stop', timeouts.stop)
+  if (reader.has('start') !== reader.has('stop')) {
+    const [given, missing] = reader.has('start') ? ['start', 'stop'] : ['stop', 'start']
+    const help = `add ${missing}, or use only run for a program that stays in the foreground`
+    reader.report(`${given} needs ${missing}`, help, reader.lineOf(given))
+  }
+  if (run !== undefined) return { commands: { instantiate: run }, stopTimeoutMs: timeouts.stop }
+  return start && stop ? { commands: { instantiate: start, terminate: stop } } : {}
+}
+
+function readOcf(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSetup> {
+  const [name, ...words] = reader.words('ocf') ?? []
+  if (name === undefined) return {}
+  const [, provider = '', type = ''] = /^(?:ocf:)?(\w[\w.-]*):(\w[\w.-]*)$/.exec(name) ?? []
+  if (type === '') {
+    const help = 'write PROVIDER:TYPE, such as heartbeat:IPaddr2'
+    reader.report(`'${name}' is not the name of a resource agent`, help, reader.lineOf('ocf'))
+  }
+  const action = (word: string, timeoutMs: number, intervalMs = 0): ComponentCommand => ({
+    path: `${OCF_ROOT}/resource.d/${provider}/${type}`,
+    arguments: [word],
+    timeoutMs,
+    environment: { [`${OCF_PARAMETER}CRM_meta_timeout`]: `${timeoutMs}`, [OCF_INTERVAL]: `${intervalMs}` },
+  })
+  const parameters = Object.entries(reader.pairs('ocf', words)).map(([key, value]) => [OCF_PARAMETER + key, value])
+  return {
+    commands: { instantiate: action('start', timeouts.start), terminate: action('stop', timeouts.stop) },
+    monitor: monitorOf(action('monitor', timeouts.monitor, timeouts.interval), timeouts, [
+      OCF_NOT_INSTALLED,
+      OCF_NOT_RUNNING,
+    ]),
+    environment: {
+      OCF_ROOT,
+      OCF_RA_VERSION_MAJOR: '1',
+      OCF_RA_VERSION_MINOR: '1',
+      OCF_RESOURCE_PROVIDER: provider,
+      OCF_RESOURCE_TYPE: type,
+      ...Object.fromEntries(parameters),
+    },
+  }
+}
+
+function readUnit(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSetup> {
+  const words = reader.words('systemd') ?? []
+  const [unit] = words
+  if (unit === undefined) return {}
+  if (words.length > 1 || !/^[\w:.@\\-]+$/.test(unit)) {
+    const help = 'write one name, such as nginx.service or redis-server@main.service'
+    reader.report(`'${words.join(' ')}' is not the name of a systemd unit`, help, reader.lineOf('systemd'))
+  }
+  const job = (verb: string, timeoutMs: number): ComponentCommand => {
+    return { path: SYSTEMCTL, arguments: [verb, '--', unit], timeoutMs }
+  }
+  const state = { path: '/bin/sh', arguments: ['-c', UNIT_MONITOR, unit], timeoutMs: timeouts.monitor }
+  return {
+    commands: { instantiate: job('start', timeouts.start), terminate: job('stop', timeouts.stop) },
+    monitor: monitorOf(state, timeouts, [OCF_NOT_RUNNING]),
+  }
+}
+
+function monitorOf(command: ComponentCommand, { interval }: Timeouts, stoppedCodes: number[]): PeriodicMonitor {
+  return { ...command, intervalMs: interval, stoppedCodes }
+}

@@ -1,0 +1,36 @@
+// The keys for fencing, which both forms of amf.conf share. In: a node, or the cluster. Out: fields of the model. They
+// are absent when unused, so that a stored model stays equal to its file.
+
+import type { AmfModel, AmfNode, FenceAgent } from './model.js'
+import type { ObjectReader } from './object-reader.js'
+
+const FENCE_AGENTS = '/usr/sbin'
+export const DEFAULT_FENCE: FenceAgent = { path: '', parameters: {}, timeoutMs: 60_000 }
+export const DEFAULT_WATCHDOG = { device: '', timeoutMs: 10_000 }
+/** The guard feeds the watchdog four times a second, and devices count in seconds. */
+const WATCHDOG_MIN_MS = 2000
+
+export function readNodeFencing(reader: ObjectReader): Pick<AmfNode, 'fence' | 'watchdog'> {
+  const [agent, ...words] = reader.words('fence') ?? []
+  const parameters = reader.pairs('fence', words)
+  const fenceMs = reader.whole('fence_timeout', DEFAULT_FENCE.timeoutMs, 1)
+  const device = reader.text('watchdog')
+  const watchdogMs = reader.whole('watchdog_timeout', DEFAULT_WATCHDOG.timeoutMs, WATCHDOG_MIN_MS)
+  if (agent !== undefined && !/^(?:\/.*|\w[\w.-]*)$/.test(agent)) {
+    const help = 'write a name such as fence_ipmilan, or an absolute path, and then its parameters'
+    reader.report(`'${agent}' is not a fence agent`, help, reader.lineOf('fence'))
+  }
+  const path = agent?.startsWith('/') ? agent : `${FENCE_AGENTS}/${agent}`
+  return {
+    ...(agent !== undefined && { fence: { path, parameters, timeoutMs: fenceMs } }),
+    ...(device !== undefined && { watchdog: { device, timeoutMs: watchdogMs } }),
+  }
+}
+
+export function readClusterFencing(reader: ObjectReader): Pick<AmfModel, 'acceptSplitBrain' | 'fenceDelayMs'> {
+  const fenceDelayMs = reader.whole('fence_delay', -1)
+  return {
+    ...(reader.flag('accept_split_brain', false) && { acceptSplitBrain: true }),
+    ...(fenceDelayMs >= 0 && { fenceDelayMs }),
+  }
+}

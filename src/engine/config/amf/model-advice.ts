@@ -1,0 +1,48 @@
+// Finds what is valid in a model, but unlikely to be meant. In: a model, from a file or a program. Out: warnings.
+
+import type { AmfModel, Component } from './model.js'
+import type { AmfProblem } from './object-reader.js'
+
+/** Options with which common servers leave the foreground. */
+const DAEMONIZES = /(?:^| )--(?:daemonize(?:[ =]yes|$)|(?:daemon|fork|background|detach)(?= |$))/
+
+export function adviceOnModel(model: AmfModel): readonly AmfProblem[] {
+  const components = model.applications.flatMap(({ groups }) =>
+    groups.flatMap(({ units }) => units.flatMap(unit => unit.components)),
+  )
+  // Each unit has a copy of a component.
+  const advice = new Map([...components.flatMap(adviceOnComponent), ...adviceOnFencing(model)])
+  return Array.from(advice, ([message, help]) => ({ line: 0, message, help }))
+}
+
+type Advice = readonly [message: string, help: string]
+
+function adviceOnComponent({ name, category, commands, monitor }: Component): readonly Advice[] {
+  const { instantiate, terminate, startMonitor } = commands
+  if (category !== 'local' || instantiate === undefined) return []
+  const isMonitored = monitor !== undefined || startMonitor !== undefined
+  if (terminate !== undefined) {
+    const message = `component ${name} keeps running after its start command and has no monitor, so a failure goes unnoticed`
+    return isMonitored ? [] : [[message, 'add monitor = COMMAND, which exits with 0 while it runs on this host']]
+  }
+  const [option] = DAEMONIZES.exec(instantiate.arguments.join(' ')) ?? []
+  if (option === undefined) return []
+  const message = `component ${name} daemonizes (${option.trim()}), so it can be neither watched nor stopped`
+  return [[message, 'keep it in the foreground, or write start, stop and monitor']]
+}
+
+function adviceOnFencing({ nodes, applications, fenceDelayMs }: AmfModel): readonly Advice[] {
+  const hosts = applications.flatMap(({ groups }) => groups.flatMap(({ units }) => units.map(({ node }) => node)))
+  const fenced = nodes.filter(({ fence, watchdog }) => fence !== undefined || watchdog !== undefined)
+  const unfenced = nodes.filter(node => hosts.includes(node.name) && !fenced.includes(node))
+  const advice = (fenced.length === 0 ? [] : unfenced).map(
+    ({ name }): Advice => [`node ${name} has no fencing, unlike other nodes`, 'give it a fence agent or a watchdog'],
+  )
+  for (const { name } of fenced.filter(node => !hosts.includes(node.name))) {
+    advice.push([`the fencing of node ${name} has no effect, because it runs no service`, 'check its name'])
+  }
+  if (fenceDelayMs !== undefined && nodes.every(({ fence }) => fence === undefined)) {
+    advice.push(['fence_delay has no effect without a fence agent', 'remove it'])
+  }
+  return advice
+}

@@ -1,0 +1,110 @@
+// The short form of amf.conf: each service lists its nodes, and its components in start order. In: the file, and a
+// model with the defaults of the long form. Out: a model with one application, 2n group and instance for each service.
+
+import { COMPONENT_TYPES, readComponentSetup } from './component-types.js'
+import { readClusterFencing, readNodeFencing } from './fencing-keys.js'
+import type { AmfApplication, AmfModel, AmfNode, Component } from './model.js'
+import { describeObject, type ObjectReader } from './object-reader.js'
+import { warnOfUnusedKeys } from './unused-keys.js'
+
+const RETRY_AFTER_MS = 30_000
+/** Distinguished names are separated by commas and spaces. */
+const NAME = /^[\w.@:+-]+$/
+
+export function readShortForm(reader: ObjectReader, defaults: AmfModel): AmfModel {
+  const applications = reader.objects('service', service => readService(service, defaults.applications[0]!))
+  const described = reader.objects('node', node => {
+    checkName(node, node.name)
+    const fencing = readNodeFencing(node)
+    warnOfUnusedKeys(node, 'node', fencing)
+    return { name: node.name, fencing }
+  })
+  const used = applications.flatMap(({ groups }) => groups.flatMap(({ units }) => units.map(({ node }) => node)))
+  const usual = defaults.nodes[0]!
+  const nodeOf = (name: string): AmfNode => ({
+    ...usual,
+    name,
+    clusterNode: name,
+    // The failures of one service do not stop the others.
+    unitFailovers: { ...usual.unitFailovers, max: Number.POSITIVE_INFINITY },
+    ...described.find(node => node.name === name)?.fencing,
+  })
+  return {
+    name: defaults.name,
+    startupTimeoutMs: reader.whole('startup_timeout', defaults.startupTimeoutMs, 1),
+    nodes: [...new Set([...used, ...described.map(({ name }) => name)])].map(nodeOf),
+    applications,
+    ...readClusterFencing(reader),
+  }
+}
+
+function checkName(reader: ObjectReader, name: string, line?: number): void {
+  if (name !== '' && !NAME.test(name)) {
+    reader.report(
+      `'${name}' is not a valid name`,
+      'use letters, digits and . _ - @ : +, and spaces between names',
+      line,
+    )
+  }
+}
+
+function readService(reader: ObjectReader, defaults: AmfApplication): AmfApplication {
+  const { name } = reader
+  checkName(reader, name)
+  const [group, instance] = [defaults.groups[0]!, defaults.instances[0]!]
+  const unit = group.units[0]!
+  const nodes = readNodes(reader)
+  const components = reader.objects('component', component => readComponent(component, name, unit.components[0]!))
+  if (components.length === 0) reader.report(`service = ${name} has no component`, 'write component = NAME {')
+  const parts = components.map((component, i) => ({
+    name: component.name,
+    type: component.name,
+    attributes: {},
+    dependencies: i === 0 ? [] : [components[i - 1]!.name],
+  }))
+  return {
+    name,
+    groups: [
+      {
+        ...group,
+        name,
+        redundancy: '2n',
+        componentRestarts: { ...group.componentRestarts, max: reader.whole('restarts', group.componentRestarts.max) },
+        unitRestarts: { ...group.unitRestarts, max: 0 },
+        isRepaired: false,
+        retryAfterMs: reader.whole('retry_after', RETRY_AFTER_MS, 1),
+        units: nodes.map((node, i) => ({ ...unit, name: `${name}-${node}`, node, rank: i + 1, components })),
+      },
+    ],
+    instances: [{ ...instance, name, group: name, parts }],
+  }
+}
+
+function readNodes(reader: ObjectReader): readonly string[] {
+  const nodes = reader.words('nodes') ?? []
+  const line = reader.lineOf('nodes')
+  if (!reader.has('nodes')) {
+    reader.report(`nodes is missing in service = ${reader.name}`, 'list the nodes that may run it: nodes = n1 n2')
+  }
+  for (const [i, node] of nodes.entries()) {
+    checkName(reader, node || "''", line)
+    if (nodes.indexOf(node) < i) reader.report(`nodes lists '${node}' twice`, 'keep one of them', line)
+  }
+  return nodes
+}
+
+function readComponent(reader: ObjectReader, service: string, defaults: Component): Component {
+  const { name } = reader
+  checkName(reader, name)
+  const setup = readComponentSetup(reader)
+  if (!COMPONENT_TYPES.some(key => reader.has(key))) {
+    const help = 'write run, ocf, systemd, or start and stop'
+    reader.report(`${describeObject(reader.object)} does not say what to start`, help)
+  }
+  // Resource agents name their state files after the instance.
+  const instance = reader.has('ocf') && { OCF_RESOURCE_INSTANCE: `${service}-${name}` }
+  const environment = { ...instance, ...setup.environment }
+  const component: Component = { ...defaults, ...setup, name, category: 'local', types: [name], environment }
+  warnOfUnusedKeys(reader, 'component', component)
+  return component
+}

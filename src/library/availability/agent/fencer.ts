@@ -1,0 +1,111 @@
+// Runs the fence agent for the nodes that the manager wants fenced (manager/fencing.ts). In: the manager after each
+// change, and the members of the ring. Out: claims, runs of fence agents, and their results.
+
+import type { AmfNode } from '../../../engine/config/amf/model.js'
+import { nodeDnOf } from '../manager/catalog.js'
+import { fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../manager/fencing.js'
+import { runToEnd } from './component-commands.js'
+import { startLongTimer } from './long-timer.js'
+import type { ManagerAccess } from './node-components.js'
+
+/** After its own attempt has failed, an agent lets the others go first. */
+const TURN_MS = 500
+/** A node that has never joined may be starting its agent. */
+const UNSEEN_MS = 30_000
+
+export interface FencerEnvironment {
+  /** The node ids of the ring. */
+  members(): readonly number[]
+  /** This agent has joined, and commands are committed. */
+  isJoined(): boolean
+}
+
+export class Fencer {
+  readonly #nodeDn: string
+  readonly #access: ManagerAccess
+  readonly #environment: FencerEnvironment
+  /** By target: the delay before a claim, or 'running' from then on. */
+  readonly #attempts = new Map<string, ReturnType<typeof startLongTimer> | 'running'>()
+  /** By target: why the last attempt of this agent has failed. */
+  readonly #failures = new Map<string, string>()
+
+  constructor(node: string, access: ManagerAccess, environment: FencerEnvironment) {
+    this.#access = access
+    this.#nodeDn = nodeDnOf(node)
+    this.#environment = environment
+  }
+
+  review(): void {
+    const { scene } = this.#access.manager
+    if (scene === undefined) return
+    for (const [dn, { fenceFailure, lastNodeId }] of scene.state.nodes) {
+      if (fenceFailure === undefined) this.#failures.delete(dn)
+      const attempt = this.#attempts.get(dn)
+      if (attempt === 'running') continue
+      if (!this.#isDue(dn)) {
+        attempt?.cancel()
+        this.#attempts.delete(dn)
+      } else if (attempt === undefined) {
+        const isUnseen = lastNodeId === undefined && fenceFailure === undefined
+        const extraMs = (isUnseen ? UNSEEN_MS : 0) + (this.#failures.has(dn) ? TURN_MS : 0)
+        this.#attempts.set(
+          dn,
+          startLongTimer(fenceDelayMs(scene, this.#nodeDn, dn) + extraMs, () => this.#attempt(dn)),
+        )
+      }
+    }
+  }
+
+  #isDue(dn: string): boolean {
+    const { scene } = this.#access.manager
+    const node = scene?.state.nodes.get(dn)
+    if (scene === undefined || node === undefined || dn === this.#nodeDn || !this.#environment.isJoined()) return false
+    if (!needsFence(scene, dn) || scene.state.timers.has(fenceTimer(dn))) return false
+    // If only its agent has exited, the next one may clean up and join before the lease expires.
+    const mayReturn = node.owner === undefined && scene.state.timers.has(lostTimer(dn))
+    // rule: restarting-agent-is-spared
+    return !mayReturn || !this.#environment.members().includes(node.lastNodeId!)
+  }
+
+  async #attempt(dn: string): Promise<void> {
+    this.#attempts.set(dn, 'running')
+    try {
+      if (this.#isDue(dn)) await this.#fence(dn, this.#access.manager.catalog!.nodes.get(dn)!)
+    } catch {
+      // The claim or the result was not committed. An open claim expires.
+    }
+    // A claim that is refused must not be repeated at once.
+    this.#attempts.set(
+      dn,
+      startLongTimer(TURN_MS, () => this.#resume(dn)),
+    )
+  }
+
+  #resume(dn: string): void {
+    this.#attempts.delete(dn)
+    this.review()
+  }
+
+  async #fence(dn: string, { name, clusterNode, fence }: AmfNode): Promise<void> {
+    const { claim } = await this.#access.submit({ do: 'fence', node: name })
+    if (claim === undefined) return
+    const { path, parameters, timeoutMs } = fence!
+    if (!this.#failures.has(dn)) this.#access.warn(`it fences node ${name} with ${path}`)
+    const plug = 'plug' in parameters || 'port' in parameters ? {} : { plug: clusterNode }
+    const action = 'option' in parameters ? {} : { action: 'reboot' }
+    const lines = Object.entries({ ...action, nodename: clusterNode, ...plug, ...parameters })
+    // On standard input, where other users cannot read the password.
+    const input = lines.map(([key, value]) => `${key}=${value}\n`).join('')
+    const variables = { PATH: process.env.PATH ?? '' }
+    const { outcome, text } = await runToEnd({
+      path,
+      arguments: [],
+      environment: variables,
+      timeoutMs,
+      input,
+      isQuiet: true,
+    })
+    if (outcome !== 0) this.#failures.set(dn, text)
+    await this.#access.submit({ do: 'fenced', number: claim, isDone: outcome === 0, reason: text })
+  }
+}

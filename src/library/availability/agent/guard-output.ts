@@ -1,0 +1,86 @@
+// The output of commands passes through the guard, which keeps the last lines for error messages. In: pipes. Out: the
+// same bytes on the guard's own output. The guard never waits for a reader: it drops output instead.
+
+import { write } from 'node:fs'
+import type { Readable } from 'node:stream'
+import { setTimeout as pause } from 'node:timers/promises'
+
+const QUEUE_BYTES_MAX = 4 << 20
+const TAIL_BYTES = 2048
+const TAIL_LINES = 3
+const TAIL_LENGTH = 400
+const RETRY_MS = 10
+
+/** Writes from the thread pool, because process.stdout blocks while its reader does. */
+class OutputQueue {
+  readonly #fd: number
+  #chunks: Buffer[] = []
+  #bytes = 0
+  #droppedBytes = 0
+  isWriting = false
+
+  constructor(fd: number) {
+    this.#fd = fd
+  }
+
+  add(chunk: Buffer): void {
+    if (this.#bytes > QUEUE_BYTES_MAX) this.#droppedBytes += chunk.length
+    else {
+      this.#chunks.push(chunk)
+      this.#bytes += chunk.length
+    }
+    if (!this.isWriting) this.#writeNext()
+  }
+
+  #writeNext(): void {
+    const dropped = `\ncorosync-amf: dropped ${this.#droppedBytes} bytes of output, which were not read in time\n`
+    const bytes = Buffer.concat([...this.#chunks, ...(this.#droppedBytes > 0 ? [Buffer.from(dropped)] : [])])
+    this.#chunks = []
+    this.#bytes = 0
+    this.#droppedBytes = 0
+    this.isWriting = bytes.length > 0
+    if (this.isWriting) this.#write(bytes)
+  }
+
+  #write(bytes: Buffer): void {
+    write(this.#fd, bytes, (error, written) => {
+      if (error?.code === 'EAGAIN') setTimeout(() => this.#write(bytes), RETRY_MS)
+      else if (error === null && written < bytes.length) this.#write(bytes.subarray(written))
+      else this.#writeNext()
+    })
+  }
+}
+
+const QUEUES = [new OutputQueue(1), new OutputQueue(2)] as const
+
+export function logFromGuard(line: string): void {
+  QUEUES[1].add(Buffer.from(`corosync-amf: ${line}\n`))
+}
+
+/** Resolves with false if output is still waiting after that time. */
+export async function flushOutput(withinMs: number): Promise<boolean> {
+  for (let waitedMs = 0; QUEUES.some(({ isWriting }) => isWriting); waitedMs += RETRY_MS) {
+    if (waitedMs >= withinMs) return false
+    await pause(RETRY_MS)
+  }
+  return true
+}
+
+/** Reads the standard output and error of a command. Returns a function for its last lines, as one line. */
+export function followOutput(streams: readonly (Readable | null)[], isCopied: boolean): () => string {
+  let tail = Buffer.alloc(0)
+  for (const [i, stream] of streams.entries()) {
+    stream?.on('error', () => {})
+    stream?.on('data', (chunk: Buffer) => {
+      if (isCopied) QUEUES[i]!.add(chunk)
+      tail = Buffer.concat([tail, chunk.subarray(-TAIL_BYTES)]).subarray(-TAIL_BYTES)
+    })
+  }
+  return () => {
+    const lines = tail
+      .toString()
+      .split('\n')
+      .map(line => line.replace(/\p{Cc}+/gu, ' ').trim())
+    return lines.filter(Boolean).slice(-TAIL_LINES).join(' | ').slice(-TAIL_LENGTH)
+  }
+}

@@ -1,0 +1,55 @@
+// The watchdog device in the guard. It is fed only while the other nodes need not count on a reset of this host. In: the
+// device to use, and whether the host is safe now. Out: the device is fed or left to expire.
+
+import { openWatchdogDevice, type WatchdogDevice } from '../../../base/sys/watchdog-device.js'
+import type { WatchdogSetting } from './guard-messages.js'
+
+export class GuardWatchdog {
+  readonly #open: typeof openWatchdogDevice
+  readonly #log: (line: string) => void
+  #wanted: WatchdogSetting | undefined
+  #device: WatchdogDevice | undefined
+  #isFed = true
+
+  constructor(log: (line: string) => void, open = openWatchdogDevice) {
+    this.#log = log
+    this.#open = open
+  }
+
+  get isArmed(): boolean {
+    return this.#device !== undefined
+  }
+
+  /** Returns the timeout of the device in ms, or why it is not armed. Undefined disarms it, and returns 0. */
+  use(setting: WatchdogSetting | undefined, isSafe: boolean): number | string {
+    // Closing the device would stop the countdown, and opening it would restart it.
+    // rule: unsafe-host-keeps-countdown
+    if (!isSafe) return 'a component may still be running'
+    try {
+      this.#device?.disarm()
+      this.#device = undefined
+      this.#wanted = setting
+      this.#device = setting && this.#open(setting.device, setting.timeoutMs)
+      return this.#device?.timeoutMs ?? 0
+    } catch (error) {
+      return (error as Error).message
+    }
+  }
+
+  /** `isSafe`: nothing may be running, or the lease is valid and no cleanup has failed. */
+  review(isSafe: boolean): void {
+    if (this.#device === undefined) return
+    const { device } = this.#wanted!
+    if (isSafe !== this.#isFed) {
+      const countdown = `${device} resets this host in ${this.#device.timeoutMs} ms, unless its components stop`
+      this.#log(isSafe ? `the components have stopped, and ${device} is fed again` : countdown)
+    }
+    this.#isFed = isSafe
+    try {
+      // rule: unsafe-host-is-not-fed
+      if (isSafe) this.#device.feed()
+    } catch (error) {
+      this.#log(`cannot feed ${device}: ${(error as Error).message}`)
+    }
+  }
+}

@@ -1,0 +1,99 @@
+// A component with a periodic monitor. It has started when the monitor first succeeds, and has failed when a later run
+// does not. In: the component's program. Out: the same, with its monitor.
+
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Component } from '../../../engine/config/amf/model.js'
+import { guardKeyOf, monitorOf, runMonitor } from './component-commands.js'
+import type { ComponentProgram, WorkAssignment } from './component-program.js'
+import { hostClock } from './host-clock.js'
+import { startLongTimer } from './long-timer.js'
+
+const FIRST_PAUSE_MS = 20
+const PAUSE_MAX_MS = 1000
+
+/** One start of the component, until it is stopped. */
+interface Run {
+  hasStarted: boolean
+  /** Why its program has exited before that. */
+  failure?: string
+  timer?: ReturnType<typeof startLongTimer>
+}
+
+export class PolledProgram implements ComponentProgram {
+  readonly #dn: string
+  readonly #component: Component
+  readonly #program: ComponentProgram
+  readonly #failed: (reason: string) => void
+  #run: Run | undefined
+
+  constructor(
+    dn: string,
+    component: Component,
+    create: (failed: (reason: string) => void) => ComponentProgram,
+    failed: (reason: string) => void,
+  ) {
+    this.#dn = dn
+    this.#component = component
+    this.#failed = failed
+    this.#program = create(reason => {
+      if (this.#run?.hasStarted === false) this.#run.failure = reason
+      else failed(reason)
+    })
+  }
+
+  async instantiate(...work: Parameters<ComponentProgram['instantiate']>): Promise<void> {
+    this.#stopPolling()
+    const run: Run = { hasStarted: false }
+    this.#run = run
+    const { commands, monitor } = this.#component
+    const timeoutMs = commands.instantiate?.timeoutMs ?? monitor!.timeoutMs
+    const deadline = hostClock() + timeoutMs
+    await this.#program.instantiate(...work)
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+      const failure = this.#run === run ? await this.#check() : undefined
+      if (this.#run !== run) throw new Error('it was stopped before it had started')
+      if (run.failure !== undefined) throw new Error(run.failure)
+      // rule: start-waits-for-monitor
+      if (failure === undefined) break
+      if (hostClock() >= deadline) throw new Error(`it is not running ${timeoutMs} ms after its start: ${failure}`)
+      await pause(pauseMs)
+    }
+    run.hasStarted = true
+    this.#poll(run)
+  }
+
+  #poll(run: Run): void {
+    run.timer = startLongTimer(this.#component.monitor!.intervalMs, async () => {
+      const failure = await this.#check()
+      if (this.#run !== run) return
+      if (failure === undefined) this.#poll(run)
+      else this.#failed(failure)
+    })
+  }
+
+  /** Resolves with the reason if the monitor has failed. */
+  async #check(): Promise<string | undefined> {
+    const monitor = monitorOf(this.#dn, this.#component)!
+    const { verdict, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
+    return verdict === 'running' ? undefined : `monitor ${text}`
+  }
+
+  #stopPolling(): void {
+    this.#run?.timer?.cancel()
+    this.#run = undefined
+  }
+
+  terminate(): Promise<void> {
+    this.#stopPolling()
+    return this.#program.terminate()
+  }
+
+  cleanUp(): Promise<void> {
+    this.#stopPolling()
+    return this.#program.cleanUp()
+  }
+
+  assign(assignment: WorkAssignment): Promise<void> {
+    return this.#program.assign(assignment)
+  }
+}

@@ -1,0 +1,69 @@
+// The start order of components, and its reverse for stops. In: the scene. Out: which components depend on one, and
+// whether an order has to wait for them. These rules apply from FAILOVER_LEVEL on.
+
+import type { CatalogComponent } from './catalog.js'
+import type { Scene } from './scene.js'
+import type { PartState } from './state.js'
+
+/** The part is active, and its component is neither starting nor stopping. */
+export function isServing(scene: Scene, { state, order, component }: PartState): boolean {
+  if (state !== 'active' || order !== undefined) return false
+  const running = scene.state.components.get(component)!
+  return !scene.hasFailoverRules || (running.presence === 'instantiated' && running.order === undefined)
+}
+
+/** The parts of the same unit and instance that this one needs are served. */
+export function hasDependencies(scene: Scene, { unit, instance, part }: PartState): boolean {
+  const needed = scene.catalog.instances.get(instance)!.instance.parts.find(({ name }) => name === part)?.dependencies
+  const own = scene.partsOf({ unit, instance })
+  return (needed ?? []).every(name => own.some(other => other.part === name && isServing(scene, other)))
+}
+
+/** The parts of the same unit and instance that need this one, and may be active. */
+export function dependentParts(scene: Scene, { unit, instance, part }: PartState): readonly PartState[] {
+  const { parts } = scene.catalog.instances.get(instance)!.instance
+  const names = parts.filter(({ dependencies }) => dependencies.includes(part)).map(({ name }) => name)
+  return scene.partsOf({ unit, instance }).filter(other => other.mayBeActive && names.includes(other.part))
+}
+
+/** An order that stops this component, or its work, waits until the components that depend on it have stopped. */
+export function waitsForDependents(scene: Scene, dn: string): boolean {
+  if (!scene.hasFailoverRules) return false
+  // Levels and dependencies may contradict each other. Components in such a cycle do not wait for each other.
+  const waitsFor = (other: string): boolean => isStopping(scene, other) && !allDependents(scene, other).has(dn)
+  return [...allDependents(scene, dn)].some(waitsFor)
+}
+
+function isStopping(scene: Scene, dn: string): boolean {
+  const { order, presence } = scene.state.components.get(dn)!
+  const unit = scene.catalog.units.get(scene.catalog.components.get(dn)!.unitDn)!
+  // Neither may ever answer.
+  if (!scene.isReachable(unit) || presence === 'termination_failed') return false
+  const isQuiescing = scene.partsOf({ component: dn }).some(part => part.order?.to === 'quiesced')
+  return isQuiescing || (order !== undefined && order.kind !== 'instantiate')
+}
+
+function allDependents(scene: Scene, dn: string): ReadonlySet<string> {
+  const found = new Set(directDependents(scene, scene.catalog.components.get(dn)!))
+  for (const each of found)
+    for (const next of directDependents(scene, scene.catalog.components.get(each)!)) found.add(next)
+  return found
+}
+
+function directDependents(scene: Scene, { dn, unitDn, component, isPreinstantiable }: CatalogComponent): string[] {
+  const { units, instances, groups } = scene.catalog
+  const active = scene.partsOf({ component: dn }).filter(({ mayBeActive }) => mayBeActive)
+  // In nwayactive, other units keep doing the work.
+  const isExclusive = groups.get(units.get(unitDn)!.groupDn)!.group.redundancy !== 'nwayactive'
+  const needing = [...instances.values()].filter(
+    ({ needed }) => isExclusive && needed.some(each => active.some(({ instance }) => instance === each.dn)),
+  )
+  const parts = [
+    ...active.flatMap(part => dependentParts(scene, part)),
+    ...needing.flatMap(({ dn: instance }) => scene.partsOf({ instance }).filter(({ mayBeActive }) => mayBeActive)),
+  ]
+  const higher = units
+    .get(unitDn)!
+    .components.filter(each => isPreinstantiable && each.isPreinstantiable && each.component.level > component.level)
+  return [...parts.map(part => part.component), ...higher.map(each => each.dn)]
+}

@@ -1,0 +1,145 @@
+// Decides when the work of a node that cannot be asked, or cannot stop it, may go to another node (docs/fencing.md).
+// In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in doubt, and which to fence.
+//
+// A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
+
+import type { AmfModel } from '../../../engine/config/amf/model.js'
+import type { CatalogGroup, CatalogUnit } from './catalog.js'
+import type { Scene } from './scene.js'
+import { type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
+
+const FENCE_DELAY_MS = 5000
+/** The time for an agent to commit the result after its fence agent has timed out. */
+const RESULT_MS = 5000
+const BACKOFF_MS = 1000
+const BACKOFF_MAX_MS = 30_000
+
+/** When this timer ends, the lease of the node has expired. */
+export function lostTimer(nodeDn: string): string {
+  return `lost ${nodeDn}`
+}
+
+/** It runs while a fence is claimed, and during the backoff after a failed one. */
+export function fenceTimer(nodeDn: string): string {
+  return `fence ${nodeDn}`
+}
+
+/** The nodes may disagree while their files are edited. The most careful rule wins. */
+export function quorumRuleOf({ state }: Scene): QuorumRule {
+  const rules = [...state.nodes.values()].map(({ quorum }) => quorum)
+  return rules.includes('split') ? 'split' : rules.includes('follow') ? 'follow' : 'majority'
+}
+
+/** A node that is absent may be quorate and active on the other side of a partition. */
+export function mayBeSplit(scene: Scene): boolean {
+  return quorumRuleOf(scene) === 'split' && scene.state.model.acceptSplitBrain !== true
+}
+
+/** The node has no agent, and may still run something. */
+export function isLost(scene: Scene, nodeDn: string): boolean {
+  const { owner, isUnconfirmed, lastNodeId, isConfirmed } = scene.state.nodes.get(nodeDn)!
+  if (owner !== undefined) return false
+  // rule: unseen-node-may-be-active
+  const isUnseen = lastNodeId === undefined && isConfirmed !== true && mayBeSplit(scene)
+  return scene.state.timers.has(lostTimer(nodeDn)) || isUnconfirmed === true || (isUnseen && hasUnits(scene, nodeDn))
+}
+
+function hasUnits(scene: Scene, nodeDn: string): boolean {
+  return scene.unitsOn(nodeDn).length > 0
+}
+
+function hasFailedCleanup(scene: Scene, nodeDn: string): boolean {
+  const components = scene.unitsOn(nodeDn).flatMap(unit => unit.components)
+  return components.some(component => scene.component(component).presence === 'termination_failed')
+}
+
+function mayRunSomething(scene: Scene, nodeDn: string): boolean {
+  return !scene.unitsOn(nodeDn).every(unit => scene.hasEnded(unit))
+}
+
+/** The expiry of its lease does not prove that a lost node has stopped its components. */
+export function needsConfirmation(scene: Scene, nodeDn: string): boolean {
+  if (!scene.hasFailoverRules) return false
+  // rule: split-needs-confirmation
+  if (mayBeSplit(scene) && hasUnits(scene, nodeDn)) return true
+  if (scene.state.nodes.get(nodeDn)!.hasWatchdog) return false
+  const hasFence = scene.catalog.nodes.get(nodeDn)!.fence !== undefined
+  // rule: fenced-node-needs-confirmation
+  return hasFailedCleanup(scene, nodeDn) || (hasFence && mayRunSomething(scene, nodeDn))
+}
+
+/** A unit of the group that may be active although the state does not say so. */
+export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit | undefined {
+  if (!scene.hasFailoverRules) return undefined
+  // Without a majority of the voters, a lost node may have decided something that this side does not know.
+  const mayHaveDecided = quorumRuleOf(scene) !== 'majority'
+  return units.find(
+    unit =>
+      (mayHaveDecided && isLost(scene, unit.nodeDn)) ||
+      unit.components.some(component => scene.component(component).isStray),
+  )
+}
+
+export function needsFence(scene: Scene, nodeDn: string): boolean {
+  const isPossible = scene.hasFailoverRules && scene.catalog.nodes.get(nodeDn)!.fence !== undefined
+  if (!isPossible || !scene.state.isStarted) return false
+  if (hasFailedCleanup(scene, nodeDn)) return true
+  return isLost(scene, nodeDn) && (mayRunSomething(scene, nodeDn) || needsConfirmation(scene, nodeDn))
+}
+
+/**
+ * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each other:
+ * the side with active work goes first, and otherwise the node that the model lists first.
+ */
+export function fenceDelayMs(scene: Scene, fromDn: string, targetDn: string): number {
+  if (quorumRuleOf(scene) !== 'split') return 0
+  const isActive = (nodeDn: string): boolean =>
+    scene.unitsOn(nodeDn).some(({ dn }) => scene.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
+  const order = [...scene.catalog.nodes.keys()]
+  const goesFirst =
+    isActive(fromDn) === isActive(targetDn) ? order.indexOf(fromDn) < order.indexOf(targetDn) : isActive(fromDn)
+  // A node that is present has a failed cleanup, and is on this side.
+  return goesFirst || scene.state.nodes.get(targetDn)!.owner !== undefined ? 0 : configuredDelayMs(scene.state.model)
+}
+
+export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): number {
+  return fenceDelayMs
+}
+
+/** Returns why the claim is refused. */
+export function claimFence(scene: Scene, nodeDn: string, owner: AmfOwner): string | undefined {
+  const { nodes, timers } = scene.state
+  const target = nodes.get(nodeDn)
+  if (target === undefined || !needsFence(scene, nodeDn)) return 'it need not be fenced'
+  if (timers.has(fenceTimer(nodeDn))) return 'another attempt is in progress, or has just failed'
+  const own = [...nodes.values()].find(node => isSameOwner(owner, node.owner))
+  if (own === undefined || own.fencer !== undefined || owner.nodeId === target.lastNodeId)
+    return 'this agent may not fence'
+  target.fencer = owner
+  scene.startTimer(fenceTimer(nodeDn), scene.catalog.nodes.get(nodeDn)!.fence!.timeoutMs + RESULT_MS)
+  return undefined
+}
+
+/** The node whose open claim has that number, which is that of its timer. */
+export function claimedNode({ state }: Scene, number: number): string | undefined {
+  const claims = [...state.nodes].filter(([, { fencer }]) => fencer !== undefined)
+  return claims.find(([dn]) => state.timers.get(fenceTimer(dn))?.number === number)?.[0]
+}
+
+export function dropClaim(scene: Scene, nodeDn: string): void {
+  delete scene.state.nodes.get(nodeDn)!.fencer
+  scene.stopTimer(fenceTimer(nodeDn))
+}
+
+export function fenceFailed(scene: Scene, nodeDn: string, reason: string): void {
+  const node = scene.state.nodes.get(nodeDn)!
+  const count = node.fenceFailure?.count ?? 0
+  node.fenceFailure = { count: count + 1, reason }
+  dropClaim(scene, nodeDn)
+  scene.startTimer(fenceTimer(nodeDn), backoffMs(count))
+}
+
+/** The pause after that many earlier failures of a fence or a cleanup. */
+export function backoffMs(failures: number): number {
+  return Math.min(BACKOFF_MS * 2 ** Math.min(failures, 10), BACKOFF_MAX_MS)
+}

@@ -1,0 +1,166 @@
+// The agents of the nodes: they join, send heartbeats, leave, or are lost. In: their commands, departures, and the end of
+// a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
+
+import { nodeDnOf } from './catalog.js'
+import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
+import type { Scene } from './scene.js'
+import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
+
+/** What an agent reports when it joins, and with each heartbeat. */
+export interface AgentFacts {
+  /**
+   * Whatever happens to the agent, its components have stopped this long after its last heartbeat. Without it, the agent
+   * sends no heartbeats.
+   */
+  readonly endsWithinMs?: number
+  readonly quorum?: QuorumRule
+  /** A watchdog resets the node within `endsWithinMs` if a cleanup fails. */
+  readonly hasWatchdog?: boolean
+  /** Changes when the host reboots. */
+  readonly bootId?: string
+}
+
+export interface JoinRequest extends AgentFacts {
+  readonly node: string
+  /** What an earlier agent has started there may still run. */
+  readonly isUnsure?: boolean
+  /** It stops the components if the agent cannot. Later agents on the same host can ask whether it has. */
+  readonly guard?: string
+  /** Components whose cleanup has failed. All others have stopped. */
+  readonly failed?: readonly { readonly component: string; readonly reason: string }[]
+}
+
+export class Membership {
+  readonly #scene: Scene
+
+  constructor(scene: Scene) {
+    this.#scene = scene
+  }
+
+  #nodesOf(owner: AmfOwner): readonly (readonly [string, AmfNodeState])[] {
+    return [...this.#scene.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
+  }
+
+  /** Returns why it is refused. */
+  join(request: JoinRequest, owner: AmfOwner): string | undefined {
+    const scene = this.#scene
+    const nodeDn = nodeDnOf(request.node)
+    const node = scene.state.nodes.get(nodeDn)
+    if (node === undefined) return `there is no ${nodeDn}`
+    if (node.owner !== undefined && !isSameOwner(owner, node.owner)) {
+      return `process ${node.owner.pid} on node ${node.owner.nodeId} is the agent of ${nodeDn}`
+    }
+    // The result of the fence would release what this agent starts.
+    // rule: no-join-during-fence
+    if (node.fencer !== undefined) return `${nodeDn} is being fenced`
+    const isSure = request.isUnsure !== true && node.lastNodeId === owner.nodeId
+    if ((scene.state.timers.has(lostTimer(nodeDn)) || node.isUnconfirmed) && !isSure) {
+      return `what the last agent of ${nodeDn} has started may still run`
+    }
+    const failed = scene.hasFailoverRules ? (request.failed ?? []).map(({ component }) => component) : []
+    // No other node can have taken over without a fence, which would have changed the boot id.
+    const keepsPrecedence =
+      mayBeSplit(scene) && isSure && request.bootId !== undefined && request.bootId === node.bootId
+    this.#release(nodeDn, failed, keepsPrecedence)
+    const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
+    Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
+    this.#note(node, request)
+    if (request.endsWithinMs !== undefined) scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    return undefined
+  }
+
+  #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId }: AgentFacts): void {
+    node.endsWithinMs = endsWithinMs ?? node.endsWithinMs
+    if (!this.#scene.hasFailoverRules) return
+    for (const [key, value] of Object.entries({ quorum, hasWatchdog, bootId })) {
+      if (value === undefined) Reflect.deleteProperty(node, key)
+      else Object.assign(node, { [key]: value })
+    }
+  }
+
+  /** A heartbeat restarts the node's timer. False if the sender is the agent of no node. */
+  alive(facts: AgentFacts, owner: AmfOwner): boolean {
+    const scene = this.#scene
+    const own = this.#nodesOf(owner)
+    for (const [nodeDn, node] of own) {
+      this.#note(node, facts)
+      // rule: heartbeat-stops-timer
+      scene.stopTimer(lostTimer(nodeDn))
+      // rule: heartbeat-starts-timer
+      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    }
+    return own.length > 0
+  }
+
+  withdraw(owner: AmfOwner): void {
+    for (const [, node] of this.#nodesOf(owner)) node.isLeaving = true
+  }
+
+  leave(owner: AmfOwner): void {
+    for (const [nodeDn] of this.#nodesOf(owner)) this.stopped(nodeDn)
+  }
+
+  /** These processes have left the group, or their nodes the ring. */
+  left(owners: readonly AmfOwner[]): void {
+    const scene = this.#scene
+    for (const [nodeDn, node] of scene.state.nodes) {
+      if (owners.some(owner => isSameOwner(owner, node.fencer))) dropClaim(scene, nodeDn)
+      if (!owners.some(owner => isSameOwner(owner, node.owner))) continue
+      node.owner = undefined
+      // A node that could continue alone may have renewed its lease where this side has not seen it.
+      // rule: follower-counts-from-departure
+      if (quorumRuleOf(scene) !== 'majority') scene.stopTimer(lostTimer(nodeDn))
+      // Otherwise the timer runs since its last heartbeat.
+      // rule: wait-for-lost-node
+      scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    }
+  }
+
+  leaseExpired(nodeDn: string): void {
+    const node = this.#scene.state.nodes.get(nodeDn)!
+    node.owner = undefined
+    if (needsConfirmation(this.#scene, nodeDn)) node.isUnconfirmed = true
+    else this.#release(nodeDn)
+  }
+
+  /** The node runs nothing: it has left cleanly or was fenced, or an administrator has confirmed that it is down. */
+  stopped(nodeDn: string): void {
+    const node = this.#scene.state.nodes.get(nodeDn)!
+    node.owner = undefined
+    delete node.quorum
+    this.#release(nodeDn)
+    if (node.lastNodeId === undefined) node.isConfirmed = true
+  }
+
+  /** Nothing runs on it, except perhaps the `failed` components. */
+  #release(nodeDn: string, failed: readonly string[] = [], keepsPrecedence = false): void {
+    const scene = this.#scene
+    const node = scene.state.nodes.get(nodeDn)!
+    node.isLeaving = false
+    delete node.isUnconfirmed
+    delete node.fenceFailure
+    dropClaim(scene, nodeDn)
+    scene.stopTimer(lostTimer(nodeDn))
+    for (const unit of scene.unitsOn(nodeDn)) {
+      for (const component of unit.components) {
+        const state = scene.component(component)
+        const hasFailed = failed.includes(component.dn)
+        // rule: failed-cleanup-survives-join
+        if (!hasFailed) scene.forget(component)
+        for (const part of scene.partsOf({ component: component.dn })) part.order = undefined
+        for (const purpose of ['attempt', 'cleanup']) scene.stopTimer(`${purpose} ${component.dn}`)
+        const presence = hasFailed ? 'termination_failed' : 'uninstantiated'
+        Object.assign(state, { presence, order: undefined, attempts: 0, isDelayed: false })
+        delete state.isStray
+        if (hasFailed && !scene.partsOf({ component: component.dn }).some(part => part.mayBeActive))
+          state.isStray = true
+      }
+      const isEnabled = unit.components.every(({ dn }) => !failed.includes(dn))
+      const fresh = { isEnabled, isRepairing: false, componentRestarts: 0, unitRestarts: 0, failovers: 0 }
+      Object.assign(scene.unit(unit), fresh, { isRestartedWhole: false })
+      for (const instance of keepsPrecedence ? [] : scene.state.instances.values()) {
+        if (instance.lastUnit === unit.dn) delete instance.lastUnit
+      }
+    }
+  }
+}

@@ -1,0 +1,112 @@
+// docs/floating-address.md with its own files and commands, Debian's Redis, IPaddr2 and fence_ipmilan; and the same
+// service with two_node (docs/fencing.md).
+
+import assert from 'node:assert/strict'
+import { after, before, describe, it } from 'node:test'
+import { RedisSite } from '../support/failover/redis-site.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
+import { exampleOf } from '../support/tools/page-examples.js'
+
+const WAIT_MS = 120_000
+
+const logs = (site: RedisSite, node: number, pattern: RegExp) =>
+  until(
+    `${pattern} on n${node}`,
+    WAIT_MS,
+    () => pattern.exec(site.host(node).log()) ?? undefined,
+    () => site.logs(),
+  )
+const serverOf = async (site: RedisSite, node: number) => (await site.sh(node, 'pgrep -x redis-server')).stdout
+
+describe('Redis with a floating address', { skip: interopSkip() }, () => {
+  it('takes at most 20 lines', () => {
+    assert.ok(exampleOf('docs/floating-address.md', 'service').trim().split('\n').length <= 20)
+  })
+
+  for (const kind of ['three nodes', 'quorum device'] as const) {
+    describe(kind, () => {
+      let site: RedisSite
+      before(async () => {
+        site = await RedisSite.create(kind)
+      })
+      after(() => site?.down())
+
+      it('starts and moves as the page says', async () => {
+        const { stdout, stderr } = await site.runExample(1, 'check')
+        assert.doesNotMatch(stdout + stderr, /amf\.conf|amf\.mode/)
+        site.start()
+        await site.whole()
+        const first = await site.serving()
+        assert.match((await site.runExample(2, 'status')).stdout, /Instance redis is active on unit redis-n.*PONG\n$/s)
+        const moved = await site.runExample(2, 'move')
+        assert.match(
+          moved.stdout,
+          new RegExp(`server of redis-n${first} has ended.*address of redis-n${first} has ended`, 's'),
+        )
+        await logs(site, await site.serving(node => node !== 1), /This node takes over from n/)
+      })
+
+      it('fails over from a partitioned node without fencing', async () => {
+        await site.whole()
+        const active = await site.serving()
+        site.host(active).cut()
+        await site.serving(node => node !== active)
+        site.host(active).heal()
+      })
+
+      it('gets fencing without a restart, and fences a node whose stop fails', async () => {
+        await site.whole()
+        const active = await site.serving()
+        site.describe(site.fencing)
+        const { stdout } = await site.runExample(active, 'load')
+        assert.match(stdout, /is in force/)
+        await site.breakStop(active, 'fails')
+        await site.sh(active, 'corosync-amf swap --timeout 0 redis')
+        await site.serving(node => node !== active)
+        assert.deepEqual(site.power.fenced, [active])
+        await logs(site, active, /IPaddr2 stop': exit code 1; last output: cannot stop/)
+      })
+
+      it('never had the address on two hosts', () => assert.deepEqual(site.violations, []))
+    })
+  }
+
+  describe('two_node', () => {
+    let site: RedisSite
+    let active: number
+    before(async () => {
+      site = await RedisSite.create('two_node')
+    })
+    after(() => site?.down())
+
+    it('keeps the active node running while the standby stops, and is partitioned', async () => {
+      const { stdout, stderr } = await site.runExample(1, 'check')
+      assert.match(stdout + stderr, /With two_node, .* no node takes over from n1 or n2 unless it has left cleanly/)
+      site.start()
+      await site.whole()
+      active = await site.serving()
+      const server = await serverOf(site, active)
+      await site.host(3 - active).daemon!.stop('SIGTERM', WAIT_MS)
+      site.startMissing(3 - active)
+      await site.whole()
+      site.host(3 - active).cut()
+      for (const node of site.nodes) await logs(site, node, /is not confirmed to be down/)
+      assert.match((await site.sh(3 - active, 'corosync-amf explain redis')).stdout, /confirm-down n/)
+      site.host(3 - active).heal()
+      await site.whole()
+      assert.equal(await serverOf(site, active), server)
+    })
+
+    it('takes over from a dead node when a fence succeeds', async () => {
+      site.describe(`${site.fencing}fence_delay = 100\n`)
+      await site.runExample(active, 'load')
+      site.power.isBroken = true
+      await site.power.off(active)
+      await logs(site, 3 - active, /Fencing of node n\d has failed: '\S+fence_ipmilan': exit code 1; last output: /)
+      assert.deepEqual(site.holders, [])
+      site.power.isBroken = false
+      await site.serving(node => node !== active)
+      assert.deepEqual(site.violations, [])
+    })
+  })
+})

@@ -1,0 +1,235 @@
+// The cluster of docs/floating-address.md on a testbed, with the files and commands of that page. An observer outside
+// the cluster looks at the kernels of the hosts, and notes when two of them have the floating address.
+
+import assert from 'node:assert/strict'
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { PowerSwitches } from '../testbed/power-switches.js'
+import { type CommandResult, type Host, type HostProcess, Testbed, until } from '../testbed/testbed.js'
+import { exampleOf } from '../tools/page-examples.js'
+
+const PAGE = 'docs/floating-address.md'
+const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
+const ADDRESS = '10.77.0.100'
+const ARBITER = 3
+const CLIENT = 4
+const OBSERVE_MS = 10
+const WAIT_MS = 180_000
+const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
+
+/** `two_node` is not on the page: it has two nodes, and no third host. */
+export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
+export type ProcessRole = 'component' | 'guard' | 'agent' | 'daemon'
+
+const ROLES: Readonly<Record<ProcessRole, string>> = {
+  component: '^/usr/bin/redis-server',
+  guard: '[g]uard-program',
+  agent: '[c]orosync-amf agent',
+  daemon: '^[^ ]*node .*/[c]orosync -f',
+}
+
+/** The testbed has other addresses than the page. */
+function example(name: string): string {
+  return exampleOf(PAGE, name).replaceAll('192.0.2.', '10.77.0.')
+}
+
+export class RedisSite {
+  readonly testbed: Testbed
+  readonly power: PowerSwitches
+  readonly kind: SiteKind
+  readonly nodes: readonly number[]
+  /** When two hosts had the address, and which. */
+  readonly violations: string[] = []
+  readonly #devices = new Map<number, HostProcess>()
+  readonly #observer: NodeJS.Timeout
+  #hasViolation = false
+
+  static async create(kind: SiteKind): Promise<RedisSite> {
+    const site = new RedisSite(await Testbed.create({ hosts: CLIENT }), kind)
+    await site.#configure().catch(async error => {
+      await site.down()
+      throw error
+    })
+    return site
+  }
+
+  private constructor(testbed: Testbed, kind: SiteKind) {
+    this.testbed = testbed
+    this.kind = kind
+    this.nodes = kind === 'three nodes' ? [1, 2, 3] : [1, 2]
+    this.power = new PowerSwitches(testbed, host => this.startMissing(host.index))
+    this.#observer = setInterval(() => this.#observe(), OBSERVE_MS).unref()
+  }
+
+  async #configure(): Promise<void> {
+    let conf = example('three-nodes')
+    if (this.kind !== 'three nodes') {
+      const quorum =
+        this.kind === 'two_node' ? 'quorum {\nprovider: corosync_votequorum\ntwo_node: 1\n}\n' : example('device')
+      conf = conf.replace(/ +node {\n +nodeid: 3\n[^}]*}\n/, '').replace(/^quorum {\n[^}]*}\n/m, quorum)
+    }
+    for (const node of this.nodes) {
+      const { directory, logFile } = this.host(node)
+      const logging = `logging {\nto_stderr: no\nto_syslog: no\nto_logfile: yes\nlogfile: ${logFile}\ntimestamp: hires\n}\n`
+      // Several hosts share the machine's cores.
+      this.#write(node, 'corosync/corosync.conf', `${conf}${logging}system {\nsched_rr: no\n}\n`)
+      this.#write(node, 'redis/cache.conf', example('redis'))
+      await this.sh(node, `for each in corosync redis; do mount --bind ${directory}/etc/$each /etc/$each; done`)
+    }
+    await this.sh(1, example('key'))
+    for (const node of this.nodes.slice(1))
+      copyFileSync(this.#path(1, 'corosync/authkey'), this.#path(node, 'corosync/authkey'))
+    this.describe()
+  }
+
+  #path(node: number, file: string): string {
+    return join(this.host(node).directory, 'etc', file)
+  }
+
+  #write(node: number, file: string, text: string, mode = 0o644): void {
+    mkdirSync(join(this.#path(node, file), '..'), { recursive: true })
+    writeFileSync(this.#path(node, file), text, { mode })
+  }
+
+  /** Writes amf.conf on all nodes: the service of the page, followed by `more`. */
+  describe(more = ''): void {
+    const service = example('service').replace('n1 n2 n3', this.nodes.map(node => `n${node}`).join(' '))
+    for (const node of this.nodes) this.#write(node, 'corosync/amf.conf', service + more)
+  }
+
+  /** The fence block of the page for every node. */
+  get fencing(): string {
+    const blocks = this.nodes.map(node => {
+      this.#write(node, 'corosync/ipmi-password', '#!/bin/sh\necho secret\n', 0o700)
+      const standIn = `ip=198.51.100.${node} ipmitool_path=${this.power.ipmitool} power_wait=0`
+      return example('fence').replace('n1', `n${node}`).replace('ip=198.51.100.1', standIn)
+    })
+    return blocks.join('')
+  }
+
+  host(index: number): Host {
+    return this.testbed.host(index)
+  }
+
+  /** Runs shell commands with our tools first in the PATH, and asserts that they succeed. */
+  async sh(node: number, script: string): Promise<CommandResult> {
+    const result = await this.host(node).run('sh', ['-ec', `PATH=${BIN}:$PATH\n${script}`], WAIT_MS)
+    assert.equal(result.code, 0, `${script}\n${result.stdout}${result.stderr}`)
+    return result
+  }
+
+  /** The commands of the page with that tag. */
+  runExample(node: number, name: string): Promise<CommandResult> {
+    return this.sh(node, example(name))
+  }
+
+  start(): void {
+    if (this.kind === 'quorum device') this.host(ARBITER).spawn('corosync-qnetd', ['-f', '-s', 'off'])
+    for (const node of this.nodes) this.startMissing(node)
+  }
+
+  /** What a service manager does at boot, and after a crash. */
+  startMissing(node: number): void {
+    const host = this.host(node)
+    if (!this.power.isOn(node)) return
+    // Its agent and its guard may outlive it, and keep its pipes open.
+    const isRunning = host.daemon?.child.exitCode === null && host.daemon.child.signalCode === null
+    if (!isRunning) host.daemon = host.spawn(process.execPath, [join(BIN, 'corosync'), '-f'])
+    if (this.kind !== 'quorum device' || this.#devices.get(node)?.running) return
+    const script = 'mkdir -p /run/corosync-qdevice; while :; do corosync-qdevice -f; sleep 0.5; done'
+    this.#devices.set(node, host.spawn('sh', ['-c', script]))
+  }
+
+  /** One command signals all of them, inside the host's own process namespace. */
+  async signal(node: number, signals: Partial<Record<ProcessRole, 'KILL' | 'STOP'>>): Promise<void> {
+    const roles = Object.keys(signals) as ProcessRole[]
+    const find = roles.map(role => `${role}=$(pgrep -f '${ROLES[role]}')`)
+    const killed = roles.filter(role => signals[role] === 'KILL')
+    const kill = (signal: string, some: readonly string[]) =>
+      `kill -${signal} ${some.map(role => `$${role}`).join(' ')}`
+    await this.host(node).run('sh', ['-c', [...find, kill('STOP', roles), kill('KILL', killed)].join('\n')])
+    // The wrapper of the daemon has stopped with it, and has to collect it.
+    if (signals.daemon === 'KILL') this.host(node).daemon?.child.kill('SIGCONT')
+  }
+
+  async thaw(node: number): Promise<void> {
+    await this.host(node).run('kill', ['-CONT', '-1'])
+    this.host(node).daemon?.child.kill('SIGCONT')
+  }
+
+  /** Until the host loses its /run, the stop action of the address fails or hangs. */
+  async breakStop(node: number, how: 'fails' | 'hangs' | 'works'): Promise<void> {
+    const real = `${this.host(node).directory}/IPaddr2`
+    const script = `#!/bin/sh
+[ "$1" = stop ] && case $(cat /run/broken-stop 2>/dev/null) in fails) echo 'cannot stop' >&2; exit 1;; hangs) sleep 1000;; esac
+exec ${real} "$@"
+`
+    writeFileSync(`${real}.wrapper`, script, { mode: 0o755 })
+    await this.sh(
+      node,
+      `[ -e ${real} ] || { cp ${IPADDR2} ${real}; mount --bind ${real}.wrapper ${IPADDR2}; }; echo ${how} >/run/broken-stop`,
+    )
+  }
+
+  #hasAddress(node: number): boolean {
+    return readFileSync(`/proc/${this.host(node).pid}/net/fib_trie`, 'latin1').includes(`-- ${ADDRESS}\n`)
+  }
+
+  get holders(): readonly number[] {
+    return this.nodes.filter(node => this.#hasAddress(node))
+  }
+
+  #observe(): void {
+    const { holders } = this
+    // The hosts are read one after another, so the first one must still have the address.
+    const hasViolation = holders.length > 1 && this.#hasAddress(holders[0]!)
+    if (hasViolation && !this.#hasViolation) this.violations.push(`${new Date().toISOString()}: hosts ${holders}`)
+    this.#hasViolation = hasViolation
+  }
+
+  /** Resolves with the only host that has the address, when a client gets a reply from Redis. */
+  serving(isWanted: (node: number) => boolean = () => true, withinMs = WAIT_MS): Promise<number> {
+    const ping = `ip neigh flush to ${ADDRESS}; REDISCLI_AUTH=change-me timeout 1 redis-cli -h ${ADDRESS} ping`
+    const look = async (): Promise<number | undefined> => {
+      const [holder, another] = this.holders
+      if (holder === undefined || another !== undefined || !isWanted(holder)) return undefined
+      const { stdout } = await this.host(CLIENT).run('sh', ['-c', ping])
+      return stdout === 'PONG\n' && this.holders.join() === `${holder}` ? holder : undefined
+    }
+    return until('Redis to reply', withinMs, look, () => this.logs())
+  }
+
+  /** Resolves when every node can take over. */
+  async whole(): Promise<void> {
+    let seen = ''
+    const look = async (): Promise<true | undefined> => {
+      const { code, stdout, stderr } = await this.host(this.nodes.at(-1)!).run(join(BIN, 'corosync-amf'), ['--json'])
+      seen = stderr
+      const [application] = code === 0 ? JSON.parse(stdout).applications : []
+      const units: { readiness: string }[] = application?.groups[0].units ?? []
+      const isReady = units.filter(({ readiness }) => readiness === 'in_service').length === this.nodes.length
+      return (
+        (isReady && application.instances[0].assignment === 'fully_assigned' && (await this.#haveVotes())) || undefined
+      )
+    }
+    await until('all nodes to be ready', WAIT_MS, look, () => `${seen}\n${this.logs()}`, 500)
+  }
+
+  async #haveVotes(): Promise<boolean> {
+    if (this.kind !== 'quorum device') return true
+    const results = await Promise.all(this.nodes.map(node => this.host(node).run('corosync-quorumtool', ['-s'])))
+    return results.every(({ stdout }) => /Total votes: +3/.test(stdout))
+  }
+
+  logs(length = 2500): string {
+    return this.nodes.map(node => `--- n${node}\n${this.host(node).log().slice(-length)}`).join('\n')
+  }
+
+  async down(): Promise<void> {
+    clearInterval(this.#observer)
+    await this.power.close()
+    for (const node of this.nodes) this.host(node).daemon?.child.kill('SIGCONT')
+    await this.testbed.down()
+  }
+}
