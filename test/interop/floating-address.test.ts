@@ -16,7 +16,6 @@ const logs = (site: RedisSite, node: number, pattern: RegExp) =>
     () => pattern.exec(site.host(node).log()) ?? undefined,
     () => site.logs(),
   )
-const serverOf = async (site: RedisSite, node: number) => (await site.sh(node, 'pgrep -x redis-server')).stdout
 
 describe('Redis with a floating address', { skip: interopSkip() }, () => {
   it('takes at most 20 lines', () => {
@@ -58,8 +57,10 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         await site.whole()
         const active = await site.serving()
         site.describe(site.fencing)
-        const { stdout } = await site.runExample(active, 'load')
-        assert.match(stdout, /is in force/)
+        const server = await site.serverOf(active)
+        assert.match((await site.runExample(active, 'load')).stdout, /is in force/)
+        await site.whole()
+        assert.equal(await site.serverOf(active), server)
         await site.breakStop(active, 'fails')
         await site.sh(active, 'corosync-amf swap --timeout 0 redis')
         await site.serving(node => node !== active)
@@ -85,7 +86,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       site.start()
       await site.whole()
       active = await site.serving()
-      const server = await serverOf(site, active)
+      const server = await site.serverOf(active)
       await site.host(3 - active).daemon!.stop('SIGTERM', WAIT_MS)
       site.startMissing(3 - active)
       await site.whole()
@@ -94,7 +95,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
       assert.match((await site.sh(3 - active, 'corosync-amf explain redis')).stdout, /confirm-down n/)
       site.host(3 - active).heal()
       await site.whole()
-      assert.equal(await serverOf(site, active), server)
+      assert.equal(await site.serverOf(active), server)
     })
 
     it('takes over from a dead node when a fence succeeds', async () => {

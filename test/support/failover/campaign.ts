@@ -1,5 +1,6 @@
 // Random faults for Redis with a floating address (redis-site.ts), on real daemons, with and without fencing. It fails
-// if two hosts ever have the address, or if the service does not return without an operator. Needs root.
+// if two hosts ever have the address, if the service does not return without an operator, or if a fault of a standby
+// interrupts it. Needs root.
 // Arguments: the number of faults (200), the seed (1), and how many clusters run at a time (4).
 
 import { writeFileSync } from 'node:fs'
@@ -88,12 +89,15 @@ async function runCluster(index: number, faults: number, seed: number): Promise<
       const fences = site.power.fenced.length
       const name = `${title}, ${done + 1}: ${node === active ? 'active' : 'standby'} n${node}: ${fault.text}`
       process.stderr.write(`${new Date().toISOString()} ${name}, for ${durationMs} ms\n`)
+      const server = await site.serverOf(active)
       await fault.begin()
       await pause(Math.min(durationMs, LASTING_MS))
       if (durationMs === Infinity) await site.serving()
       await endFault(site)
       const holder = await site.serving()
       if (site.violations.length > 0) throw new Error(`two hosts had the address: ${site.violations}`)
+      const isSpared = node !== active && !fault.stopsAll && !fault.text.endsWith('swap')
+      if (isSpared && (await site.serverOf(active)) !== server) throw new Error('the active node was interrupted')
       const fenced = site.power.fenced.slice(fences).map(each => `, fenced n${each}`)
       console.log(`${name}: now on n${holder}${fenced.join('')}`)
     }

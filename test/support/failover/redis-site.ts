@@ -200,6 +200,11 @@ exec ${real} "$@"
     return until('Redis to reply', withinMs, look, () => this.logs())
   }
 
+  /** The process id of Redis, or '' if it does not run. */
+  async serverOf(node: number): Promise<string> {
+    return (await this.host(node).run('pgrep', ['-x', 'redis-server'], WAIT_MS)).stdout
+  }
+
   /** Resolves when every node can take over. */
   async whole(): Promise<void> {
     let seen = ''

@@ -306,6 +306,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('availability/agent/guard-cleanups', {
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
+    'let a monitor judge': [['the monitor is not asked', skip('monitor-judges-failed-stop')]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
     'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
     'after a frozen process': [['a hung stop is final', force('hung-stop-is-repeated', false)]],
@@ -314,7 +315,39 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('availability/agent/scripts', {
     'is stopped by its stop command': [['the stop command is skipped', force('stop-command-is-the-cleanup', false)]],
-    'blocks its work': [['a failed stop is excused', skip('started-is-known-to-run')]],
+    'blocks its work': [
+      ['a failed stop is excused', skip('started-is-known-to-run')],
+      ['a retry excuses a failed stop', set('retry-is-no-repair', '$2')],
+    ],
+    'has started when its monitor': [['a start does not wait for the monitor', force('start-waits-for-monitor', true)]],
+  }),
+  ...caughtIn('availability/agent/process-guard', {
+    'is replaced when': [['a frozen guard stays', skip('silent-guard-is-replaced')]],
+  }),
+  ...caughtIn('availability/agent/guard-watchdog', {
+    'is neither fed': [
+      ['the watchdog is always fed', force('unsafe-host-is-not-fed', true)],
+      ['the watchdog can always be disarmed', skip('unsafe-host-keeps-countdown')],
+    ],
+  }),
+  ...caughtIn('availability/agent/fencer', {
+    'spares a node': [['a node is fenced while its agent restarts', force('restarting-agent-is-spared', true)]],
+  }),
+  ...caughtIn('availability/manager/fencing', {
+    'as soon as a fence succeeds': [['a failed fence releases the work', force('only-success-releases', true)]],
+    'only its lease has expired': [['the lease replaces the fence', force('fenced-node-needs-confirmation', false)]],
+    'while it is being fenced': [['a node joins during its fence', skip('no-join-during-fence')]],
+    'a node that returns': [['a join forgets a failed cleanup', force('failed-cleanup-survives-join', true)]],
+    'with the active node': [['both sides take over', skip('split-needs-confirmation')]],
+    'has never joined': [['an unseen node runs nothing', force('unseen-node-may-be-active', false)]],
+    'wait a whole lease': [
+      ['an old heartbeat counts', skip('follower-counts-from-departure')],
+      ['a lost standby runs nothing', skip('doubt-blocks-activation')],
+    ],
+  }),
+  ...caughtIn('availability/manager/dependencies', {
+    'stop in reverse': [['all components stop at once', set('stops-reverse-the-starts', '$1')]],
+    'restart with the one': [['dependents keep running', skip('dependents-stop-too')]],
   }),
   ...caughtIn('availability/agent/component-commands', {
     'if it has a monitor': [['the end of a helper is a failure', force('monitor-decides', false)]],

@@ -19,7 +19,9 @@ fi
 [ -e "off-$host" ] && echo 'Chassis Power is off' || echo 'Chassis Power is on'
 `
 
-/** It runs in the host's process namespace, and spares the first process and the `cat` that keep the host in existence. */
+/**
+ * It runs in the host's process namespace, and spares the first process and the `cat` that keep the host in existence.
+ */
 const POWER_OFF = `keeper=$(pgrep -o -P 1 -x cat)
 while :; do
   others=

@@ -1,5 +1,5 @@
-// Compares a model with the resource agents and fence agents on this host. In: the model, access to files. Out: warnings
-// about agents that are missing, and about parameters that a resource agent does not declare or needs.
+// Compares a model with the resource agents and fence agents on this host. In: the model, access to files. Out:
+// warnings about agents that are missing, and about parameters that a resource agent does not declare or needs.
 
 import { OCF_PARAMETER } from './component-types.js'
 import type { AmfModel, Component } from './model.js'

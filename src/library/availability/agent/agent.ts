@@ -9,8 +9,8 @@ import type { OpenService } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
 import { backoffMs } from '../manager/fencing.js'
-import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
-import type { AgentFacts } from '../manager/membership.js'
+import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
+import type { AgentFacts } from '../manager/node-agents.js'
 import { FAILOVER_LEVEL, isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS } from '../manager/times.js'
 import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
@@ -160,7 +160,7 @@ export class AmfAgent {
   }
 
   async #renew(endsWithinMs: number): Promise<boolean> {
-    const { scene } = this.manager
+    const scene = AmfManager.sceneOf(this.manager)
     const isBusy = this.#units.some(({ dn }) => scene!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
     const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
@@ -228,7 +228,7 @@ export class AmfAgent {
   }
 
   get #units(): readonly CatalogUnit[] {
-    return this.manager.scene?.unitsOn(nodeDnOf(this.#node)) ?? []
+    return AmfManager.sceneOf(this.manager)?.unitsOn(nodeDnOf(this.#node)) ?? []
   }
 
   get #times(): LeaseTimes {
@@ -325,7 +325,6 @@ export class AmfAgent {
     const isAlone = await this.#adoptLeftovers()
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     // What runs here may belong to another agent of this node.
-    // rule: probe-before-join
     if (isAlone && isSameOwner(owner, this.#service.self)) await this.#components.probe()
     await this.#endAllOnce()
     if (!isAlone || !this.#mayJoin) return undefined

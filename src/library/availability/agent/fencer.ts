@@ -4,6 +4,7 @@
 import type { AmfNode } from '../../../engine/config/amf/model.js'
 import { nodeDnOf } from '../manager/catalog.js'
 import { fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../manager/fencing.js'
+import { AmfManager } from '../manager/manager.js'
 import { runToEnd } from './component-commands.js'
 import { startLongTimer } from './long-timer.js'
 import type { ManagerAccess } from './node-components.js'
@@ -36,7 +37,7 @@ export class Fencer {
   }
 
   review(): void {
-    const { scene } = this.#access.manager
+    const scene = AmfManager.sceneOf(this.#access.manager)
     if (scene === undefined) return
     for (const [dn, { fenceFailure, lastNodeId }] of scene.state.nodes) {
       if (fenceFailure === undefined) this.#failures.delete(dn)
@@ -57,7 +58,7 @@ export class Fencer {
   }
 
   #isDue(dn: string): boolean {
-    const { scene } = this.#access.manager
+    const scene = AmfManager.sceneOf(this.#access.manager)
     const node = scene?.state.nodes.get(dn)
     if (scene === undefined || node === undefined || dn === this.#nodeDn || !this.#environment.isJoined()) return false
     if (!needsFence(scene, dn) || scene.state.timers.has(fenceTimer(dn))) return false

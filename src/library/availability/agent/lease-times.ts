@@ -34,8 +34,8 @@ const QUORUM_KEYS = 'quorum.'
 const DEVICE_TIMEOUTS_MS = { timeout: 10_000, sync_timeout: 30_000 }
 
 /**
- * `ringChangeMs`: token timeout and consensus. `commandMs`: the time for the cleanups. `decisionMs`: the time in which a
- * quorum device decides about a new ring.
+ * `ringChangeMs`: token timeout and consensus. `commandMs`: the time for the cleanups. `decisionMs`: the time in which
+ * a quorum device decides about a new ring.
  */
 export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs = 0): LeaseTimes {
   const renewMs = Math.min(ringChangeMs / RENEWALS, RENEW_MAX_MS)
@@ -90,7 +90,8 @@ export class RingChangeTime {
         async key => (await cluster.cmap.get(`${QUORUM_KEYS}device.${key}`))?.value,
       ),
     )
-    // The server of the device gives up on a lost node within two timeouts, and votequorum waits no longer than the other.
+    // The server of the device gives up on a lost node within two timeouts, and votequorum waits no longer than the
+    // other.
     const timeoutMs = Number(timeout ?? DEVICE_TIMEOUTS_MS.timeout)
     this.decisionMs = model ? Math.min(2 * timeoutMs, Number(sync ?? DEVICE_TIMEOUTS_MS.sync_timeout)) : 0
   }

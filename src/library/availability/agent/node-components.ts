@@ -8,7 +8,7 @@ import { CsError } from '../../../base/cs-errors.js'
 import type { Component, ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { ClosedError, ClusterError } from '../../core/errors.js'
 import { isPreinstantiable, nodeDnOf, unitDnOf } from '../manager/catalog.js'
-import type { AmfAnswer, AmfCommand, AmfManager, AmfOrder } from '../manager/manager.js'
+import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import { AwareProgram } from './aware-program.js'
 import { type CleanupFailure, ComponentCleanups } from './component-cleanups.js'
 import { AGENT_VARIABLE, type ComponentWork } from './component-frames.js'
@@ -139,7 +139,7 @@ export class NodeComponents {
 
   /** Asks the monitor of each component that is new to this agent. Resolves with those that have to be cleaned up. */
   async probe(): Promise<readonly string[]> {
-    const units = this.#access.manager.scene?.unitsOn(this.#nodeDn) ?? []
+    const units = AmfManager.sceneOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
       // One after another, so that the cleanups reverse the order of the model.

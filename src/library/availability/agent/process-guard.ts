@@ -45,7 +45,9 @@ const leases = new Map<string, { readonly until: number; readonly expired: (() =
 const folders = new Set<string>()
 let lastId = 0
 let guard: ChildProcess | undefined
-/** Counted while this process runs, so that its own stall is not blamed on the guard. Negative until the first reply. */
+/**
+ * Counted while this process runs, so that its own stall is not blamed on the guard. Negative until the first reply.
+ */
 let silentSeconds = 0
 let pinging: NodeJS.Timeout | undefined
 let mayUseScope = true
@@ -134,7 +136,7 @@ function take(report: GuardReport): void {
     return
   }
   processes.delete(report.id)
-  if (processes.size === 0) reportsOf(guard)?.unref()
+  if (processes.size === 0) for (const handle of [guard, reportsOf(guard)]) handle?.unref()
   open.started(undefined)
   open.ended(report.outcome, report.output ?? '')
 }
@@ -159,7 +161,7 @@ function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
     }
     processes.set(id, { started: setStarted, ended: setEnded })
   })
-  reportsOf(guard)?.ref()
+  for (const handle of [guard, reportsOf(guard)]) handle?.ref()
   tell(messageOf(id))
   return { started, ended, output: () => output }
 }

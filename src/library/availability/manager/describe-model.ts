@@ -31,13 +31,13 @@ type Attributes = Readonly<Record<string, string | number | readonly (string | n
 
 export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications'>> {
   /** Their names in the cluster, or more than that. */
-  readonly nodes: readonly (string | AmfNodeDescription)[]
+  readonly nodes: readonly (string | Needing<NodeWithFencing, 'name'>)[]
   readonly applications: readonly ApplicationDescription[]
 }
 
-export interface AmfNodeDescription extends Needing<Omit<AmfNode, 'fence' | 'watchdog'>, 'name'> {
-  readonly fence?: Needing<FenceAgent, 'path'>
-  readonly watchdog?: Needing<Required<AmfNode>['watchdog'], 'device'>
+type NodeWithFencing = Omit<AmfNode, 'fence' | 'watchdog'> & {
+  readonly fence: Needing<FenceAgent, 'path'>
+  readonly watchdog: Needing<Required<AmfNode>['watchdog'], 'device'>
 }
 
 export interface ApplicationDescription {

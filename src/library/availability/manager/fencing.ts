@@ -1,5 +1,6 @@
 // Decides when the work of a node that cannot be asked, or cannot stop it, may go to another node (docs/fencing.md).
-// In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in doubt, and which to fence.
+// In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in doubt, and which to
+// fence.
 //
 // A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
 
@@ -88,8 +89,8 @@ export function needsFence(scene: Scene, nodeDn: string): boolean {
 }
 
 /**
- * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each other:
- * the side with active work goes first, and otherwise the node that the model lists first.
+ * How long the agent of `fromDn` waits before it claims a fence. If both sides are quorate, they would fence each
+ * other: the side with active work goes first, and otherwise the node that the model lists first.
  */
 export function fenceDelayMs(scene: Scene, fromDn: string, targetDn: string): number {
   if (quorumRuleOf(scene) !== 'split') return 0

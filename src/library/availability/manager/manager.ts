@@ -12,7 +12,7 @@ import { claimedNode, claimFence, fenceFailed, fenceTimer, isLost } from './fenc
 import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
-import { type AgentFacts, type JoinRequest, Membership } from './membership.js'
+import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
 import { olderEffect, olderSnapshot } from './older-clients.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import { ErrorHandling } from './recovery.js'
@@ -131,9 +131,9 @@ export class AmfManager {
     return this.#scene?.state
   }
 
-  /** For questions about the state. */
-  get scene(): Scene | undefined {
-    return this.#scene
+  /** For the agent's questions about the state. It is static so that it is not part of the public API. */
+  static sceneOf(manager: AmfManager): Scene | undefined {
+    return manager.#scene
   }
 
   /** Everything that the model names. */
@@ -174,7 +174,7 @@ export class AmfManager {
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
     this.#lastCommand = undefined
-    if (scene !== undefined) new Membership(scene).left(owners)
+    if (scene !== undefined) new NodeAgents(scene).left(owners)
     this.#decide()
     if (scene !== undefined && recordHistory(scene, undefined)) scene.startTimer(CLOCK, 0)
     this.#decided()
@@ -206,12 +206,12 @@ export class AmfManager {
       case 'replace':
         return this.#replace(scene, command.model)
       case 'join':
-        return answerOf(new Membership(scene).join(command, owner))
+        return answerOf(new NodeAgents(scene).join(command, owner))
       case 'alive':
-        return new Membership(scene).alive(command, owner) ? DONE : refused('this program is the agent of no node')
+        return new NodeAgents(scene).alive(command, owner) ? DONE : refused('this program is the agent of no node')
       case 'withdraw':
       case 'leave':
-        new Membership(scene)[command.do](owner)
+        new NodeAgents(scene)[command.do](owner)
         return DONE
       case 'fence': {
         const nodeDn = nodeDnOf(command.node)
@@ -282,7 +282,7 @@ export class AmfManager {
     const nodeDn = claimedNode(scene, number)
     if (nodeDn === undefined) return refused('the claim has expired')
     // rule: only-success-releases
-    if (isDone) new Membership(scene).stopped(nodeDn)
+    if (isDone) new NodeAgents(scene).stopped(nodeDn)
     else fenceFailed(scene, nodeDn, reason)
     return DONE
   }
@@ -292,7 +292,7 @@ export class AmfManager {
     if (node === undefined) return { ...refused(`there is no ${nodeDn}`), refusal: 'not_exist' }
     if (node.owner !== undefined) return { ...refused('it is up, and its agent is running'), refusal: 'bad_operation' }
     if (!isLost(scene, nodeDn)) return { ...refused('it is known to be down'), refusal: 'no_op' }
-    new Membership(scene).stopped(nodeDn)
+    new NodeAgents(scene).stopped(nodeDn)
     return DONE
   }
 
@@ -323,7 +323,7 @@ export class AmfManager {
     const [what, dn] = space < 0 ? [purpose, ''] : [purpose.slice(0, space), purpose.slice(space + 1)]
     const { nodes, units, components, instances } = scene.state
     if (what === STARTUP) scene.state.isStarted = true
-    else if (what === 'lost') new Membership(scene).leaseExpired(dn)
+    else if (what === 'lost') new NodeAgents(scene).leaseExpired(dn)
     else if (what === 'fence' && nodes.get(dn)!.fencer) fenceFailed(scene, dn, 'the agent that ran it has not reported')
     else if (what === 'cleanup') this.#lifecycle(scene).retryCleanup(scene.catalog.components.get(dn)!)
     else if (what === 'retry') new Administration(scene).perform('repaired', dn)

@@ -33,8 +33,8 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
 export const FAILOVER_LEVEL = 4
 
 /**
- * What lets a side of a partition commit. `follow`: the cluster's quorum, which only one side has. `split`: the cluster's
- * quorum, which both sides can have.
+ * What lets a side of a partition commit. `follow`: the cluster's quorum, which only one side has. `split`: the
+ * cluster's quorum, which both sides can have.
  */
 export type QuorumRule = 'majority' | 'follow' | 'split'
 

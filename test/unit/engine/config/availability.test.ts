@@ -70,10 +70,22 @@ describe('the availability manager in corosync.conf', () => {
     assert.equal(path({}), '/etc/corosync/amf.conf')
   })
 
-  it('warns if no majority is left when a node is lost', () => {
-    const files = { '/etc/corosync/amf.conf': MODEL }
-    const { warnings } = load(ENABLED.replace('name: gamma', 'name: gamma\nshared_state: no'), files)
-    assert.match(warnings.join(), /only two nodes vote .* Add a third node/)
+  it('says what happens when one of two nodes is lost', () => {
+    const told = (quorum: string, more = '') => {
+      const two = ENABLED.replace(/node {\nring0_addr: 203.0.113.3[^}]*}\n/, '')
+      const service = `service = s {\nnodes = alpha beta\ncomponent = c {\nrun = /a\n}\n}\n${more}`
+      const files = { '/etc/corosync/amf.conf': service, '/usr/sbin/f': '' }
+      const { warnings } = load(`${two}quorum {\n${quorum && 'provider: corosync_votequorum\n'}${quorum}\n}\n`, files)
+      return warnings.filter(line => line.startsWith('amf.mode')).join('\n')
+    }
+    const device = 'device {\nmodel: net\nvotes: 1\n}'
+    assert.match(told('two_node: 0'), /Only two nodes vote .* Add a third node/)
+    assert.match(told(''), /Without a quorum provider, .* no node takes over from alpha or beta unless it has left/)
+    const fences = 'node = alpha {\nfence = f\n}\nnode = beta {\nfence = f\n}'
+    assert.match(told('two_node: 1', fences), /With two_node, .* only after a clean leave or a successful fence/)
+    assert.match(told('two_node: 1', 'accept_split_brain = true'), /both then run the applications/)
+    assert.equal(told(device), '')
+    assert.match(told(device, 'accept_split_brain = true'), /accept_split_brain has no effect/)
   })
 
   it('warns if packets are not authenticated', () => {

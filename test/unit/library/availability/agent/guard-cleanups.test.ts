@@ -50,6 +50,15 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     assert.match((await run(hanging))!, /has not ended within 20 ms$/)
   })
 
+  it('let a monitor judge a failed stop command', async () => {
+    const judged = (state: Cleanup['state'], code: number) =>
+      run(stopWith('echo busy; exit 1', { state, monitor: { ...shell(`exit ${code}`), stoppedCodes: [7] } }))
+    assert.deepEqual([await judged('running', 7), await judged('unknown', 1)], [undefined, undefined])
+    for (const failure of [await judged('unknown', 0), await judged('running', 1)]) {
+      assert.match(failure!, /exit code 1; last output: busy$/)
+    }
+  })
+
   it('kill an unfinished start before the stop command, and other processes after it', async () => {
     for (const state of ['starting', 'running'] as const) {
       const pid = spawnGroup(shell('exec sleep 1000')).pid!

@@ -1,6 +1,7 @@
 // What a program has started ends when the program has ended, hangs, or has not said in time that it may go on.
 
 import assert from 'node:assert/strict'
+import { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -9,7 +10,7 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { isGuarded } from '../../../../../src/library/availability/agent/process-guard.js'
+import { guardPid, isGuarded, startGuarded } from '../../../../../src/library/availability/agent/process-guard.js'
 import { Child } from '../../../../support/processes/child.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
@@ -65,6 +66,20 @@ describe('the guard of a program', { timeout: 60_000 }, () => {
     assert.equal(await written('last'), 'done')
     while (await isGuarded(guard)) await pause(5)
     await owner.ended
+  })
+
+  it('is replaced when it does not reply', async t => {
+    const intervals = t.mock.method(globalThis, 'setInterval')
+    const run = () => startGuarded({ path: '/bin/true', arguments: [], environment: {} }).ended
+    assert.equal(await run(), 0)
+    const frozen = guardPid()!
+    process.kill(frozen, 'SIGSTOP')
+    const kill = t.mock.method(ChildProcess.prototype, 'kill')
+    const ping = intervals.mock.calls[0]!.arguments[0] as () => void
+    for (let second = 0; second <= 10; second++) ping()
+    if (kill.mock.callCount() === 0) process.kill(frozen, 'SIGCONT')
+    assert.equal(await run(), 'its guard has ended')
+    assert.equal(await run(), 0)
   })
 
   it('kills a program that hangs', async () => {

@@ -15,8 +15,8 @@ import { FakeCpg } from '../../../../support/library/fake-cpg.js'
 
 const COMPONENT = 'safComp=c,safSu=u,safSg=g,safApp=a'
 
-/** Three nodes, of which the first runs the component. */
-function scene(t: TestContext, scripts: Readonly<Record<string, string>>) {
+/** Three nodes, of which the first runs the component. `monitor` is its periodic monitor. */
+function scene(t: TestContext, { monitor, ...scripts }: Readonly<Record<string, string>>) {
   const folder = mkdtempSync(join(tmpdir(), 'corosync-scripts-'))
   process.env.COROSYNC_AMF_RUN_DIR = join(folder, 'run')
   // No lease may expire because the machine is slow.
@@ -31,7 +31,8 @@ function scene(t: TestContext, scripts: Readonly<Record<string, string>>) {
   const commands = Object.fromEntries(
     Object.entries(scripts).map(([name, text]) => [name, ['/bin/sh', '-c', `cd ${folder}; ${text}`]]),
   )
-  const units = [{ name: 'u', node: 'n1', components: [{ name: 'c', category: 'local', commands }] }]
+  const polled = monitor && { path: '/bin/sh', arguments: ['-c', `cd ${folder}; ${monitor}`], intervalMs: 20 }
+  const units = [{ name: 'u', node: 'n1', components: [{ name: 'c', category: 'local', commands, monitor: polled }] }]
   const application = { name: 'a', groups: [{ name: 'g', redundancy: '2n', units }], instances: [{ name: 'i' }] }
   const model = loadAmfModel({ nodes: ['n1', 'n2', 'n3'], applications: [application] } as never)
   const agents = clusters.map((cluster, i) => new AmfAgent(cluster, `n${i + 1}`, name => keepReplica(cluster, name)))
@@ -100,10 +101,12 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
     writeFileSync(join(folder, 'stuck'), '')
     await order('lock')
     await Promise.race([is('termination_failed'), until(() => readdirSync(join(folder, 'run')).length === 0)])
-    assert.equal(readdirSync(join(folder, 'run')).length, 1)
+    const records = () => readdirSync(join(folder, 'run')).length
+    // The second retry follows only if the first one has failed, too.
+    await until(() => lines('stops') >= 4 || records() === 0)
+    assert.equal(records(), 1)
     await order('repaired')
     await is('uninstantiated')
-    assert.equal(lines('stops'), 3)
   })
 
   it('is cleaned up before the first start if an earlier agent has left it', async t => {
@@ -116,6 +119,32 @@ describe('a component with scripts', { timeout: 30_000 }, () => {
     spawnSync(process.execPath, ['-e', `import('${records}').then(({ writeRunRecord, openRunFolder }) => ${call})`])
     await is('instantiated')
     assert.equal(lines('twice'), 0)
+  })
+
+  it('is stopped before the first start if its monitor finds it running, and only then', async t => {
+    for (const isThere of [true, false]) {
+      const scripts = { ...ADDRESS, instantiate: 'test ! -e address && touch address', monitor: 'test -e address' }
+      const { folder, is, lines, log } = scene(t, scripts)
+      if (isThere) writeFileSync(join(folder, 'address'), '')
+      await is('instantiated')
+      assert.equal(lines('stops'), Number(isThere))
+      const [first = ''] = log.filter(line => /it stops|is active|is ready|failed/.test(line))
+      assert.equal(/it stops safComp=c.*, which is running/.test(first), isThere)
+    }
+  })
+
+  it('has started when its monitor succeeds, and is restarted when that fails', async t => {
+    const monitor = 'echo >> polls; test -e address || { echo no address > /dev/stderr; exit 3; }'
+    const { folder, until, is, lines, log } = scene(t, { ...ADDRESS, instantiate: 'echo >> starts', monitor })
+    await until(() => lines('polls') >= 4)
+    assert.deepEqual([lines('starts'), log.filter(line => /is active|failed/.test(line))], [1, []])
+    writeFileSync(join(folder, 'address'), '')
+    await is('instantiated')
+    rmSync(join(folder, 'address'))
+    await until(() => lines('starts') === 2)
+    assert.match(log.join('\n'), /c has failed: monitor '\/bin\/sh -c .*': exit code 3; last output: no address/)
+    writeFileSync(join(folder, 'address'), '')
+    await is('instantiated')
   })
 
   it('is restarted when its monitor reports a failure, although its stop command then fails', async t => {

@@ -11,7 +11,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   },
   {
     words: 'nobody waits until a lost node has stopped',
-    change: rewrite('wait-for-lost-node', 'this.#nodeHasEnded(scene, nodeDn)'),
+    change: rewrite('wait-for-lost-node', 'this.#release(nodeDn)'),
     fault: /are active for/,
   },
   {

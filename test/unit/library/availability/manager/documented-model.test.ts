@@ -2,23 +2,32 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { checkAmfModel } from '../../../../../src/engine/config/amf/check-model.js'
-import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
-import { describeModel, type ModelDescription } from '../../../../../src/library/availability/manager/describe-model.js'
+import { loadAmfModel, type ModelSource } from '../../../../../src/library/availability/agent/model-source.js'
 import { exampleOf } from '../../../../support/tools/page-examples.js'
 
 const PAGE = 'docs/amf-conf.md'
 
-describe('the application in the manual', () => {
-  it('is the same as a file and as an object', async () => {
-    const file = readAmfModel(exampleOf(PAGE, 'model-file'))
-    assert.ok('model' in file, 'problems' in file ? file.problems[0]?.message : '')
-    assert.deepEqual(file.warnings, [])
-    assert.deepEqual(checkAmfModel(file.model), [])
-    const program = exampleOf(PAGE, 'model-object').replace(' as const', '')
-    const given: ModelDescription[] = []
-    const cluster = { availability: ({ model }: { model: ModelDescription }) => given.push(model) }
-    await new Function('cluster', `return (async () => {${program}\n})()`)(cluster)
-    assert.deepEqual(describeModel(given[0]!), file)
+describe('the applications in the manual', () => {
+  for (const form of ['model', 'short']) {
+    it(`are the same as a file and as an object: ${form}`, async () => {
+      const program = exampleOf(PAGE, `${form}-object`).replace(' as const', '')
+      const given: ModelSource[] = []
+      const cluster = { availability: ({ model }: { model: ModelSource }) => given.push(model) }
+      await new Function('cluster', `return (async () => {${program}\n})()`)(cluster)
+      assert.deepEqual(loadAmfModel(given[0]!, assert.fail), loadAmfModel(exampleOf(PAGE, `${form}-file`), assert.fail))
+    })
+  }
+
+  it('can be given again as the model that they result in', () => {
+    const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/fencing.md', 'node'))
+    assert.deepEqual(loadAmfModel(model), model)
+  })
+
+  it('get an error that names a wrong field of the object', () => {
+    const withComponent = (component: object) => () =>
+      loadAmfModel({ services: [{ name: 's', nodes: ['n1'], components: [{ name: 'c', ...component }] }] })
+    assert.throws(withComponent({ run: ['/a'], stopTimeout: 1 }), /c has an unknown key: 'stopTimeout' .*stopTimeoutMs/)
+    assert.throws(withComponent({ run: '/a' }), /run of component c has the wrong type \(write a list of strings\)/)
+    assert.throws(withComponent({ run: ['/a'], parameters: {} }), /parameters of component c has no effect without ocf/)
   })
 })

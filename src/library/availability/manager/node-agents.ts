@@ -1,5 +1,5 @@
-// The agents of the nodes: they join, send heartbeats, leave, or are lost. In: their commands, departures, and the end of
-// a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
+// The agents of the nodes: they join, send heartbeats, leave, or are lost. In: their commands, departures, and the end
+// of a lost node's lease. Out: the owner of each node, its timer, and the release of its work.
 
 import { nodeDnOf } from './catalog.js'
 import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } from './fencing.js'
@@ -9,8 +9,8 @@ import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from '
 /** What an agent reports when it joins, and with each heartbeat. */
 export interface AgentFacts {
   /**
-   * Whatever happens to the agent, its components have stopped this long after its last heartbeat. Without it, the agent
-   * sends no heartbeats.
+   * Whatever happens to the agent, its components have stopped this long after its last heartbeat. Without it, the
+   * agent sends no heartbeats.
    */
   readonly endsWithinMs?: number
   readonly quorum?: QuorumRule
@@ -30,7 +30,7 @@ export interface JoinRequest extends AgentFacts {
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
 }
 
-export class Membership {
+export class NodeAgents {
   readonly #scene: Scene
 
   constructor(scene: Scene) {

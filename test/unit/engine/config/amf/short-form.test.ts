@@ -1,0 +1,114 @@
+// The short form of amf.conf: quoting, component types, errors, and warnings about settings without an effect.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { checkAgents } from '../../../../../src/engine/config/amf/check-agents.js'
+import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
+import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
+import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
+
+const file = (lines: string, more = '') => `service = s {\nnodes = n1 n2\ncomponent = c {\n${lines}\n}\n}\n${more}`
+const componentOf = (lines: string) => readModel(file(lines)).applications[0]!.groups[0]!.units[1]!.components[0]!
+
+function remarks(text: string): string {
+  const reading = readAmfModel(text)
+  const all = 'problems' in reading ? reading.problems : reading.warnings
+  return all.map(({ line, message }) => `${'problems' in reading ? 'error' : 'warning'} ${line}: ${message}`).join('\n')
+}
+
+describe('the words of a command', () => {
+  it('are quoted as in a shell', () => {
+    const words = ['a b', '', "it's", '"$x"', '\\', '#', '|', 'k=v w', 'a\\nb']
+    assert.deepEqual(splitWords(String.raw`a\ b "" "it's" '"$x"' "\\" '#' \| k="v w" "a\nb" # comment`), words)
+    assert.deepEqual(splitWords(joinWords(words)), words)
+  })
+})
+
+describe('the short form', () => {
+  it('maps a resource agent and a systemd unit to commands', () => {
+    const { commands, monitor, environment } = componentOf(
+      'ocf = heartbeat:IPaddr2 ip=10.0.0.1 x="a b"\nstop_timeout = 7',
+    )
+    assert.deepEqual(commands.terminate, {
+      path: '/usr/lib/ocf/resource.d/heartbeat/IPaddr2',
+      arguments: ['stop'],
+      timeoutMs: 7,
+      environment: { OCF_RESKEY_CRM_meta_timeout: '7', OCF_RESKEY_CRM_meta_interval: '0' },
+    })
+    assert.deepEqual([monitor?.arguments, monitor?.stoppedCodes], [['monitor'], [5, 7]])
+    assert.deepEqual([environment.OCF_RESKEY_x, environment.OCF_RESOURCE_INSTANCE], ['a b', 's-c'])
+    assert.deepEqual(componentOf('systemd = a@b.service').commands.instantiate?.arguments, [
+      'start',
+      '--',
+      'a@b.service',
+    ])
+  })
+
+  it('lends its keys to the long form', () => {
+    const [node] = amfModel({
+      group: 'saAmfSGRedundancyModel=2n',
+      units: ['n1'],
+      work: [],
+      node: 'fence = fence_x a=b',
+    }).nodes
+    assert.deepEqual(node?.fence, { path: '/usr/sbin/fence_x', parameters: { a: 'b' }, timeoutMs: 60_000 })
+  })
+
+  it('names the line and the cause of each mistake', () => {
+    const node = (lines: string) => file('run = /a', `node = n1 {\n${lines}\n}`)
+    for (const [text, expected] of [
+      [file('run = a'), /^error 4: run needs an absolute path: 'a'$/],
+      [file('run = /a "b'), /^error 4: run has a quote without an end: "b$/],
+      [file('run = /a | /b'), /^error 4: run has the shell operator '\|'$/],
+      [file('run ='), /^error 4: run is empty$/],
+      [file('run = /a\nsystemd = a'), /^error 5: component = c has both run and systemd$/],
+      [file('start = /a'), /^error 4: start needs stop$/],
+      [file('rum = /a'), /does not say what to start\nerror 4: unknown key: 'rum'$/],
+      [file('ocf = IPaddr2'), /^error 4: 'IPaddr2' is not the name of a resource agent$/],
+      [file('ocf = a:b ip = 1'), /^error 4: parameter 1 of ocf is not NAME=VALUE$/],
+      [file('run = /a\nstop_timeout = 5s'), /^error 5: stop_timeout is no whole number/],
+      [file('run = /a').replace('n1 n2', 'n1, n2'), /^error 2: 'n1,' is not a valid name$/],
+      [file('run = /a').replace('component', 'componet'), /error 3: unknown key: 'componet'$/],
+      [node('fence = fence_x action=status'), /^error 0: action=status does not stop node n1$/],
+      [
+        node('watchdog = /dev/w\nwatchdog_timeout = 5'),
+        /^error 9: watchdog_timeout is no whole number of at least 2000/,
+      ],
+    ] as const) {
+      assert.match(remarks(text), expected)
+    }
+  })
+
+  it('warns of settings without an effect, and of daemons that are not watched', () => {
+    assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 1')), '')
+    for (const [text, expected] of [
+      [file('run = /a\nmonitor_interval = 1'), /^warning 5: monitor_interval has no effect without monitor$/],
+      [
+        file('start = /a\nstop = /b'),
+        /^warning 0: component c keeps running after its start command and has no monitor/,
+      ],
+      [file('run = /a --daemonize yes'), /^warning 0: component c daemonizes \(--daemonize yes\)/],
+      [file('run = /a', 'fence_delay = 1'), /^warning 0: fence_delay has no effect without a fence agent$/],
+      [
+        file('run = /a', 'node = n1 {\nfence = f\n}\nnode = m2 {\nfence = f\n}'),
+        /n2 has no fencing.*\n.*fencing of node m2 has no effect/,
+      ],
+    ] as const) {
+      assert.match(remarks(text), expected)
+    }
+  })
+
+  it('is compared with the agents on the host', () => {
+    const model = readModel(file('ocf = a:b adress=1', 'node = n1 {\nfence = fence_x\n}'))
+    const read = (path: string) =>
+      path.endsWith('/a/b') ? Buffer.from('<parameter name="address" required="1">') : assert.fail()
+    assert.deepEqual(
+      checkAgents(model, read).map(({ message }) => message),
+      [
+        'the parameter adress of component c has no effect',
+        'component c lacks the parameter address',
+        'the fence agent /usr/sbin/fence_x is not on this host',
+      ],
+    )
+  })
+})

@@ -1,0 +1,203 @@
+// When the work of a lost node may go to another one: after its lease, a fence, or an administrator's word.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { fenceDelayMs, needsFence } from '../../../../../src/library/availability/manager/fencing.js'
+import { AmfManager, amfCommand } from '../../../../../src/library/availability/manager/manager.js'
+import { ManagerSide } from '../../../../support/availability/manager-side.js'
+
+const SERVICE = 'service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\n'
+const FENCED = `${SERVICE}${[1, 2].map(node => `node = n${node} {\nfence = fence_x\n}\n`).join('')}`
+const [N1, N2, INSTANCE] = ['safAmfNode=n1', 'safAmfNode=n2', 'safSi=s,safApp=s']
+const TAKEOVER = ['n2 instantiate a']
+const SWAP = { do: 'administer', operation: 'swap', name: INSTANCE } as const
+
+const claim = (side: ManagerSide, from = 2) => side.submit(from, { do: 'fence', node: `n${3 - from}` }).claim
+const report = (side: ManagerSide, number: number | undefined, isDone: boolean) =>
+  side.submit(2, { do: 'fenced', number: number!, isDone, reason: 'no route' })
+
+describe('a node with a fence agent', () => {
+  const lost = (facts = {}) => {
+    const side = new ManagerSide(FENCED, facts).start()
+    side.lose(1)
+    return side
+  }
+
+  it('is taken over as soon as a fence succeeds, and not after a failed one', () => {
+    const side = lost()
+    for (const backoffMs of [1000, 2000]) {
+      report(side, claim(side), false)
+      assert.deepEqual([side.obey(), claim(side), side.timer('fence')?.ms], [[], undefined, backoffMs])
+      side.expire('fence')
+    }
+    assert.match(side.explain(INSTANCE), /Fencing has failed 2 times, and is retried: no route.*confirm-down n1/s)
+    assert.equal(side.manager.state!.events.filter(({ what }) => what === 'fence_failed').length, 1)
+    report(side, claim(side), true)
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+
+  it('is not taken over when only its lease has expired, unless it has a watchdog', () => {
+    const [without, watched] = [lost(), lost({ hasWatchdog: true })]
+    for (const side of [without, watched]) side.expire(`lost ${N1}`)
+    assert.deepEqual([without.obey(), watched.obey()], [[], TAKEOVER])
+    assert.equal(without.submit(2, { do: 'confirm-down', node: 'n2' }).refusal, 'bad_operation')
+    without.submit(2, { do: 'confirm-down', node: 'n1' })
+    assert.deepEqual(without.obey(), TAKEOVER)
+  })
+
+  it('cannot join while it is being fenced, and a late result counts for nothing', () => {
+    const side = lost()
+    const number = claim(side)
+    assert.deepEqual([claim(side), side.join(1).reason], [undefined, `${N1} is being fenced`])
+    side.expire('fence')
+    assert.ok(side.join(1).isDone)
+    assert.equal(report(side, number, true).isDone, false)
+    assert.notEqual(side.manager.state!.nodes.get(N1)!.owner, undefined)
+  })
+
+  it('is not fenced after a clean leave, nor as a standby', () => {
+    const side = new ManagerSide(FENCED).start()
+    side.lose(2)
+    assert.equal(claim(side, 1), undefined)
+    side.submit(1, { do: 'leave' })
+    assert.equal(needsFence(AmfManager.sceneOf(side.manager)!, N1), false)
+  })
+
+  it('is fenced after a failed cleanup', () => {
+    const side = new ManagerSide(FENCED).start()
+    side.fails = words => words.startsWith('n1')
+    side.submit(1, SWAP)
+    assert.deepEqual(side.obey(), ['n1 terminate a', 'n1 cleanup a'])
+    assert.equal(side.submit(1, { do: 'fence', node: 'n1' }).isDone, false)
+    report(side, claim(side), true)
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+
+  it('keeps the older rules below their feature level', () => {
+    const side = new ManagerSide(FENCED, { quorum: 'split' }, 3).start()
+    side.lose(1)
+    assert.throws(() => claim(side), /unknown command: fence/)
+    side.expire(`lost ${N1}`)
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+})
+
+describe('a failed cleanup', () => {
+  it('is repeated with backoff, and blocks the takeover even when its node is lost', () => {
+    const side = new ManagerSide(SERVICE).start()
+    side.fails = words => words.startsWith('n1')
+    side.submit(1, SWAP)
+    side.obey()
+    const { length } = side.manager.state!.events
+    for (const backoffMs of [1000, 2000, 4000, 8000, 16_000, 30_000]) {
+      assert.equal(side.timer('cleanup')?.ms, backoffMs)
+      side.expire('cleanup')
+      assert.deepEqual(side.obey(), ['n1 cleanup a'])
+    }
+    assert.equal(side.manager.state!.events.length, length)
+    const lost = side.copy()
+    lost.lose(1)
+    lost.expire(`lost ${N1}`)
+    assert.deepEqual(lost.obey(), [])
+    side.fails = () => false
+    side.expire('cleanup')
+    assert.deepEqual(side.obey(), ['n1 cleanup a', ...TAKEOVER])
+    side.expire('retry')
+    assert.match(side.explain(INSTANCE), /s-n1 on node n1 is ready to take over/)
+  })
+
+  it('is reported by a node that returns, and keeps its work blocked', () => {
+    const side = new ManagerSide(SERVICE).start()
+    const failed = [{ component: side.component('a', 1), reason: 'exit code 1' }]
+    side.lose(1)
+    const late = side.copy()
+    side.join(1, { failed })
+    assert.deepEqual(side.obey(), [])
+    assert.ok([...side.manager.state!.parts.values()].some(({ mayBeActive }) => mayBeActive))
+    late.expire(`lost ${N1}`)
+    late.obey()
+    late.join(1, { failed })
+    assert.match(
+      late.explain(INSTANCE),
+      /could not be cleaned up \(exit code 1\) and may still run, beside the active unit on node n2/,
+    )
+  })
+})
+
+describe('two nodes that can both be quorate', () => {
+  /** The sides of n1, which is active, and of n2, after their leases have expired. */
+  function partition(text: string): [ManagerSide, ManagerSide] {
+    const first = new ManagerSide(text, { quorum: 'split' }).start()
+    const second = first.copy()
+    first.lose(2)
+    first.expire(`lost ${N2}`)
+    second.lose(1)
+    second.expire(`lost ${N1}`)
+    return [first, second]
+  }
+
+  it('leave the work with the active node, which may restart it until it reboots', () => {
+    const [first, second] = partition(SERVICE)
+    assert.deepEqual([first.obey(), second.obey()], [[], []])
+    first.crash('a', 1)
+    assert.deepEqual(first.obey(), ['n1 cleanup a', 'n1 instantiate a'])
+    first.join(1)
+    assert.deepEqual(first.obey(), ['n1 instantiate a'])
+    first.join(1, { bootId: 'second' })
+    assert.deepEqual(first.obey(), [])
+    assert.match(
+      first.explain(INSTANCE),
+      /n2 is lost .*, and may be active on the other side of a partition. It has no fence agent/,
+    )
+  })
+
+  it('take over after a clean leave, or with accept_split_brain', () => {
+    assert.deepEqual(partition(`${SERVICE}accept_split_brain = true`)[1].obey(), TAKEOVER)
+    const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
+    side.submit(1, { do: 'leave' })
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+
+  it('let the active node fence first', () => {
+    const [first, second] = partition(`${FENCED}fence_delay = 700`)
+    assert.deepEqual(
+      [
+        fenceDelayMs(AmfManager.sceneOf(first.manager)!, N1, N2),
+        fenceDelayMs(AmfManager.sceneOf(second.manager)!, N2, N1),
+      ],
+      [0, 700],
+    )
+  })
+
+  it('wait for a node that has never joined', () => {
+    const side = new ManagerSide(SERVICE, { quorum: 'split' })
+    side.join(2)
+    side.expire('startup')
+    assert.deepEqual(side.obey(), [])
+    side.submit(2, { do: 'confirm-down', node: 'n1' })
+    assert.deepEqual(side.obey(), TAKEOVER)
+  })
+
+  it('let the side with active work win the merge', () => {
+    const { manager } = new ManagerSide(SERVICE)
+    const commands = [{ do: 'alive', isBusy: true }, { do: 'alive' }, { do: 'time', number: 1 }] as const
+    assert.deepEqual(
+      commands.map(command => manager.isBookkeeping(amfCommand(command))),
+      [false, true, true],
+    )
+  })
+})
+
+describe('two nodes with a quorum device', () => {
+  it('wait a whole lease for a lost standby, which may have taken over unseen', () => {
+    const side = new ManagerSide(SERVICE, { quorum: 'follow' }).start()
+    const { number } = side.timer(`lost ${N2}`)!
+    side.lose(2)
+    // Node 1 was frozen. Its own lease has expired, and its old timer ends at once.
+    side.join(1)
+    side.submit(1, { do: 'time', number })
+    assert.deepEqual(side.obey(), [])
+    side.expire(`lost ${N2}`)
+    assert.deepEqual(side.obey(), ['n1 instantiate a'])
+  })
+})
