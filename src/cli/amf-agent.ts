@@ -16,6 +16,7 @@ import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import { killUnlessAwake } from '../library/availability/agent/process-guard.js'
 import { availabilityReport } from '../library/availability/agent/report.js'
 import type { Availability } from '../library/availability/api.js'
+import { stopTimeOf } from '../library/availability/manager/times.js'
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'
 import { readNodeKeys } from '../library/core/node-keys.js'
@@ -50,7 +51,8 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   })
   const awake = setInterval(() => {
     killUnlessAwake(hostClock() + HANG_MS)
-    if (process.connected) process.send?.({ isAwake: true } satisfies AgentNotice, () => {})
+    if (process.connected)
+      process.send?.({ stopMs: stopTimeOf(service.manager.catalog) } satisfies AgentNotice, () => {})
   }, AWAKE_MS)
   let availability: Availability | undefined
   const run = async () => {

@@ -8,6 +8,7 @@ import type { LogLevel } from '../base/log-types.js'
 import { inheritedNodeFlags } from '../base/sys/jit.js'
 import { AGENT_CLOSE_MS } from '../library/availability/manager/times.js'
 import type { Logger } from '../runtime/log/logger.js'
+import { PROGRAM_STOP_MS } from './service-programs.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.url))
 const PAUSE_MS = 500
@@ -26,8 +27,8 @@ export type AgentNotice =
   | { readonly level: LogLevel; readonly message: string }
   /** The answer to a REPORT_REQUEST. */
   | { readonly report: object }
-  /** A heartbeat, every second. */
-  | { readonly isAwake: true }
+  /** A heartbeat, every second, with the time that the components may take to stop. */
+  | { readonly stopMs: number }
 
 export interface AvailabilityAgentOptions {
   readonly logger: Logger
@@ -47,6 +48,7 @@ export class AvailabilityAgent {
   #restart: NodeJS.Timeout | undefined
   /** Counted while the daemon runs, from the first heartbeat of an agent on. */
   #silentSeconds: number | undefined
+  #stopMs = 0
   #isStarted = false
   #isStopping = false
   #ended: () => void = () => {}
@@ -80,7 +82,8 @@ export class AvailabilityAgent {
     })
     this.#log('notice', `Ending the applications of this node before it leaves the ring. pid=${child.pid}`)
     child.kill('SIGTERM')
-    const timer = setTimeout(() => child.kill('SIGKILL'), AGENT_STOP_MS)
+    // A stop that fails is followed by a cleanup.
+    const timer = setTimeout(() => child.kill('SIGKILL'), Math.min(AGENT_STOP_MS + 2 * this.#stopMs, PROGRAM_STOP_MS))
     await ended
     clearTimeout(timer)
   }
@@ -100,8 +103,10 @@ export class AvailabilityAgent {
 
   #received(message: AgentNotice): void {
     if ('level' in message) this.#log(message.level, message.message)
-    else if ('isAwake' in message) this.#silentSeconds = 0
-    else for (const resolve of this.#waiting.splice(0)) resolve(message.report)
+    else if ('stopMs' in message) {
+      this.#silentSeconds = 0
+      this.#stopMs = message.stopMs
+    } else for (const resolve of this.#waiting.splice(0)) resolve(message.report)
   }
 
   #log(level: LogLevel, message: string): void {

@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
-import { TickingSite } from '../support/availability/ticking-site.js'
+import { AMF_TOOL, TickingSite } from '../support/availability/ticking-site.js'
 import { CheckpointSite, writeOldFiles } from '../support/testbed/checkpoint-site.js'
 import { ServiceCluster } from '../support/testbed/service-cluster.js'
-import { interopSkip } from '../support/testbed/testbed.js'
+import { interopSkip, until } from '../support/testbed/testbed.js'
 
 const MULTICAST =
   'interface {\n  ringnumber: 0\n  bindnetaddr: 10.77.0.0\n  mcastaddr: 226.94.1.1\n  mcastport: 5405\n}'
@@ -162,7 +162,15 @@ describe('the availability manager', { skip: interopSkip() }, () => {
     )
     process.env.COROSYNC_AMF_CONFIG_FILE = model
     for (const node of cluster.nodes) cluster.start(node)
-    const { node } = await new TickingSite(cluster).next()
-    assert.match(cluster.log(node), /the manager follows the cluster's quorum/)
+    // The model has a third node, which may be active on the other side of a partition.
+    await until(
+      'the wait for n3',
+      60_000,
+      () => /Node n3 is not confirmed to be down/.exec(cluster.log(1)) ?? undefined,
+    )
+    const site = new TickingSite(cluster)
+    assert.deepEqual(site.activities, [])
+    assert.equal((await cluster.host(1).run(process.execPath, [AMF_TOOL, 'confirm-down', 'n3'], 60_000)).code, 0)
+    assert.match(cluster.log((await site.next()).node), /The service 'amf' follows the cluster's quorum/)
   })
 })

@@ -11,7 +11,7 @@ import { type HostProcess, until } from '../testbed/testbed.js'
 
 const AGENT = fileURLToPath(new URL('./ticking-agent.js', import.meta.url))
 const COMPONENT = fileURLToPath(new URL('./ticking-component.js', import.meta.url))
-const TOOL = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
+export const AMF_TOOL = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
 const TICKS = 'ticks'
 const CHANGE_MS = 60_000
 /** Longer than from one tick to the next, on a busy machine. */
@@ -108,7 +108,7 @@ saAmfCSTypeName = time
   /** What corosync-amf says on the first of the living hosts. */
   async #overview(): Promise<AmfOverview | undefined> {
     const [node = 1] = this.#cluster.living
-    const { code, stdout } = await this.#cluster.host(node).run(process.execPath, [TOOL, '--json'])
+    const { code, stdout } = await this.#cluster.host(node).run(process.execPath, [AMF_TOOL, '--json'])
     return code === 0 ? JSON.parse(stdout) : undefined
   }
 

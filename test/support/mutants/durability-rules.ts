@@ -306,6 +306,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   ...caughtIn('availability/agent/guard-cleanups', {
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
+    'remember that a stop': [['the next agent excuses a failed stop', force('failed-stop-is-remembered', false)]],
     'let a monitor judge': [['the monitor is not asked', skip('monitor-judges-failed-stop')]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
     'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
@@ -339,6 +340,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'while it is being fenced': [['a node joins during its fence', skip('no-join-during-fence')]],
     'a node that returns': [['a join forgets a failed cleanup', force('failed-cleanup-survives-join', true)]],
     'with the active node': [['both sides take over', skip('split-needs-confirmation')]],
+    'after their own reboot': [['a fence counts for ever', skip('reboot-voids-confirmations')]],
     'has never joined': [['an unseen node runs nothing', force('unseen-node-may-be-active', false)]],
     'wait a whole lease': [
       ['an old heartbeat counts', skip('follower-counts-from-departure')],

@@ -8,11 +8,11 @@ import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { OpenService } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { type CatalogComponent, type CatalogUnit, nodeDnOf } from '../manager/catalog.js'
-import { backoffMs } from '../manager/fencing.js'
+import { backoffMs, lostTimer } from '../manager/fencing.js'
 import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../manager/manager.js'
 import type { AgentFacts } from '../manager/node-agents.js'
 import { FAILOVER_LEVEL, isSameOwner } from '../manager/state.js'
-import { AGENT_CLOSE_MS } from '../manager/times.js'
+import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
 import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
 import { EventLog } from './event-log.js'
@@ -21,6 +21,7 @@ import { hostClock } from './host-clock.js'
 import { NodeLease } from './lease.js'
 import { type LeaseTimes, leaseTimesOf, RingChangeTime } from './lease-times.js'
 import { runScopeOf } from './leftovers.js'
+import { resultWithin } from './long-timer.js'
 import { type AmfListener, type AmfService, amfServiceOf } from './manager-service.js'
 import { ManagerTimers } from './manager-timers.js'
 import { NodeComponents } from './node-components.js'
@@ -119,7 +120,10 @@ export class AmfAgent {
 
   /** Others take over what the node does. Then its components end, and another agent may have it. */
   async close(): Promise<void> {
-    await Promise.race([this.#withdraw().catch(() => {}), pause(AGENT_CLOSE_MS, undefined, { ref: false })])
+    await resultWithin(
+      AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
+      this.#withdraw().catch(() => {}),
+    )
     this.#service.unlisten(this.#listener)
     this.#cluster.off('ring', this.#reviewFences)
     this.#isActive = false
@@ -290,7 +294,15 @@ export class AmfAgent {
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
     const isKnown = this.#service.replica.level >= FAILOVER_LEVEL
-    return this.#failures.every(({ component }) => isKnown && own.includes(component))
+    const { nodes, timers } = this.manager.state ?? {}
+    const { hasWatchdog, bootId } = nodes?.get(nodeDnOf(this.#node)) ?? {}
+    // The others wait for the reset by an earlier guard's watchdog. A join without one would cancel their takeover.
+    const isCounting =
+      hasWatchdog &&
+      bootId === BOOT_ID &&
+      this.#watchdog.timeoutMs === undefined &&
+      timers?.has(lostTimer(nodeDnOf(this.#node)))
+    return this.#failures.every(({ component }) => isKnown && !isCounting && own.includes(component))
   }
 
   async #join(): Promise<void> {

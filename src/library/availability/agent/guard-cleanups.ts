@@ -95,6 +95,7 @@ export class GuardCleanups {
     const kept = this.#kept.get(key)
     if (kept === undefined) return Promise.resolve(undefined)
     kept.running ??= cleanUp(kept, isInOrder ? this.#runLater(key) : undefined).then(failure => {
+      if (failure !== undefined) record(Object.assign(kept, { cleanup: { ...kept.cleanup, hasFailed: true } }))
       Object.assign(kept, { running: undefined, hasFailed: failure !== undefined })
       if (failure === undefined && this.#kept.get(key) === kept) this.drop(key)
       return failure

@@ -59,6 +59,8 @@ export interface Cleanup {
   readonly isStopCommand: boolean
   /** `unknown`: it has started, but may have stopped since. */
   readonly state: 'starting' | 'running' | 'unknown'
+  /** The command has failed before, while the component was known to run. */
+  readonly hasFailed?: true
   /** Its record on the host (run-records.ts). */
   readonly file?: string | undefined
 }

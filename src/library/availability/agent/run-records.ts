@@ -101,7 +101,10 @@ function leftoverOf(
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK) return undefined
   const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
-  const state = cleanup.state === 'starting' || cleanup.monitor !== undefined ? cleanup.state : 'unknown'
+  // It may have stopped since, unless a monitor can tell or its stop is known to fail.
+  // rule: failed-stop-is-remembered
+  const isKnown = cleanup.monitor !== undefined || cleanup.hasFailed === true
+  const state = cleanup.state === 'starting' || isKnown ? cleanup.state : 'unknown'
   return { cleanup: { ...cleanup, state, file }, groups: own, guard: isRunning(guard) ? guard.pid : undefined }
 }
 

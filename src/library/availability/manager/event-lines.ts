@@ -57,7 +57,7 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'given_up':
       return `${thing} is given up after failures`
     case 'unconfirmed':
-      return `${thing} is not confirmed to be down, so no other node takes over`
+      return `${thing} is not confirmed to be down, so a takeover waits for its return, a fence or confirm-down`
     case 'fenced':
       return `${thing} was fenced ${reason}`
     case 'fence_failed':

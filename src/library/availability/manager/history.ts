@@ -3,7 +3,7 @@
 // in the state, so that every node knows them. No decision follows from them.
 
 import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
-import { claimedNode, lostTimer } from './fencing.js'
+import { claimedNode, isLost, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
 import type { Scene } from './scene.js'
 import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
@@ -116,7 +116,8 @@ function* factsOf(scene: Scene): Generator<readonly [kind: ThingKind, key: strin
   const { catalog, state } = scene
   for (const dn of catalog.lockable) yield ['admin', adminKey(dn), scene.adminOf(dn)]
   for (const [dn, { owner, isEnabled, isUnconfirmed }] of state.nodes) {
-    const absent = isUnconfirmed ? 'unconfirmed' : state.timers.has(lostTimer(dn)) ? 'lost' : 'absent'
+    const isBlocking = isUnconfirmed || (state.isStarted && isLost(scene, dn))
+    const absent = state.timers.has(lostTimer(dn)) ? 'lost' : isBlocking ? 'unconfirmed' : 'absent'
     yield ['node', dn, owner === undefined ? absent : isEnabled ? 'present' : 'disabled']
   }
   for (const [dn, { isEnabled }] of state.units) yield ['unit', dn, isEnabled ? 'enabled' : 'disabled']

@@ -13,7 +13,7 @@ import { Handover } from './handover.js'
 import { causesOf, recordHistory } from './history.js'
 import { Lifecycle } from './lifecycle.js'
 import { type AgentFacts, type JoinRequest, NodeAgents } from './node-agents.js'
-import { olderEffect, olderSnapshot } from './older-clients.js'
+import { needsSubstitute, olderSnapshot } from './older-clients.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 import { ErrorHandling } from './recovery.js'
 import { underNextModel } from './replace-model.js'
@@ -115,7 +115,9 @@ export class AmfManager {
   readonly legacy = {
     level: FAILOVER_LEVEL,
     snapshot: (): Uint8Array => olderSnapshot(this.state),
-    effect: (): ReturnType<typeof olderEffect> => olderEffect(this.#lastCommand),
+    effect: (): 'snapshot after' => 'snapshot after',
+    substitute: (): Uint8Array | undefined =>
+      needsSubstitute(this.#lastCommand) ? amfCommand({ do: 'alive' }) : undefined,
   }
   #scene: Scene | undefined
   #hasFailoverRules = false
@@ -275,6 +277,7 @@ export class AmfManager {
     if (!units.every(unit => scene.hasEnded(unit) && scene.partsOf({ unit: unit.dn }).length === 0)) return false
     const state = underNextModel(scene.state, next)
     this.#scene = new Scene(new Catalog(next), state, this.#hasFailoverRules)
+    new NodeAgents(this.#scene).modelChanged()
     return true
   }
 

@@ -64,9 +64,24 @@ export class NodeAgents {
     this.#release(nodeDn, failed, keepsPrecedence)
     const last = { lastNodeId: owner.nodeId, lastGuard: request.guard }
     Object.assign(node, { owner, ...last, isEnabled: true, isRepairing: false, unitFailovers: 0 })
+    const hasRebooted = node.bootId !== undefined && node.bootId !== request.bootId
     this.#note(node, request)
+    // rule: reboot-voids-confirmations
+    if (hasRebooted && mayBeSplit(scene)) this.#doubtAbsentNodes()
     if (request.endsWithinMs !== undefined) scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     return undefined
+  }
+
+  /** A node that was known to be down may have returned on the other side, fenced this one, and taken over. */
+  #doubtAbsentNodes(): void {
+    for (const [nodeDn, node] of this.#scene.state.nodes) {
+      if (node.owner === undefined && !node.isUnconfirmed) this.#scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
+    }
+  }
+
+  /** A new model may accept split brain, or have no fence agent for a node any more. */
+  modelChanged(): void {
+    for (const [nodeDn, { isUnconfirmed }] of this.#scene.state.nodes) if (isUnconfirmed) this.leaseExpired(nodeDn)
   }
 
   #note(node: AmfNodeState, { endsWithinMs, quorum, hasWatchdog, bootId }: AgentFacts): void {

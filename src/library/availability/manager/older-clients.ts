@@ -6,15 +6,17 @@ import { type AmfEventKind, type AmfState, writeAmfState } from './state.js'
 
 /** They have no text for these. */
 const NEW_EVENTS: readonly AmfEventKind[] = ['fenced', 'fence_failed', 'unconfirmed']
-/** Applying these twice changes nothing, and by the older rules they could release work that must wait. */
-const SNAPSHOT_FIRST: readonly (AmfCommand['do'] | undefined)[] = ['time', 'answer', 'error']
+const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw', 'leave', 'time', 'answer', 'error']
 
 export function olderSnapshot(state: AmfState | undefined): Uint8Array {
   const events = state?.events.filter(({ what }) => !NEW_EVENTS.includes(what)) ?? []
   return new TextEncoder().encode(state === undefined ? '' : writeAmfState({ ...state, events }))
 }
 
-/** The sender computes the result of its command from its copy, which for most commands must be the earlier one. */
-export function olderEffect(command: AmfCommand['do'] | undefined): 'snapshot' | 'snapshot after' {
-  return SNAPSHOT_FIRST.includes(command) ? 'snapshot' : 'snapshot after'
+/**
+ * An agent obeys whatever its copy decides, and the older rules would start work that has to wait. So it applies a
+ * heartbeat in place of its own command: that decides nothing, and succeeds if the agent has joined.
+ */
+export function needsSubstitute(command: AmfCommand['do'] | undefined): boolean {
+  return OF_AGENTS.includes(command)
 }

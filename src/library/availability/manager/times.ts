@@ -1,4 +1,16 @@
 // How long the parts of the availability manager wait for each other.
 
-/** An agent that is closed lets others take over, and then ends what still runs: after this time at the latest. */
+import type { Catalog } from './catalog.js'
+
+/**
+ * An agent that is closed lets others take over for this long plus `stopTimeOf`, and then cleans up what still runs.
+ */
 export const AGENT_CLOSE_MS = 60_000
+
+/** The longest time that the components of one unit may take to stop, one after another. */
+export function stopTimeOf(catalog: Catalog | undefined): number {
+  const sums = [...(catalog?.units.values() ?? [])].map(({ unit }) =>
+    unit.components.reduce((sum, each) => sum + (each.commands.terminate?.timeoutMs ?? each.stopTimeoutMs ?? 0), 0),
+  )
+  return Math.max(0, ...sums)
+}

@@ -72,8 +72,9 @@ export class ClientFeed implements StateFollower {
     const effect = this.#legacy?.effect() ?? 'same'
     if (typeof effect !== 'string') this.#sendCommands(effect, isOwn ? number : 0)
     else {
-      if (effect === 'snapshot') this.#sendState()
-      if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command })
+      const substitute = isOwn ? this.#legacy?.substitute?.() : undefined
+      if (effect === 'snapshot' || substitute !== undefined) this.#sendState()
+      if (effect === 'same' || isOwn) this.#write({ kind: 'applied', owner, number, command: substitute ?? command })
       if (effect === 'snapshot after') this.#sendState()
     }
   }

@@ -80,13 +80,14 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     const stallSeconds = (): number => LeaseLength.of(cluster).callSeconds
     let replica: LocalReplica<Result> | undefined
     const running = (): readonly Member[] | undefined => replica?.driver.presence.members
+    const { followsQuorum, majorityUpToLevel } = voters
     const setup = {
       // With one quorate side, every acknowledged command must survive a merge.
       machine: voters.canSplit ? { ...paused, isBookkeeping } : paused,
       quorum: 'majority',
       configured: voters.configured,
       directory,
-      service: { commitsInMemory, followsQuorum: voters.followsQuorum, keepsAbsentOwners, stallSeconds, running },
+      service: { commitsInMemory, followsQuorum, majorityUpToLevel, keepsAbsentOwners, stallSeconds, running },
       recoveryHint: RECOVERY_HINT,
     } as const
     let unfollow = (): void => {}

@@ -16,12 +16,15 @@ import { ConfiguredNodes, type NodeLists } from '../../core/configured-nodes.js'
 import { ClusterError } from '../../core/errors.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { checkNodelist, configuredVoters } from '../../replication/arguments.js'
+import { TIMED_LEVEL } from '../../replication/consensus/features.js'
 import type { ReplicaDriver } from '../../replication/driver.js'
 import { QuorumDecisions } from './quorum-decisions.js'
 
 export interface ServiceVoters {
   readonly configured: { readonly lists: NodeLists | undefined }
   readonly followsQuorum: boolean
+  /** See `ServiceOptions`. */
+  readonly majorityUpToLevel?: number | undefined
   /** Both sides of a partition can continue, so a merge has to choose between their writes. */
   readonly canSplit?: boolean
 }
@@ -52,6 +55,7 @@ export async function serviceVoters(cluster: ClusterHandle, service: string): Pr
   return {
     configured: listsVoters(setup) ? configured : new ReplicaNodes(cluster.nodeId),
     followsQuorum: true,
+    majorityUpToLevel: kind === 'availability' && setup.list !== 'none' ? TIMED_LEVEL : undefined,
     canSplit: splitCause(setup) !== undefined,
   }
 }

@@ -95,6 +95,8 @@ export interface LegacyView {
    * `snapshot after`, from its own command before the snapshot.
    */
   effect(): 'same' | 'snapshot' | 'snapshot after' | readonly { readonly owner: Owner; readonly command: Uint8Array }[]
+  /** With `snapshot after`: a command that gives the sender its result from the new state, in place of its own. */
+  substitute?(): Uint8Array | undefined
 }
 
 /** Notifications for the parts of a replica that measure time. */

@@ -44,6 +44,7 @@ export interface ChoiceInput extends PrecedenceRules {
   readonly waitsForVoters?: boolean
   /** See `ServiceOptions`. */
   readonly commitsInMemory?: boolean | undefined
+  readonly majorityUpToLevel?: number | undefined
   readonly running?: readonly ReplicaAddress[] | undefined
   /** The ring is known to have the cluster's quorum. Relevant only with `followsQuorum`. */
   readonly isQuorate?: boolean
@@ -137,7 +138,7 @@ function chooseAmong(input: ChoiceInput, answers: readonly ReplicaStatus[], sile
   if (silent.length > 0 && !isOverdue) return none('answers', silent)
   const known = best ?? latest
   const { isDurable, voters, details } = known.report
-  if (input.followsQuorum && (details?.level ?? BASE_LEVEL) > BASE_LEVEL) {
+  if (input.followsQuorum && (details?.level ?? BASE_LEVEL) > (input.majorityUpToLevel ?? BASE_LEVEL)) {
     if (!input.isQuorate) return none('quorum', [])
     // Any absent voter may have taken over, unless a replica here is in sync.
     const absent = votersWithout(voters, answers)

@@ -65,6 +65,8 @@ export interface ServiceOptions {
   readonly commitsInMemory?: boolean | undefined
   /** Commits need the cluster's quorum, and a minority of the voters may take over. */
   readonly followsQuorum?: boolean | undefined
+  /** Releases up to this feature level need a majority for this service, so all replicas do. The default is 1. */
+  readonly majorityUpToLevel?: number | undefined
   /** From level 3 on, a replica that leaves keeps what it owns, so its commands stay valid when it returns. */
   readonly keepsAbsentOwners?: boolean | undefined
   /** Calls fail if nothing is committed for this many seconds, even though the replica seems to have a quorum. */

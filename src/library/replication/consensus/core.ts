@@ -183,7 +183,8 @@ export class ConsensusCore implements ReplicaContext {
 
   /** Older replicas commit without the cluster's quorum, so it applies only above the base level. */
   get followsQuorum(): boolean {
-    return this.options.service?.followsQuorum === true && this.memory.log.features.level > BASE_LEVEL
+    const { followsQuorum, majorityUpToLevel = BASE_LEVEL } = this.options.service ?? {}
+    return followsQuorum === true && this.memory.log.features.level > majorityUpToLevel
   }
 
   get departures(): number {

@@ -124,6 +124,7 @@ export class Election {
       commitsInMemory: service?.commitsInMemory,
       running: service?.running?.(),
       followsQuorum: service?.followsQuorum,
+      majorityUpToLevel: service?.majorityUpToLevel,
       isOrdered: this.#isOrdered,
       term: this.#nextTerm,
     })

@@ -32,13 +32,15 @@ describe('the commit rule', () => {
   const CASES: readonly (readonly [string, string, string])[] = [
     // The rules are for maps, SA Forum data, SA Forum locks and the availability manager.
     ['three nodes', nodelist(3, VOTES), 'majority majority majority majority'],
-    ['two nodes without a provider', nodelist(2), 'majority majority majority majority'],
-    ['two nodes and a device', nodelist(2, DEVICE), 'majority quorum majority majority'],
-    ['two_node', nodelist(2, TWO_NODE), 'majority quorum majority majority'],
-    ['two_node and follow', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum majority'],
+    ['two nodes without a provider', nodelist(2), 'majority majority majority quorum'],
+    ['two nodes and a device', nodelist(2, DEVICE), 'majority quorum majority quorum'],
+    ['two nodes that need each other', nodelist(2, VOTES), 'majority quorum majority majority'],
+    ['three nodes and a device', nodelist(3, DEVICE), 'majority majority majority quorum'],
+    ['two_node', nodelist(2, TWO_NODE), 'majority quorum majority quorum'],
+    ['two_node and follow', nodelist(2, TWO_NODE + FOLLOW), 'quorum quorum quorum quorum'],
     ['two_node and majority', nodelist(2, `${TWO_NODE}shared_state: majority\n`), 'majority majority majority majority'],
     ['three members', oldFile(3), 'majority majority majority majority'],
-    ['two members', oldFile(2), 'majority quorum quorum majority'],
+    ['two members', oldFile(2), 'majority quorum quorum quorum'],
     ['multicast', oldFile(0), 'refused quorum quorum quorum'],
     ['multicast and follow', oldFile(0, FOLLOW), 'quorum quorum quorum quorum'],
   ]
@@ -95,8 +97,11 @@ describe('corosync -t', () => {
     assert.match(said(nodelist(3).replace('version: 2\n', `$&${FOLLOW}`)), /^warning .* belongs in the quorum or/)
   })
 
-  it('warns that the availability manager may run applications twice without a list', () => {
-    assert.match(said(`${oldFile(0)}amf {\nmode: enabled\n}\n`), /^warning amf\.mode .* both run the applications/m)
+  it('warns that the availability manager needs a fence for a takeover without a list', () => {
+    assert.match(
+      said(`${oldFile(0)}amf {\nmode: enabled\n}\n`),
+      /^warning amf\.mode .* both sides of a partition can be quorate, so no node takes over/m,
+    )
   })
 })
 

@@ -148,6 +148,13 @@ describe('the records of running components', { timeout: 60_000 }, () => {
     assert.match(warnings.join('\n'), /^it ignores \S+n1\+4\.json, which it cannot read: .*$/)
   })
 
+  it('remember that a stop has failed, so that the next agent does not excuse it', async () => {
+    const cleanups = new GuardCleanups()
+    cleanups.keep('c', stopWith('exit 1', { file: join(FOLDER, 'n3+1.json') }))
+    await cleanups.run('c', false)
+    assert.match(`${await run(readLeftovers(FOLDER, 'n3+', assert.fail)[0]!.cleanup)}`, /exit code 1/)
+  })
+
   it('list a group without a leader only if a member names the component', async () => {
     // A process has no environment in the middle of an exec.
     const script = 'sleep 1000 & until grep -qs sleep /proc/$!/comm && grep -qs NAME /proc/$!/environ; do :; done'

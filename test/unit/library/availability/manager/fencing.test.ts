@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { fenceDelayMs, needsFence } from '../../../../../src/library/availability/manager/fencing.js'
 import { AmfManager, amfCommand } from '../../../../../src/library/availability/manager/manager.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
 import { ManagerSide } from '../../../../support/availability/manager-side.js'
 
 const SERVICE = 'service = s {\nnodes = n1 n2\ncomponent = a {\nrun = /a\n}\n}\n'
@@ -158,6 +159,22 @@ describe('two nodes that can both be quorate', () => {
     assert.deepEqual(side.obey(), TAKEOVER)
   })
 
+  it('doubt a node that was known to be down after their own reboot', () => {
+    const side = new ManagerSide(FENCED, { quorum: 'split' }).start()
+    side.lose(1)
+    report(side, claim(side), true)
+    assert.deepEqual(side.obey(), TAKEOVER)
+    side.lose(2)
+    side.join(2, { bootId: 'second' })
+    assert.deepEqual([side.obey(), needsFence(AmfManager.sceneOf(side.manager)!, N1)], [[], true])
+  })
+
+  it('take over when a new model accepts split brain', () => {
+    const [, second] = partition(SERVICE)
+    second.submit(2, { do: 'replace', model: readModel(`${SERVICE}accept_split_brain = true`) })
+    assert.deepEqual(second.obey(), TAKEOVER)
+  })
+
   it('let the active node fence first', () => {
     const [first, second] = partition(`${FENCED}fence_delay = 700`)
     assert.deepEqual(
@@ -185,6 +202,25 @@ describe('two nodes that can both be quorate', () => {
       commands.map(command => manager.isBookkeeping(amfCommand(command))),
       [false, true, true],
     )
+  })
+})
+
+describe('a client that predates fencing', () => {
+  it('gets no unknown event, and decides nothing by its own command', () => {
+    const side = new ManagerSide(SERVICE, { quorum: 'split' }).start()
+    side.lose(1)
+    side.expire(`lost ${N1}`)
+    const { legacy } = side.manager
+    const older = new ManagerSide(SERVICE, {}, 1)
+    older.manager.restore(legacy.snapshot())
+    assert.deepEqual(
+      [side, older].map(({ manager }) => manager.state!.events.some(({ what }) => what === 'unconfirmed')),
+      [true, false],
+    )
+    side.submit(2, { do: 'confirm-down', node: 'n1' })
+    assert.equal(legacy.substitute(), undefined)
+    side.join(2)
+    assert.match(Buffer.from(legacy.substitute()!).toString(), /"do":"alive"/)
   })
 })
 
