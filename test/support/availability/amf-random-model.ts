@@ -41,7 +41,7 @@ export function randomAmfModel(prng: Prng): RandomModel {
   const work = Array.from({ length: 1 + prng.int(4) }, (_, i) => `w${i + 1}`)
   // Those that run only while they are active do one thing each.
   const isLocal = work.length === 1 && prng.chance(0.4)
-  const isDouble = !isLocal && prng.chance(0.4)
+  const isDouble = prng.chance(0.4)
   const types = isDouble ? ['t1', 't2'] : ['t1']
   const actives = 1 + prng.int(2)
   const isChain = isDouble && prng.chance(0.5)

@@ -48,7 +48,7 @@ export class ObjectReader {
     return this.object.attributes.find(attribute => attribute.key === key)?.line ?? this.object.line
   }
 
-  /** A value with quoted words. Undefined if it is missing or wrong. */
+  /** A value that is split as a shell would. Undefined if it is missing or wrong. */
   words(key: string): readonly string[] | undefined {
     const words = splitWords(this.text(key) ?? '')
     if ('message' in words) this.report(`${key} ${words.message}`, words.help, this.lineOf(key))

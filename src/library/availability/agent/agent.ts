@@ -290,7 +290,7 @@ export class AmfAgent {
     this.#review()
   }
 
-  /** The manager can be told of the failed cleanups. Otherwise the agent does not join until they have succeeded. */
+  /** The join can report the failed cleanups. Otherwise the agent does not join until they have succeeded. */
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
     const isKnown = this.#service.replica.level >= FAILOVER_LEVEL

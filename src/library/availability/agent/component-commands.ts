@@ -84,7 +84,7 @@ interface CommandEnd {
 
 async function awaitEnd(group: ProcessGroup, command: TimedCommand): Promise<CommandEnd> {
   const outcome = await resultWithin(command.timeoutMs, group.ended)
-  // The guard reports the output when the process has ended.
+  // The guard reports the output when the process has exited.
   if (outcome === undefined) await resultWithin(KILL_MS, Promise.all([group.end('SIGKILL', KILL_MS), group.ended]))
   return { outcome, text: outcomeText(command, outcome, group.output()) }
 }

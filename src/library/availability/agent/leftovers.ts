@@ -15,7 +15,8 @@ export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promi
 /** Needs neither a quorum nor a model. Resolves after the first attempt, and repeats those that have failed. */
 export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: string) => void): Promise<void> {
   const cleanups = new ComponentCleanups(warn)
-  cleanups.adopt([await runScopeOf(cluster)])
+  const scope = [await runScopeOf(cluster)]
+  let mayAdopt = true
   const logged = new Set<string>()
   const clean = (name: string): Promise<void> =>
     cleanups
@@ -25,8 +26,11 @@ export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: stri
         logged.add(name)
       })
   const attempt = async (failures: number): Promise<void> => {
+    // An earlier guard that is still at work may fail, or be killed.
+    const isAlone = !mayAdopt || cleanups.adopt(scope)
+    mayAdopt &&= !isAlone
     await Promise.all(cleanups.names.map(clean))
-    if (cleanups.names.length > 0) setTimeout(() => attempt(failures + 1), backoffMs(failures)).unref()
+    if (!isAlone || cleanups.names.length > 0) setTimeout(() => attempt(failures + 1), backoffMs(failures)).unref()
   }
   await attempt(0)
 }

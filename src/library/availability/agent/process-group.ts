@@ -23,7 +23,7 @@ export class ProcessGroup {
   readonly ended: Promise<number | string>
   /** The same once it has ended. */
   outcome: number | string | undefined
-  /** Its last lines, once the first process has ended. */
+  /** Its last lines, once the first process has exited. */
   readonly output: () => string
   /** Resolves when nothing of it is left, which may be later. */
   readonly gone: Promise<void>

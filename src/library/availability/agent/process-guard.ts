@@ -20,7 +20,7 @@ export interface GuardedProcess {
   readonly started: Promise<number | undefined>
   /** Resolves with its exit code, or why it has none. */
   readonly ended: Promise<number | string>
-  /** Its last lines, once it has ended. */
+  /** Its last lines, once it has exited. */
   output(): string
 }
 

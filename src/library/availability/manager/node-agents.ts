@@ -6,7 +6,7 @@ import { dropClaim, lostTimer, mayBeSplit, needsConfirmation, quorumRuleOf } fro
 import type { Scene } from './scene.js'
 import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from './state.js'
 
-/** What an agent reports when it joins, and with each heartbeat. */
+/** The facts that an agent reports when it joins, and with each heartbeat. */
 export interface AgentFacts {
   /**
    * Whatever happens to the agent, its components have stopped this long after its last heartbeat. Without it, the
@@ -22,7 +22,7 @@ export interface AgentFacts {
 
 export interface JoinRequest extends AgentFacts {
   readonly node: string
-  /** What an earlier agent has started there may still run. */
+  /** Components of an earlier agent may still be running. */
   readonly isUnsure?: boolean
   /** It stops the components if the agent cannot. Later agents on the same host can ask whether it has. */
   readonly guard?: string
