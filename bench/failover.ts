@@ -1,83 +1,136 @@
-// How long a service is away when its process is killed, and when its host dies: under our availability manager and
-// under Pacemaker, on three hosts with our daemons and the default timers of the ring. Each round has rings of its own.
-// In: the number of rounds (3). Out: a table of medians in seconds. Needs root and Pacemaker, as test/interop does.
+// How long Redis at a floating address takes to return after a fault, under our availability manager and under
+// Pacemaker (failover/managers.ts). Every loss of a node gets a new cluster, and the two sides take turns.
+// In: the number of rounds. Out: a table of medians, and each sample on stderr. Needs root, as test/interop does.
 
-import { rmSync } from 'node:fs'
-import { join } from 'node:path'
-import { TickingSite } from '../test/support/availability/ticking-site.js'
-import { Pacemaker } from '../test/support/testbed/pacemaker.js'
-import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
+import assert from 'node:assert/strict'
+import { existsSync } from 'node:fs'
+import { loadavg } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import { ADDRESS, CLIENT, RedisSite } from '../test/support/failover/redis-site.js'
+import { interopObstacle, pause, until } from '../test/support/testbed/testbed.js'
+import type { ServerSeen } from './failover/client.js'
+import { type StartManager, startOurs, startPacemaker } from './failover/managers.js'
+import { benchCommand, readOptions } from './options.js'
+import { markdownTable } from './page.js'
+import { median } from './readings.js'
+import { machine, record } from './record.js'
 
-const MS_PER_S = 1000
-const NS_PER_MS = 1_000_000n
+const CLIENT_PROGRAM = fileURLToPath(new URL('failover/client.js', import.meta.url))
+const NEEDED = ['/usr/bin/redis-server', '/usr/sbin/fence_ipmilan', '/usr/lib/ocf/resource.d/heartbeat/IPaddr2']
+const RETURN_MS = 120_000
+/** Each fault comes after a random pause of one to two times this, so at a random phase of monitors and ring timers. */
+const PHASE_MS = 1000
+/** Our manager moves the service at the fourth failure within a minute. */
+const KILLS_PER_CLUSTER = 3
 
-interface Times {
-  readonly processMs: number
-  readonly hostMs: number
+/** Each resolves with the time of the fault. */
+const FAULTS = {
+  'Redis is killed': async (site, node, pid) => Number((await site.sh(node, `date +%s%3N; kill -KILL ${pid}`)).stdout),
+  'corosync is killed': async (site, node) => {
+    site.host(node).daemon!.signal('SIGKILL')
+    return Date.now()
+  },
+  'the host loses power': async (site, node) => {
+    const faultMs = Date.now()
+    await site.power.off(node)
+    return faultMs
+  },
+} satisfies Record<string, (site: RedisSite, node: number, pid: number) => Promise<number>>
+const MANAGERS = { ours: startOurs, Pacemaker: startPacemaker } satisfies Record<string, StartManager>
+
+type Fault = keyof typeof FAULTS
+type Side = keyof typeof MANAGERS
+
+interface Sample {
+  readonly side: Side
+  readonly fault: Fault
+  /** From the fault until the first reply of a new Redis. */
+  readonly recoveryMs: number
+  /** From the last reply of the old Redis, which may outlive a killed daemon, until the same. */
+  readonly outageMs: number
 }
 
-const now = () => Number(process.hrtime.bigint() / NS_PER_MS)
-const formed = () => ServiceCluster.form(['ours', 'ours', 'ours'], { totem: '' })
-
-async function withManager(): Promise<Times> {
-  const cluster = await formed()
+/** Kills Redis a few times in a new cluster, and then causes `nodeFault`. */
+async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
+  // A real host boots for longer than a takeover lasts, so one that was reset stays away.
+  const site = await RedisSite.create('three nodes', () => {})
   try {
-    const site = new TickingSite(cluster)
-    for (const node of cluster.nodes) site.startAgent(node)
-    let active = await site.next()
-    const away = async (hurt: () => Promise<void>) => {
-      await site.whole()
-      const since = now()
-      await hurt()
-      active = await site.next(active)
-      return active.fromMs - since
+    const idle = await MANAGERS[side](site)
+    const client = site.host(CLIENT).spawn(process.execPath, [CLIENT_PROGRAM, ADDRESS, 'change-me'])
+    const servers = (): ServerSeen[] =>
+      client.stdout
+        .split('\n')
+        .slice(0, -1)
+        .map(line => JSON.parse(line))
+    const serverAt = (index: number) =>
+      until(
+        'a new Redis to reply',
+        RETURN_MS,
+        () => servers()[index],
+        () => client.stderr + site.logs(),
+      )
+    const samples: Sample[] = []
+    for (const fault of [...Array<Fault>(KILLS_PER_CLUSTER).fill('Redis is killed'), nodeFault]) {
+      await idle()
+      await serverAt(0)
+      await pause(PHASE_MS * (1 + Math.random()))
+      const [node, before] = [site.holders[0]!, servers()]
+      const faultMs = await FAULTS[fault](site, node, before.at(-1)!.pid)
+      const { firstReplyMs, previousReplyMs } = await serverAt(before.length)
+      if (fault === 'Redis is killed') assert.deepEqual(site.holders, [node], 'Redis was not restarted in place')
+      if (fault === 'corosync is killed') assert.ok(site.power.fenced.includes(node), 'the node was not fenced')
+      samples.push({ side, fault, recoveryMs: firstReplyMs - faultMs, outageMs: firstReplyMs - previousReplyMs })
+      console.error(JSON.stringify(samples.at(-1)))
     }
-    const processMs = await away(() => site.kill(active))
-    return { processMs, hostMs: await away(() => cluster.killHost(active.node)) }
+    assert.deepEqual(site.violations, [], 'two hosts had the address')
+    return samples
   } finally {
-    await cluster.down()
+    await site.down()
   }
 }
 
-async function withPacemaker(): Promise<Times> {
-  const cluster = await formed()
-  try {
-    const pacemaker = new Pacemaker(cluster)
-    for (const node of cluster.nodes) await pacemaker.start(node)
-    await pacemaker.online(cluster.nodes)
-    const away = async (hurt: (node: number) => Promise<void> | void) => {
-      const node = await pacemaker.runsOn(cluster.living)
-      const watch = pacemaker.watch()
-      await hurt(node)
-      await pacemaker.runsOn(cluster.living)
-      watch.stop()
-      return watch.longestGapMs()
+function row(samples: readonly Sample[], title: string, fault: Fault, key: 'recoveryMs' | 'outageMs'): string[] {
+  const timesOf = (side: Side) =>
+    samples.filter(each => each.side === side && each.fault === fault).map(each => each[key])
+  const seconds = (ms: number) => (ms / 1000).toFixed(2)
+  const cell = (times: number[]) =>
+    `${seconds(median(times))} (${seconds(Math.min(...times))} to ${seconds(Math.max(...times))})`
+  const [ours, theirs] = [timesOf('ours'), timesOf('Pacemaker')]
+  return [title, cell(ours), cell(theirs), (median(ours) / median(theirs)).toFixed(2)]
+}
+
+function obstacleTo(rounds: number): string | undefined {
+  if (!Number.isInteger(rounds) || rounds < 1) return '--rounds must be a positive integer'
+  const missing = NEEDED.filter(path => !existsSync(path))
+  if (missing.length > 0) return `not installed: ${missing.join(', ')} (scripts/install-interop.sh installs them)`
+  return interopObstacle()
+}
+
+const options = readOptions({ rounds: { type: 'string', default: '3' }, write: { type: 'boolean' } })
+const rounds = Number(options.rounds)
+const obstacle = obstacleTo(rounds)
+if (obstacle !== undefined) {
+  console.error(obstacle)
+  process.exit(1)
+}
+
+const samples: Sample[] = []
+const loads: number[] = []
+for (let round = 0; round < rounds; round++)
+  for (const fault of ['corosync is killed', 'the host loses power'] as const)
+    for (const side of ['ours', 'Pacemaker'] as const) {
+      samples.push(...(await measure(side, fault)))
+      loads.push(loadavg()[0]!)
     }
-    // The file stands for the process.
-    const processMs = await away(node => rmSync(join(cluster.host(node).directory, 'run/d1.state')))
-    return { processMs, hostMs: await away(node => cluster.killHost(node)) }
-  } finally {
-    await cluster.down()
-  }
-}
 
-function median(values: readonly number[]): string {
-  const sorted = values.toSorted((a, b) => a - b)
-  return (sorted[Math.floor(sorted.length / 2)]! / MS_PER_S).toFixed(1)
-}
-
-const rounds = Number(process.argv[2] ?? 3)
-const ours: Times[] = []
-const theirs: Times[] = []
-for (let i = 0; i < rounds; i++) {
-  ours.push(await withManager())
-  theirs.push(await withPacemaker())
-  console.error(JSON.stringify({ ours: ours.at(-1), pacemaker: theirs.at(-1) }))
-}
-console.log('| seconds without the service | corosync-ts | Pacemaker |')
-console.log('|---|---|---|')
-for (const [words, key] of [
-  ['its process is killed', 'processMs'],
-  ['its host dies', 'hostMs'],
-] as const)
-  console.log(`| ${words} | ${median(ours.map(each => each[key]))} | ${median(theirs.map(each => each[key]))} |`)
+const table = markdownTable(
+  ['fault', 'ours, s', 'Pacemaker, s', 'ratio'],
+  [
+    ...(Object.keys(FAULTS) as Fault[]).map(fault => row(samples, fault, fault, 'recoveryMs')),
+    row(samples, 'corosync is killed: only the time without replies', 'corosync is killed', 'outageMs'),
+  ],
+)
+const how = `medians and ranges of ${rounds} rounds in turns, at a load average of ${median(loads).toFixed(1)}`
+const text = `\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${table}`
+console.log(text)
+if (options.write) record('performance.md', 'failover', text)

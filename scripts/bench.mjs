@@ -12,7 +12,7 @@ const OTHERS = [
   { name: 'cuts', what: 'one-way network failures, beside C' },
   { name: 'crowd', what: '200 clients of one daemon, some killed at random' },
   { name: 'pulls', what: 'replicated state under pulled cables, kills and freezes' },
-  { name: 'failover', what: 'failover time of a service, beside Pacemaker', usage: '[ROUNDS]' },
+  { name: 'failover', what: 'failover time of a service, beside Pacemaker' },
   { name: 'crypto', what: 'encryption and decryption of a packet', usage: '' },
   { name: 'loopback', what: 'the cost of one datagram, by driver', usage: '[DATAGRAMS]' },
 ]

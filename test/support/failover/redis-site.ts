@@ -11,9 +11,9 @@ import { exampleOf } from '../tools/page-examples.js'
 
 const PAGE = 'docs/floating-address.md'
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
-const ADDRESS = '10.77.0.100'
+export const ADDRESS = '10.77.0.100'
 const ARBITER = 3
-const CLIENT = 4
+export const CLIENT = 4
 const OBSERVE_MS = 10
 const WAIT_MS = 180_000
 const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
@@ -45,8 +45,9 @@ export class RedisSite {
   readonly #observer: NodeJS.Timeout
   #hasViolation = false
 
-  static async create(kind: SiteKind): Promise<RedisSite> {
-    const site = new RedisSite(await Testbed.create({ hosts: CLIENT }), kind)
+  /** `boot` replaces the start of our daemon on a host that is powered on. */
+  static async create(kind: SiteKind, boot?: (host: Host) => void): Promise<RedisSite> {
+    const site = new RedisSite(await Testbed.create({ hosts: CLIENT }), kind, boot)
     await site.#configure().catch(async error => {
       await site.down()
       throw error
@@ -54,11 +55,11 @@ export class RedisSite {
     return site
   }
 
-  private constructor(testbed: Testbed, kind: SiteKind) {
+  private constructor(testbed: Testbed, kind: SiteKind, boot?: (host: Host) => void) {
     this.testbed = testbed
     this.kind = kind
     this.nodes = kind === 'three nodes' ? [1, 2, 3] : [1, 2]
-    this.power = new PowerSwitches(testbed, host => this.startMissing(host.index))
+    this.power = new PowerSwitches(testbed, boot ?? (host => this.startMissing(host.index)))
     this.#observer = setInterval(() => this.#observe(), OBSERVE_MS).unref()
   }
 

@@ -1,6 +1,6 @@
-// Debian's Pacemaker on the hosts of a cluster, with one resource: a Dummy, whose agent keeps a file where it runs.
-// Goes in: a cluster whose daemons serve programs. Comes out: where the resource runs, as Pacemaker sees it and as the
-// file says.
+// Debian's Pacemaker on the hosts of a cluster, by default with one resource: a Dummy, whose agent keeps a file where
+// it runs. Goes in: a cluster whose daemons serve programs. Comes out: where the resource runs, as Pacemaker sees it
+// and as the file says.
 
 import { chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -46,12 +46,17 @@ const CIB = `<cib crm_feature_set="3.0.0" validate-with="pacemaker-3.0" epoch="1
 </cib>
 `
 
+type PacemakerHosts = Pick<ServiceCluster, 'host' | 'nodes' | 'living'>
+
 export class Pacemaker {
-  readonly #cluster: ServiceCluster
+  readonly #cluster: PacemakerHosts
+  readonly #cib: string
   readonly #daemons = new Map<number, HostProcess>()
 
-  constructor(cluster: ServiceCluster) {
+  /** With another `cib`, the methods that look for the Dummy do not apply. */
+  constructor(cluster: PacemakerHosts, cib = CIB) {
     this.#cluster = cluster
+    this.#cib = cib
   }
 
   /** Starts it on a host, once for each life of the host's daemon: the two end together. */
@@ -63,7 +68,7 @@ export class Pacemaker {
       const [uid, gid] = pacemakerUser()
       for (const folder of folders) mkdirSync(folder, { recursive: true })
       const cib = join(own, 'lib/cib/cib.xml')
-      writeFileSync(cib, CIB, { mode: 0o600 })
+      writeFileSync(cib, this.#cib, { mode: 0o600 })
       for (const path of [join(own, 'lib'), ...folders, cib]) chownSync(path, uid, gid)
       await this.#do(node, 'sh', [
         '-c',
