@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { ADDRESS, type RedisSite } from '../../test/support/failover/redis-site.js'
 import { Pacemaker } from '../../test/support/testbed/pacemaker.js'
 
-/** Starts a manager on all nodes. It resolves with a function that waits until the manager is idle and can fail over. */
+/** Starts a manager on all nodes. The resulting function waits until the manager is idle and can fail over. */
 export type StartManager = (site: RedisSite) => Promise<() => Promise<void>>
 
 const MONITOR_MS = 1000
