@@ -10,6 +10,7 @@ import { type AgentNotice, REPORT_REQUEST } from '../daemon/availability-agent.j
 import { amfFilePath } from '../engine/config/index.js'
 import { usualAgentSocket } from '../library/availability/agent/component-connection.js'
 import { hostClock } from '../library/availability/agent/host-clock.js'
+import { RingChangeTime } from '../library/availability/agent/lease-times.js'
 import { cleanUpLeftovers } from '../library/availability/agent/leftovers.js'
 import { amfServiceOf } from '../library/availability/agent/manager-service.js'
 import { loadAmfModel } from '../library/availability/agent/model-source.js'
@@ -23,9 +24,7 @@ import { readNodeKeys } from '../library/core/node-keys.js'
 import { holdAgentReplicas } from './services/agent-replicas.js'
 import type { Terminal } from './tool.js'
 
-/** A program that hangs for so long is killed, and the daemon starts another one. */
-const HANG_MS = 10_000
-const AWAKE_MS = 1000
+const AWAKE_MS = 500
 const WAIT_MS = 1000
 
 type Say = (level: LogLevel, message: string) => void
@@ -49,14 +48,19 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   process.on('message', message => {
     if (message === REPORT_REQUEST) process.send?.({ report: availabilityReport(service) } satisfies AgentNotice)
   })
+  const times = new RingChangeTime(cluster)
+  // An agent that hangs is killed, and the daemon starts another one.
   const awake = setInterval(() => {
-    killUnlessAwake(hostClock() + HANG_MS)
+    const { hangMs } = times
+    killUnlessAwake(hostClock() + hangMs)
     if (process.connected)
-      process.send?.({ stopMs: stopTimeOf(service.manager.catalog) } satisfies AgentNotice, () => {})
+      process.send?.({ hangMs, stopMs: stopTimeOf(service.manager.catalog) } satisfies AgentNotice, () => {})
   }, AWAKE_MS)
   let availability: Availability | undefined
   const run = async () => {
     availability = await open(cluster, say)
+    // Only now, because loading a large state may stall this process for longer than the lease allows.
+    times.follow().catch(() => {})
     return Promise.race([asked, lost])
   }
   try {

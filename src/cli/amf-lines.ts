@@ -17,8 +17,9 @@ export function* availabilityLines(overview: AmfOverview): Generator<string> {
   const { name, nodes, applications, isStarted } = overview
   yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting, and have no work yet'}`
   for (const node of nodes) {
+    const present = node.isLeaving ? 'shutting down' : 'ready'
     const absent = node.isLost ? 'LOST (may still run components)' : 'no agent'
-    const state = node.agent === undefined ? absent : node.operational === 'disabled' ? 'GIVEN UP' : 'ready'
+    const state = node.agent === undefined ? absent : node.operational === 'disabled' ? 'GIVEN UP' : present
     yield `  node ${node.name}: ${state}${sinceText(node.since)}${lockOf(node)}`
   }
   for (const application of applications) {
@@ -66,7 +67,8 @@ function* unitLines(unit: ServiceUnitInfo): Generator<string> {
   for (const { ha, instance } of assignments) roles.set(ha, [...(roles.get(ha) ?? []), instance])
   const work = Array.from(roles, ([ha, instances]) => `${ha} for ${instances.join(', ')}`)
   if (work.length === 0 && unit.administrative === 'unlocked') {
-    work.push(operational === 'disabled' ? 'FAILED' : readiness === 'in_service' ? 'spare' : 'not in service')
+    const idle = presence === 'instantiating' ? 'starting' : presence === 'terminating' ? 'stopping' : 'spare'
+    work.push(operational === 'disabled' ? 'FAILED' : readiness === 'in_service' ? idle : 'not in service')
   }
   yield `    unit ${name} on ${node}: ${work.join(', ')}${lockOf(unit)}`.replace(': , ', ': ')
   for (const component of components) {

@@ -1,10 +1,8 @@
 // corosync-amf: applications that fail over (docs/availability.md). It shows what runs where, explains it, and carries
 // out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
 
-import { resolve } from 'node:path'
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
-import { loadAmfModel } from '../library/availability/agent/model-source.js'
 import type { Availability } from '../library/availability/api.js'
 import type { AmfOverview } from '../library/availability/manager/overview.js'
 import type { Cluster } from '../library/cluster.js'
@@ -17,17 +15,20 @@ import { Failure, statusOf, type Terminal } from './tool.js'
 const PROGRAM = 'corosync-amf'
 const SCHEMA = 'corosync-amf/1'
 const TIMEOUT_S = 60
-const LOADED = `What differs ends and starts anew; ${PROGRAM} shows how far that is.`
+const WAITS_FOR_ALL = 'runtime.votequorum.wait_for_all_status'
+const WAIT_FOR_ALL_ADVICE =
+  'Since its start, this node waits for all others (wait_for_all, which two_node implies). If they are powered off: ' +
+  'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
 /** Those that `watch` begins with, and one. */
 const EARLIER_EVENTS = 11
 
-const USAGE = `usage: ${PROGRAM} [--json]              what runs where
+const USAGE = `usage: ${PROGRAM} [status] [--json]     what runs where
        ${PROGRAM} explain [--json] NAME  why something is as it is, what it waits for, and the next step
        ${PROGRAM} watch                 tell what happens, with the latest events first, until it is interrupted
        ${PROGRAM} ORDER [--timeout SECONDS] NAME
-       ${PROGRAM} load FILE             give the cluster the applications of another amf.conf; what differs starts anew
+       ${PROGRAM} load [--force] FILE   put another amf.conf in force; services that differ are restarted
        ${PROGRAM} agent                 run the applications of this node; corosync starts it
 
 orders:
@@ -72,13 +73,14 @@ interface Request {
   readonly command: string | undefined
   readonly name: string | undefined
   readonly json: boolean
+  readonly isForced: boolean
   readonly timeoutS: number | undefined
 }
 
 async function run(args: readonly string[], terminal: Terminal): Promise<number> {
   const { options, operands } = getopt(PROGRAM, args, {
     short: 'h',
-    long: { help: 'h', json: 'json' },
+    long: { help: 'h', json: 'json', force: 'force' },
     longWithArgument: ['timeout'],
   })
   let json = false
@@ -94,23 +96,25 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     timeoutS = wholeNumber(value, 0, TIMEOUT_MAX_S)
     if (timeoutS === undefined) throw wrongUse(`--timeout must be 0 to ${TIMEOUT_MAX_S} seconds, not '${value}'`)
   }
-  const [command, name, extra] = operands
-  const request = { command, name, json, timeoutS }
+  const [command, name, extra] = operands.length === 1 && operands[0] === 'status' ? [] : operands
+  const request = { command, name, json, timeoutS, isForced: options.some(option => option.name === 'force') }
   if (extra !== undefined) throw wrongUse(`unexpected argument: '${extra}'`)
   checkRequest(request)
-  // Warnings about the file are for the administrator who loads it.
-  if (command === 'load') loadAmfModel(resolve(name!), line => terminal.err(`${PROGRAM}: warning: ${line}`))
   const cluster = await connect()
   try {
     await checkRunning(cluster)
-    await perform(await cluster.availability(), request, terminal)
+    await perform(cluster, request, terminal)
     return 0
+  } catch (error) {
+    const isWaiting =
+      error instanceof NoQuorumError && (await cluster.cmap.get(WAITS_FOR_ALL).catch(() => undefined))?.value
+    throw isWaiting ? new Failure(`${PROGRAM}: ${error.message}\n${WAIT_FOR_ALL_ADVICE}`) : error
   } finally {
     await cluster.close()
   }
 }
 
-function checkRequest({ command, name, json, timeoutS }: Request): void {
+function checkRequest({ command, name, json, timeoutS, isForced }: Request): void {
   const isOrder = command !== undefined && Object.hasOwn(ORDERS, command)
   if (command !== undefined && !['explain', 'watch', 'load'].includes(command) && !isOrder) {
     throw wrongUse(`unknown command: '${command}'`)
@@ -119,6 +123,7 @@ function checkRequest({ command, name, json, timeoutS }: Request): void {
   if (command === 'load' && name === undefined) throw wrongUse('load needs a file')
   if (command === 'watch' && name !== undefined) throw wrongUse(`unexpected argument: '${name}'`)
   if (timeoutS !== undefined && !isOrder) throw wrongUse('--timeout is for orders only')
+  if (isForced && command !== 'load') throw wrongUse('--force is for load only')
   if (json && command !== undefined && command !== 'explain') throw wrongUse(`${command} has no --json`)
 }
 
@@ -137,13 +142,13 @@ async function checkRunning(cluster: Cluster): Promise<void> {
   )
 }
 
-async function perform(availability: Availability, request: Request, terminal: Terminal): Promise<void> {
-  const { command, name, json } = request
+async function perform(cluster: Cluster, request: Request, terminal: Terminal): Promise<void> {
+  const { command, name, json, isForced } = request
+  const availability = await cluster.availability()
   if (command === 'watch') await watch(availability, terminal)
-  else if (command === 'load') {
-    const isChanged = await availability.replaceModel(resolve(name!))
-    terminal.out(isChanged ? `${name} is in force. ${LOADED}` : `the cluster has the applications of ${name} already`)
-  } else if (command !== undefined && command !== 'explain') await give(availability, request, terminal)
+  else if (command === 'load')
+    await (await import('./amf-load.js')).loadModelFile(cluster, availability, { file: name!, isForced }, terminal)
+  else if (command !== undefined && command !== 'explain') await give(availability, request, terminal)
   else if (name === undefined) {
     await show(local => availability.state({ local }), json, availabilityLines, terminal)
   } else {
@@ -178,10 +183,13 @@ async function give(availability: Availability, request: Request, terminal: Term
   if (!isChanged) terminal.out(`${command} ${name}: it is so already`)
   if (timeoutS === 0) return
   const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })
-  for (const { number, text, what } of (await availability.state()).events) {
-    if (number > last && what !== 'administered') terminal.out(escapeControls(text))
-  }
+  const events = (await availability.state()).events.filter(({ number }) => number > last)
+  for (const { text, what } of events) if (what !== 'administered') terminal.out(escapeControls(text))
   const lines = (await availability.explain(name)).map(withLocalTimes).map(escapeControls)
+  const hasFailed = events.some(({ what }) => what === 'instantiation_failed' || what === 'termination_failed')
+  if (isDone && hasFailed && (command === 'swap' || command === 'restart')) {
+    throw new Failure([`${PROGRAM}: ${command} ${name} has failed`, ...lines].join('\n'))
+  }
   if (isDone) {
     terminal.out(lines[0]!)
     return

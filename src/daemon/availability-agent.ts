@@ -14,8 +14,8 @@ const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.u
 const PAUSE_MS = 500
 /** After this time, the page says that the agent does not answer. */
 const REPORT_MS = 2000
-/** The guard kills an agent that hangs. This is for the case that both hang. */
-const SILENT_SECONDS = 15
+/** The guard kills an agent that hangs. If both hang, the daemon does, this much later. */
+const WATCH_MS = 500
 const PAUSE_MAX_MS = 60_000
 /** The agent ends everything in this time, and has some more for itself. */
 export const AGENT_STOP_MS = AGENT_CLOSE_MS + 10_000
@@ -27,8 +27,8 @@ export type AgentNotice =
   | { readonly level: LogLevel; readonly message: string }
   /** The answer to a REPORT_REQUEST. */
   | { readonly report: object }
-  /** A heartbeat, every second, with the time that the components may take to stop. */
-  | { readonly stopMs: number }
+  /** A heartbeat, with the time until the next one is overdue, and the time that the components may take to stop. */
+  | { readonly hangMs: number; readonly stopMs: number }
 
 export interface AvailabilityAgentOptions {
   readonly logger: Logger
@@ -46,8 +46,8 @@ export class AvailabilityAgent {
   #child: ChildProcess | undefined
   #pauseMs: number
   #restart: NodeJS.Timeout | undefined
-  /** Counted while the daemon runs, from the first heartbeat of an agent on. */
-  #silentSeconds: number | undefined
+  /** Until the agent counts as hung. It is counted down, so that a stall of the daemon is not blamed on the agent. */
+  #leftMs = Number.POSITIVE_INFINITY
   #stopMs = 0
   #isStarted = false
   #isStopping = false
@@ -104,7 +104,7 @@ export class AvailabilityAgent {
   #received(message: AgentNotice): void {
     if ('level' in message) this.#log(message.level, message.message)
     else if ('stopMs' in message) {
-      this.#silentSeconds = 0
+      this.#leftMs = message.hangMs + WATCH_MS
       this.#stopMs = message.stopMs
     } else for (const resolve of this.#waiting.splice(0)) resolve(message.report)
   }
@@ -127,10 +127,11 @@ export class AvailabilityAgent {
     this.#child = child
     this.#log('notice', `Started the agent of the availability manager. pid=${child.pid}`)
     child.on('message', message => this.#received(message as AgentNotice))
-    this.#silentSeconds = undefined
+    this.#leftMs = Number.POSITIVE_INFINITY
     const watching = setInterval(() => {
-      if (this.#silentSeconds !== undefined && ++this.#silentSeconds > SILENT_SECONDS) child.kill('SIGKILL')
-    }, 1000).unref()
+      this.#leftMs -= WATCH_MS
+      if (this.#leftMs < 0) child.kill('SIGKILL')
+    }, WATCH_MS).unref()
     let isOver = false
     const ended = (how: string) => {
       if (isOver) return

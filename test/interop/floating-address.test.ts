@@ -45,6 +45,11 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         await logs(site, await site.serving(node => node !== 1), /This node takes over from n/)
       })
 
+      it('refuses to load a misspelt agent', async () => {
+        const script = `sed s/IPaddr2/IPAddr2/ /etc/corosync/amf.conf >/run/typo; ! corosync-amf load /run/typo`
+        assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
+      })
+
       it('fails over from a partitioned node without fencing', async () => {
         await site.whole()
         const active = await site.serving()

@@ -3,7 +3,7 @@
 // with it. Mistakes there never keep a node from its ring.
 
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
-import { checkAgents } from './amf/check-agents.js'
+import { checkHost } from './amf/check-host.js'
 import type { AmfModel } from './amf/model.js'
 import { readAmfModel } from './amf/read-model.js'
 import { stepsToEncrypt } from './crypto.js'
@@ -77,7 +77,7 @@ function readModel(
     return { problems }
   }
   const { model } = reading
-  for (const { line, message, help } of [...reading.warnings, ...checkAgents(model, options.read)]) {
+  for (const { line, message, help } of [...reading.warnings, ...checkHost(model, options)]) {
     settings.warn(`${file}${line > 0 ? `:${line}` : ''}: ${message}: ${help}.`)
   }
   warnAboutNodes(settings, file, model.nodes, options.host.hostname)

@@ -277,7 +277,7 @@ function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   if (operation === 'confirm-down') return [...nodes.keys()]
   if (operation === 'swap') return [...instances.keys()]
   if (operation === 'adjust') return [...groups.keys()]
-  if (operation === 'repaired') return [...nodes.keys(), ...units.keys(), ...components.keys()]
+  if (operation === 'repaired') return [...nodes.keys(), ...groups.keys(), ...units.keys(), ...components.keys()]
   if (operation === 'restart') return [...lockable, ...components.keys()].filter(name => !instances.has(name))
   return [...lockable]
 }
@@ -294,8 +294,11 @@ function findName(catalog: Catalog, typed: string, operation: Operation): string
   if (name !== undefined) {
     throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: say which one`)
   }
-  const others = possible.length === 0 ? 'nothing' : listed(possible)
-  throw new ClusterError(CsError.NOT_EXIST, `there is no '${typed}' for ${operation}, which is possible with ${others}`)
+  const others = possible.length === 0 ? 'nothing' : listed([...new Set(possible.map(nameInDn))])
+  throw new ClusterError(
+    CsError.NOT_EXIST,
+    `there is no '${typed}' for ${operation === 'repaired' ? 'repair' : operation}, which is possible with ${others}`,
+  )
 }
 
 function listed(names: readonly string[]): string {

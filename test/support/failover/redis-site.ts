@@ -22,11 +22,12 @@ const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
 export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
 export type ProcessRole = 'component' | 'guard' | 'agent' | 'daemon'
 
+/** Arguments of pgrep. */
 const ROLES: Readonly<Record<ProcessRole, string>> = {
-  component: '^/usr/bin/redis-server',
-  guard: '[g]uard-program',
-  agent: '[c]orosync-amf agent',
-  daemon: '^[^ ]*node .*/[c]orosync -f',
+  component: '-x redis-server',
+  guard: "-f '[g]uard-program'",
+  agent: '-x corosync-amf',
+  daemon: '-x corosync',
 }
 
 /** The testbed has other addresses than the page. */
@@ -145,11 +146,12 @@ export class RedisSite {
   /** One command signals all of them, inside the host's own process namespace. */
   async signal(node: number, signals: Partial<Record<ProcessRole, 'KILL' | 'STOP'>>): Promise<void> {
     const roles = Object.keys(signals) as ProcessRole[]
-    const find = roles.map(role => `${role}=$(pgrep -f '${ROLES[role]}')`)
+    const find = roles.map(role => `${role}=$(pgrep ${ROLES[role]}) || ${role === 'component' ? ':' : 'exit 1'}`)
     const killed = roles.filter(role => signals[role] === 'KILL')
     const kill = (signal: string, some: readonly string[]) =>
       `kill -${signal} ${some.map(role => `$${role}`).join(' ')}`
-    await this.host(node).run('sh', ['-c', [...find, kill('STOP', roles), kill('KILL', killed)].join('\n')])
+    // A standby has no component, so there may be nothing to signal.
+    await this.sh(node, [...find, `${kill('STOP', roles)} || :`, `${kill('KILL', killed)} || :`].join('\n'))
     // The wrapper of the daemon has stopped with it, and has to collect it.
     if (signals.daemon === 'KILL') this.host(node).daemon?.child.kill('SIGCONT')
   }

@@ -307,6 +307,9 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
     'reverse the starts': [['cleanups run in any order', set('cleanups-reverse-the-starts', 'all.slice(0, 0)')]],
     'excuse a failed stop command': [['a stop command always succeeds', force('stop-may-find-nothing', true)]],
     'remember that a stop': [['the next agent excuses a failed stop', force('failed-stop-is-remembered', false)]],
+    'does not trust a monitor': [
+      ['a remote reply gets the standby fenced', force('remote-reply-proves-nothing', true)],
+    ],
     'let a monitor judge': [['the monitor is not asked', skip('monitor-judges-failed-stop')]],
     'kill an unfinished start': [['a start runs beside the stop', set('unfinished-start-is-killed-first', '$1')]],
     'that the agent has begun': [['two stop commands overlap', set('stop-runs-once', 'undefined')]],
@@ -349,6 +352,7 @@ export const DURABILITY_MUTATIONS: readonly TestedMutation[] = [
   }),
   ...caughtIn('availability/manager/dependencies', {
     'stop in reverse': [['all components stop at once', set('stops-reverse-the-starts', '$1')]],
+    'stay below one': [['the stops go on after a failure', force('failed-stop-halts-the-stops', false)]],
     'restart with the one': [['dependents keep running', skip('dependents-stop-too')]],
   }),
   ...caughtIn('availability/agent/component-commands', {

@@ -1,17 +1,21 @@
 // Finds what is valid in a model, but unlikely to be meant. In: a model, from a file or a program. Out: warnings.
 
-import type { AmfModel, Component } from './model.js'
+import { OCF_PARAMETER } from './component-types.js'
+import type { AmfModel, Component, ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 
 /** Options with which common servers leave the foreground. */
 const DAEMONIZES = /(?:^| )--(?:daemonize(?:[ =]yes|$)|(?:daemon|fork|background|detach)(?= |$))/
 
 export function adviceOnModel(model: AmfModel): readonly AmfProblem[] {
-  const components = model.applications.flatMap(({ groups }) =>
-    groups.flatMap(({ units }) => units.flatMap(unit => unit.components)),
-  )
+  const units = model.applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
+  const components = units.flatMap(unit => unit.components)
   // Each unit has a copy of a component.
-  const advice = new Map([...components.flatMap(adviceOnComponent), ...adviceOnFencing(model)])
+  const advice = new Map([
+    ...components.flatMap(adviceOnComponent),
+    ...units.flatMap(adviceOnMonitors),
+    ...adviceOnFencing(model),
+  ])
   return Array.from(advice, ([message, help]) => ({ line: 0, message, help }))
 }
 
@@ -25,10 +29,25 @@ function adviceOnComponent({ name, category, commands, monitor }: Component): re
     const message = `component ${name} keeps running after its start command and has no monitor, so a failure goes unnoticed`
     return isMonitored ? [] : [[message, 'add monitor = COMMAND, which exits with 0 while it runs on this host']]
   }
-  const [option] = DAEMONIZES.exec(instantiate.arguments.join(' ')) ?? []
+  const words = instantiate.arguments.join(' ')
+  const isNginx = instantiate.path.endsWith('/nginx') && !words.includes('daemon off')
+  const [option] = isNginx ? ['nginx without "daemon off;"'] : (DAEMONIZES.exec(words) ?? [])
   if (option === undefined) return []
   const message = `component ${name} daemonizes (${option.trim()}), so it can be neither watched nor stopped`
   return [[message, 'keep it in the foreground, or write start, stop and monitor']]
+}
+
+/** Only a component with a stop or cleanup command is probed on the standby. */
+function adviceOnMonitors({ components }: ServiceUnit): readonly Advice[] {
+  const addresses = components.flatMap(({ environment }) => environment[`${OCF_PARAMETER}ip`] ?? [])
+  return components.flatMap(({ name, monitor, commands }) => {
+    const words = commands.terminate || commands.cleanup ? (monitor?.arguments.join(' ').split(/[^\w.]+/) ?? []) : []
+    const used = addresses.filter(address => words.includes(address))
+    const help = 'on a standby it then reaches the active node, so test a process or a local address'
+    return used.map(
+      (address): Advice => [`the monitor of component ${name} uses the floating address ${address}`, help],
+    )
+  })
 }
 
 function adviceOnFencing({ nodes, applications, fenceDelayMs }: AmfModel): readonly Advice[] {

@@ -13,6 +13,7 @@ export interface AmfProblem {
 }
 
 const FLAGS: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false }
+const SHORT_MS = 100
 const NO_LINES: AmfObject['blocks'][number]['lines'] = []
 
 export class ObjectReader {
@@ -96,8 +97,17 @@ export class ObjectReader {
     const found = this.#take(key)
     if (found === undefined) return otherwise
     const number = Number(found.value)
-    if (/^\d+$/.test(found.value) && Number.isSafeInteger(number) && number >= least) return number
-    this.report(`${key} is no whole number of at least ${least}: '${found.value}'`, 'write it with digits', found.line)
+    if (/^\d+$/.test(found.value) && Number.isSafeInteger(number) && number >= least) {
+      // Pacemaker counts in seconds.
+      if (/_(timeout|interval)$/.test(key) && number < SHORT_MS)
+        this.warn(`${key} is only ${number} ms`, 'times are in milliseconds', found.line)
+      return number
+    }
+    this.report(
+      `${key} is no whole number of at least ${least}: '${found.value}'`,
+      `write only digits${isTime(key) ? ', in milliseconds' : ''}`,
+      found.line,
+    )
     return otherwise
   }
 
@@ -105,7 +115,8 @@ export class ObjectReader {
     const found = this.#take(key)
     if (found === undefined) return otherwise
     const value = FLAGS[found.value.toLowerCase()]
-    if (value === undefined) this.report(`${key} is neither true nor false: '${found.value}'`, 'write one', found.line)
+    if (value === undefined)
+      this.report(`${key} is neither true nor false: '${found.value}'`, 'write true or false', found.line)
     return value ?? otherwise
   }
 
@@ -171,6 +182,10 @@ export class ObjectReader {
   get #known(): string {
     return [...this.#asked].sort().join(', ')
   }
+}
+
+function isTime(key: string): boolean {
+  return /timeout$|_(interval|delay|after)$/i.test(key)
 }
 
 export function describeObject({ class: objectClass, name }: Pick<AmfObject, 'class' | 'name'>): string {

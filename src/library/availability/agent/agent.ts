@@ -13,6 +13,7 @@ import { type AmfAnswer, type AmfCommand, AmfManager, type AmfOrder } from '../m
 import type { AgentFacts } from '../manager/node-agents.js'
 import { FAILOVER_LEVEL, isSameOwner } from '../manager/state.js'
 import { AGENT_CLOSE_MS, stopTimeOf } from '../manager/times.js'
+import { seconds } from '../manager/words.js'
 import { type CleanupFailure, cleanupCommandName } from './component-cleanups.js'
 import { CoordinationSocket } from './coordination-socket.js'
 import { EventLog } from './event-log.js'
@@ -139,7 +140,15 @@ export class AmfAgent {
   async #withdraw(): Promise<void> {
     if (!this.#hasJoined) return
     await this.submit({ do: 'withdraw' })
-    while (this.#hasJoined && !this.manager.hasEnded(this.#service.self)) await pause(LOOK_MS)
+    let isLogged = false
+    while (this.#hasJoined && !this.manager.hasEnded(this.#service.self)) {
+      if (this.#components.hasFailure && !isLogged) {
+        const limit = seconds(AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog))
+        this.warn(`its shutdown waits for a failed cleanup, for at most ${limit}`)
+        isLogged = true
+      }
+      await pause(LOOK_MS)
+    }
   }
 
   #activeChanged(isActive: boolean): void {

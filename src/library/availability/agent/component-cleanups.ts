@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable, unitDnOf } from '../manager/catalog.js'
 import { commandOf, guardKeyOf, KILL_MS, monitorOf, runMonitor } from './component-commands.js'
-import { type Cleanup, stopsBeforeKill } from './guard-messages.js'
+import { type Cleanup, type MonitorVerdict, stopsBeforeKill } from './guard-messages.js'
 import { resultWithin } from './long-timer.js'
 import { dropCleanup, guardPid, hasCleanup, keepCleanup, runCleanup } from './process-guard.js'
 import { readProcess, signalGroup } from './process-table.js'
@@ -94,18 +94,30 @@ export class ComponentCleanups {
     return busy === undefined
   }
 
-  /** Asks the monitor of a component that has no record. Resolves with true if it has to be cleaned up. */
-  async probe(dn: string, component: Component): Promise<boolean> {
+  /**
+   * Asks the monitor of a component that has no record. Resolves with its verdict, or undefined if it was not asked.
+   * Unless that is `stopped`, the component has to be cleaned up. `isAlone`: an earlier one of its unit has stopped.
+   */
+  async probe(dn: string, component: Component, isAlone: boolean): Promise<MonitorVerdict | undefined> {
     const monitor = monitorOf(dn, component)
     const isKnown = (): boolean => this.namesOf(dn).some(name => this.#known.has(name))
-    if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return false
+    if (monitor === undefined || cleanupCommandName(component) === undefined || isKnown()) return undefined
     createOcfFolder(component)
     const { verdict, text } = await runMonitor(monitor)
-    if (verdict === 'stopped' || isKnown()) return false
-    const state = verdict === 'running' ? 'is running' : `may be running (monitor ${text})`
-    this.warn(`it stops ${dn}, which ${state}, although the manager has not started it here`)
-    this.#keep(dn, component, { isStopCommand: true, state: verdict === 'running' ? 'running' : 'unknown' })
-    return true
+    if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
+    // Without the address on this host, a monitor that connects to it has reached the active node.
+    // rule: remote-reply-proves-nothing
+    const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
+    const isRunning = verdict === 'running' && isTrusted
+    this.warn(
+      `it stops ${dn}, which ${isRunning ? 'is running' : `may be running (monitor ${text})`}, although the manager has not started it here`,
+    )
+    this.#keep(dn, component, {
+      isStopCommand: true,
+      state: isRunning ? 'running' : 'unknown',
+      ...(!isTrusted && { monitor: undefined }),
+    })
+    return verdict
   }
 
   /** Before the start command. */
@@ -114,7 +126,7 @@ export class ComponentCleanups {
     this.#keep(dn, component, { isStopCommand: cleanupCommandName(component) === 'terminate', state: 'starting' })
   }
 
-  #keep(dn: string, component: Component, how: Pick<Cleanup, 'isStopCommand' | 'state'>): void {
+  #keep(dn: string, component: Component, how: Pick<Cleanup, 'isStopCommand' | 'state' | 'monitor'>): void {
     const name = cleanupCommandName(component)
     const command = name && commandOf(dn, component, name)
     const folder = this.#folder()

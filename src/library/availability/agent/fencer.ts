@@ -3,7 +3,7 @@
 
 import type { AmfNode } from '../../../engine/config/amf/model.js'
 import { nodeDnOf } from '../manager/catalog.js'
-import { fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../manager/fencing.js'
+import { fenceCause, fenceDelayMs, fenceTimer, lostTimer, needsFence } from '../manager/fencing.js'
 import { AmfManager } from '../manager/manager.js'
 import { runToEnd } from './component-commands.js'
 import { startLongTimer } from './long-timer.js'
@@ -91,7 +91,10 @@ export class Fencer {
     const { claim } = await this.#access.submit({ do: 'fence', node: name })
     if (claim === undefined) return
     const { path, parameters, timeoutMs } = fence!
-    if (!this.#failures.has(dn)) this.#access.warn(`it fences node ${name} with ${path}`)
+    if (!this.#failures.has(dn))
+      this.#access.warn(
+        `it fences node ${name} with ${path}, because ${fenceCause(AmfManager.sceneOf(this.#access.manager)!, dn)}`,
+      )
     const plug = 'plug' in parameters || 'port' in parameters ? {} : { plug: clusterNode }
     const action = 'option' in parameters ? {} : { action: 'reboot' }
     const lines = Object.entries({ ...action, nodename: clusterNode, ...plug, ...parameters })

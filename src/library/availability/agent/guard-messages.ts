@@ -36,7 +36,7 @@ const COMMAND_LENGTH_MAX = 200
 
 /** The command, its exit code and its last output. `outcome` is undefined after a timeout. */
 export function outcomeText(command: TimedCommand, outcome: ProcessOutcome | undefined, output: string): string {
-  const whole = [command.path, ...command.arguments].join(' ')
+  const whole = [command.path, ...command.arguments.map(word => word || '""')].join(' ')
   const words = whole.length > COMMAND_LENGTH_MAX ? `${whole.slice(0, COMMAND_LENGTH_MAX)}...` : whole
   const result = outcome === undefined ? ` has not ended within ${command.timeoutMs} ms` : `: ${exitInWords(outcome)}`
   return `'${words}'${result}${output === '' ? '' : `; last output: ${output}`}`

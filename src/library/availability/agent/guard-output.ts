@@ -81,6 +81,7 @@ export function followOutput(streams: readonly (Readable | null)[], isCopied: bo
       .toString()
       .split('\n')
       .map(line => line.replace(/\p{Cc}+/gu, ' ').trim())
-    return lines.filter(Boolean).slice(-TAIL_LINES).join(' | ').slice(-TAIL_LENGTH)
+    const text = lines.filter(Boolean).slice(-TAIL_LINES).join(' | ')
+    return text.length > TAIL_LENGTH ? text.slice(-TAIL_LENGTH).replace(/^\S* /, '... ') : text
   }
 }

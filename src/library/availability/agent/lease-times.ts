@@ -29,17 +29,25 @@ const RENEWALS = 10
 const RENEW_MAX_MS = 1000
 const CHANGES = 1.25
 const SPARE_MS = 100
+/** An agent that hangs is killed after this time, or earlier if it blocks the commits of another node. */
+const HANG_MS = 10_000
+/**
+ * With two voters, every commit needs both agents. The lease of one must outlast the kill of the other by this time.
+ */
+const AFTER_HANG_MS = 3500
+const FOLLOWER_LEASE_MIN_MS = 7500
 const QUORUM_KEYS = 'quorum.'
 /** The defaults of `quorum.device`. */
 const DEVICE_TIMEOUTS_MS = { timeout: 10_000, sync_timeout: 30_000 }
 
 /**
- * `ringChangeMs`: token timeout and consensus. `commandMs`: the time for the cleanups. `decisionMs`: the time in which
- * a quorum device decides about a new ring.
+ * `ringChangeMs`: token timeout and consensus. `commandMs`: the time for the cleanups. `decisionMs`: given if the
+ * manager follows the cluster's quorum; the time in which a quorum device decides about a new ring.
  */
-export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs = 0): LeaseTimes {
+export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs?: number): LeaseTimes {
   const renewMs = Math.min(ringChangeMs / RENEWALS, RENEW_MAX_MS)
-  const leaseMs = Math.ceil(ringChangeMs * CHANGES + decisionMs + renewMs + SPARE_MS)
+  const neededMs = Math.ceil(ringChangeMs * CHANGES + (decisionMs ?? 0) + renewMs + SPARE_MS)
+  const leaseMs = decisionMs === undefined ? neededMs : Math.max(neededMs, FOLLOWER_LEASE_MIN_MS)
   const killMs = KILL_MS + ringChangeMs * KILL_PART
   return { renewMs, leaseMs, endsWithinMs: Math.ceil(leaseMs + GUARD_LATE_MS + killMs + commandMs) }
 }
@@ -49,12 +57,18 @@ export class RingChangeTime {
   /** Token timeout and consensus, as this node uses them now. */
   ms = DEFAULT_RING_CHANGE_MS
   /** See `leaseTimesOf`. */
-  decisionMs = 0
+  decisionMs: number | undefined
   quorum: QuorumRule = 'majority'
   #following: Promise<void> | undefined
 
   constructor(cluster: ClusterHandle) {
     this.#cluster = cluster
+  }
+
+  /** The time after which an agent that hangs is killed. */
+  get hangMs(): number {
+    if (this.decisionMs === undefined) return HANG_MS
+    return Math.min(HANG_MS, leaseTimesOf(this.ms, 0, this.decisionMs).leaseMs - AFTER_HANG_MS)
   }
 
   /** Until the cluster is closed. Resolves when the time is known. */

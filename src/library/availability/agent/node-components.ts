@@ -142,11 +142,14 @@ export class NodeComponents {
     const units = AmfManager.sceneOf(this.#access.manager)?.unitsOn(this.#nodeDn) ?? []
     const probes = units.map(async ({ components }) => {
       const found: string[] = []
+      let hasGap = false
       // One after another, so that the cleanups reverse the order of the model.
       for (const { dn, component } of components) {
         if (component.monitor === undefined || isDeepStrictEqual(component, this.#probed.get(dn))) continue
         this.#probed.set(dn, component)
-        if (await this.#cleanups.probe(dn, this.#withVariables(component))) found.push(dn)
+        const verdict = await this.#cleanups.probe(dn, this.#withVariables(component), hasGap)
+        if (verdict === 'stopped') hasGap = true
+        else if (verdict !== undefined) found.push(dn)
       }
       return found
     })

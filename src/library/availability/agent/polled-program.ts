@@ -14,7 +14,7 @@ const PAUSE_MAX_MS = 1000
 /** One start of the component, until it is stopped. */
 interface Run {
   hasStarted: boolean
-  /** Why its program has exited before that. */
+  /** Why it will not start. */
   failure?: string
   timer?: ReturnType<typeof startLongTimer>
 }
@@ -50,7 +50,7 @@ export class PolledProgram implements ComponentProgram {
     const deadline = hostClock() + timeoutMs
     await this.#program.instantiate(...work)
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
-      const failure = this.#run === run ? await this.#check() : undefined
+      const failure = this.#run === run ? await this.#check(run) : undefined
       if (this.#run !== run) throw new Error('it was stopped before it had started')
       if (run.failure !== undefined) throw new Error(run.failure)
       // rule: start-waits-for-monitor
@@ -64,7 +64,7 @@ export class PolledProgram implements ComponentProgram {
 
   #poll(run: Run): void {
     run.timer = startLongTimer(this.#component.monitor!.intervalMs, async () => {
-      const failure = await this.#check()
+      const failure = await this.#check(run)
       if (this.#run !== run) return
       if (failure === undefined) this.#poll(run)
       else this.#failed(failure)
@@ -72,9 +72,11 @@ export class PolledProgram implements ComponentProgram {
   }
 
   /** Resolves with the reason if the monitor has failed. */
-  async #check(): Promise<string | undefined> {
+  async #check(run: Run): Promise<string | undefined> {
     const monitor = monitorOf(this.#dn, this.#component)!
-    const { verdict, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
+    const { verdict, outcome, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
+    // It cannot be started, so waiting would not help.
+    if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
     return verdict === 'running' ? undefined : `monitor ${text}`
   }
 

@@ -1,7 +1,7 @@
 // The start order of components, and its reverse for stops. In: the scene. Out: which components depend on one, and
 // whether an order has to wait for them. These rules apply from FAILOVER_LEVEL on.
 
-import type { CatalogComponent } from './catalog.js'
+import { type CatalogComponent, unitDnOf } from './catalog.js'
 import type { Scene } from './scene.js'
 import type { PartState } from './state.js'
 
@@ -30,17 +30,19 @@ export function dependentParts(scene: Scene, { unit, instance, part }: PartState
 export function waitsForDependents(scene: Scene, dn: string): boolean {
   if (!scene.hasFailoverRules) return false
   // Levels and dependencies may contradict each other. Components in such a cycle do not wait for each other.
-  const waitsFor = (other: string): boolean => isStopping(scene, other) && !allDependents(scene, other).has(dn)
+  const waitsFor = (other: string): boolean => isBusy(scene, other, dn) && !allDependents(scene, other).has(dn)
   return [...allDependents(scene, dn)].some(waitsFor)
 }
 
-function isStopping(scene: Scene, dn: string): boolean {
+/** `dependency`: the component that would wait for it. */
+function isBusy(scene: Scene, dn: string, dependency: string): boolean {
   const { order, presence } = scene.state.components.get(dn)!
-  const unit = scene.catalog.units.get(scene.catalog.components.get(dn)!.unitDn)!
-  // Neither may ever answer.
-  if (!scene.isReachable(unit) || presence === 'termination_failed') return false
-  const isQuiescing = scene.partsOf({ component: dn }).some(part => part.order?.to === 'quiesced')
-  return isQuiescing || (order !== undefined && order.kind !== 'instantiate')
+  // It may never answer.
+  if (!scene.isReachable(scene.catalog.units.get(unitDnOf(dn))!)) return false
+  // A file system stays mounted below a server that could not be stopped.
+  // rule: failed-stop-halts-the-stops
+  if (presence === 'termination_failed') return unitDnOf(dn) === unitDnOf(dependency)
+  return order !== undefined || scene.partsOf({ component: dn }).some(part => part.order?.to === 'quiesced')
 }
 
 function allDependents(scene: Scene, dn: string): ReadonlySet<string> {

@@ -122,8 +122,16 @@ class Explainer {
       const lines = obstacle === undefined ? [] : linesOf(obstacle)
       return [`${where} and is ${roles.join(', and ')}.`, ...lines, ...this.#reasonsToBeReady(standby), ...moves]
     }
-    if (obstacle !== undefined) return [this.#idleLine(unit.dn, obstacle), ...stepOf(obstacle)]
+    const busy = obstacle ?? this.#busyComponent(unit)
+    if (busy !== undefined) return [this.#idleLine(unit.dn, busy), ...stepOf(busy)]
     return [`${where} and has nothing to do.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
+  }
+
+  /** A plain program that is starting or stopping. */
+  #busyComponent({ components }: CatalogUnit): UnitObstacle | undefined {
+    return components
+      .map(each => (each.isPreinstantiable ? undefined : this.#obstacles.ofComponent(each)))
+      .find(Boolean)
   }
 
   #roles(unit: CatalogUnit, role: 'active' | 'standby', instances: readonly string[]): readonly string[] {
@@ -222,7 +230,8 @@ class Explainer {
       const doubtful =
         active.length > 0 ? undefined : doubtfulUnit(this.#scene, this.#scene.catalog.groups.get(groupDn)!)
       const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
-      if (before === undefined) return [`${this.#words(next)} is becoming active.`]
+      const busy = this.#busyComponent(this.#scene.catalog.units.get(next)!)
+      if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
       return [`${this.#words(next)} takes over when ${this.#words(before)} has certainly stopped.`]
     }
     const free = units.filter(unit => this.#obstacles.ofUnit(unit) === undefined)

@@ -81,6 +81,14 @@ export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit
   )
 }
 
+/** A clause for the log and the history. */
+export function fenceCause(scene: Scene, nodeDn: string): string {
+  if (!hasFailedCleanup(scene, nodeDn)) return 'it was lost'
+  const isOwn = (dn: string): boolean => scene.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
+  const reason = scene.state.events.findLast(({ what, name }) => what === 'refused' && isOwn(name))?.reason
+  return `a cleanup has failed${reason === undefined ? '' : ` (${reason})`}`
+}
+
 export function needsFence(scene: Scene, nodeDn: string): boolean {
   const isPossible = scene.hasFailoverRules && scene.catalog.nodes.get(nodeDn)!.fence !== undefined
   if (!isPossible || !scene.state.isStarted) return false

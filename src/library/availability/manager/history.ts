@@ -3,7 +3,7 @@
 // in the state, so that every node knows them. No decision follows from them.
 
 import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
-import { claimedNode, isLost, lostTimer } from './fencing.js'
+import { claimedNode, fenceCause, isLost, lostTimer } from './fencing.js'
 import type { AmfCommand } from './manager.js'
 import type { Scene } from './scene.js'
 import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
@@ -52,7 +52,8 @@ export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner
   if (command.do !== 'fenced') return [causeOf(scene, command) ?? []].flat()
   const name = claimedNode(scene, command.number)
   if (name === undefined) return []
-  if (command.isDone) return [{ what: 'fenced', name, reason: `by node id ${nodeId}` }]
+  if (command.isDone)
+    return [{ what: 'fenced', name, reason: `by node id ${nodeId}, because ${fenceCause(scene, name)}` }]
   // Repeated failures would push all other events out of the history.
   return scene.state.nodes.get(name)!.fenceFailure ? [] : [{ what: 'fence_failed', name, reason: command.reason }]
 }

@@ -58,15 +58,27 @@ export class Obstacles {
 
   /** Of an agent that is missing, or failures. */
   ofNode(nodeDn: string): UnitObstacle | undefined {
-    const { owner, isEnabled, isRepairing } = this.#scene.state.nodes.get(nodeDn)!
+    const { owner, isEnabled, isRepairing, isLeaving } = this.#scene.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
     if (owner === undefined) {
       if (isLost(this.#scene, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
       const timer = this.#scene.state.timers.get(lostTimer(nodeDn))
       const step = `Start corosync on ${node}, or the program that is its agent.`
-      if (timer === undefined) return { cause: `${node} has no agent${this.since(nodeDn)}`, step }
+      const last = this.#scene.state.events.findLast(
+        ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
+      )
+      const fenced = last?.what === 'fenced' ? `. It was fenced ${last.reason}` : ''
+      if (timer === undefined) return { cause: `${node} has no agent${this.since(nodeDn)}${fenced}`, step }
       const within = `${seconds(timer.ms)} after that at the latest`
       return { cause: `${node} is lost${this.since(nodeDn)}, and what it runs ends ${within}`, step }
+    }
+    if (isLeaving) {
+      const failure = this.#scene
+        .unitsOn(nodeDn)
+        .map(unit => this.#ofFailure(unit))
+        .find(Boolean)
+      const cause = `${node} is shutting down, and waits for its components to stop`
+      return failure === undefined ? { cause } : { ...failure, cause: `${cause}: ${failure.cause}` }
     }
     if (isEnabled) return undefined
     const cause = `${node} is given up after failures${this.since(nodeDn)}`

@@ -37,6 +37,8 @@ export interface AmfNodeInfo extends NamedThing {
   readonly agent: AmfOwner | undefined
   /** Present while it has no agent, and may still run components. */
   readonly isLost?: true
+  /** Present while its agent shuts down. */
+  readonly isLeaving?: true
   readonly since: Date | undefined
 }
 
@@ -133,7 +135,7 @@ class Overview {
       administrative: this.#admin(catalog.clusterDn),
       isStarted: state.isStarted,
       nodes: Array.from(catalog.nodes, ([dn, { name }]) => {
-        const { owner, isEnabled } = state.nodes.get(dn)!
+        const { owner, isEnabled, isLeaving } = state.nodes.get(dn)!
         const operational = isEnabled ? 'enabled' : 'disabled'
         return {
           name,
@@ -142,6 +144,7 @@ class Overview {
           operational,
           agent: owner,
           ...(isLost(this.#scene, dn) && { isLost: true }),
+          ...(isLeaving && owner && { isLeaving }),
           since: this.since(dn),
         }
       }),
@@ -192,7 +195,10 @@ class Overview {
       readiness,
       presence: presenceOf(this.#scene, components),
       assignments: instances.flatMap(instance => {
-        const ha = haStateOf(parts.filter(part => part.instance === instance))
+        const ha = wholeStateOf(
+          this.#scene,
+          parts.filter(part => part.instance === instance),
+        )
         return ha === undefined ? [] : { instance: nameInDn(instance), ha, since: this.since(`${dn} ${instance}`) }
       }),
       components: components.map(component => this.#component(component, readiness)),
@@ -240,8 +246,22 @@ export function unitsWith(scene: Scene, instanceDn: string, ha: AmfHaState): rea
   const parts = scene.partsOf({ instance: instanceDn }).filter(part => isDoneNow(scene, part))
   const units = [...new Set(parts.map(({ unit }) => unit))]
   return units
-    .filter(dn => haStateOf(parts.filter(({ unit }) => unit === dn)) === ha)
+    .filter(
+      dn =>
+        wholeStateOf(
+          scene,
+          parts.filter(({ unit }) => unit === dn),
+        ) === ha,
+    )
     .map(dn => scene.catalog.units.get(dn)!)
+}
+
+/** A unit is active only when all parts of the instance are. */
+function wholeStateOf({ catalog }: Scene, parts: readonly PartState[]): AmfHaState | undefined {
+  const ha = haStateOf(parts)
+  return ha === 'active' && parts.length < catalog.instances.get(parts[0]!.instance)!.instance.parts.length
+    ? undefined
+    : ha
 }
 
 /** Of what one unit or component has of an instance. Undefined: nothing that was answered. */

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { checkAgents } from '../../../../../src/engine/config/amf/check-agents.js'
+import { checkHost } from '../../../../../src/engine/config/amf/check-host.js'
 import { readAmfModel } from '../../../../../src/engine/config/amf/read-model.js'
 import { joinWords, splitWords } from '../../../../../src/engine/config/amf/words.js'
 import { amfModel, readModel } from '../../../../support/availability/amf-models.js'
@@ -80,12 +80,20 @@ describe('the short form', () => {
   })
 
   it('warns of settings without an effect, and of daemons that are not watched', () => {
-    assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 1')), '')
+    assert.equal(remarks(file('run = /a\nmonitor = /b\nmonitor_interval = 100')), '')
     for (const [text, expected] of [
-      [file('run = /a\nmonitor_interval = 1'), /^warning 5: monitor_interval has no effect without monitor$/],
+      [file('run = /a\nmonitor_interval = 100'), /^warning 5: monitor_interval has no effect without monitor$/],
       [
         file('start = /a\nstop = /b'),
         /^warning 0: component c keeps running after its start command and has no monitor/,
+      ],
+      [file('run = /a\nstop_timeout = 20'), /^warning 5: stop_timeout is only 20 ms$/],
+      [file('run = /usr/sbin/nginx -c /a'), /^warning 0: component c daemonizes \(nginx without "daemon off;"\)/],
+      [
+        file(
+          'ocf = a:IPaddr2 ip=10.0.0.9\n}\ncomponent = d {\nstart = /a\nstop = /b\nmonitor = /curl http://10.0.0.9/',
+        ),
+        /^warning 0: the monitor of component d uses the floating address 10.0.0.9/,
       ],
       [file('run = /a --daemonize yes'), /^warning 0: component c daemonizes \(--daemonize yes\)/],
       [file('run = /a', 'fence_delay = 1'), /^warning 0: fence_delay has no effect without a fence agent$/],
@@ -98,12 +106,24 @@ describe('the short form', () => {
     }
   })
 
+  it('is compared with the programs and fence parameters on the host', () => {
+    const model = readModel(file('run = /a\nmonitor = /b', 'node = n1 {\nfence = f ip=1 status-file=2 pasword=3\n}'))
+    const read = (path: string) => Buffer.from(path.endsWith('/f') ? 'from fencing import *\n"status_file"' : '"ip"')
+    assert.deepEqual(
+      checkHost(model, { read, modeOf: path => (path === '/a' ? 0o755 : 0) }).map(({ message }) => message),
+      [
+        '/b of component c is not a program on this host',
+        'the parameter pasword in the fence of node n1 has no effect',
+      ],
+    )
+  })
+
   it('is compared with the agents on the host', () => {
     const model = readModel(file('ocf = a:b adress=1', 'node = n1 {\nfence = fence_x\n}'))
     const read = (path: string) =>
       path.endsWith('/a/b') ? Buffer.from('<parameter name="address" required="1">') : assert.fail()
     assert.deepEqual(
-      checkAgents(model, read).map(({ message }) => message),
+      checkHost(model, { read }).map(({ message }) => message),
       [
         'the parameter adress of component c has no effect',
         'component c lacks the parameter address',

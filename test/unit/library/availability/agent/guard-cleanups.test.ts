@@ -7,10 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { ComponentCleanups } from '../../../../../src/library/availability/agent/component-cleanups.js'
 import { GuardCleanups } from '../../../../../src/library/availability/agent/guard-cleanups.js'
 import type { Cleanup } from '../../../../../src/library/availability/agent/guard-messages.js'
 import { killGroups, spawnGroup } from '../../../../../src/library/availability/agent/guard-processes.js'
 import { openRunFolder, readLeftovers } from '../../../../../src/library/availability/agent/run-records.js'
+import { readModel } from '../../../../support/availability/amf-models.js'
 import { isAlive } from '../../../../support/processes/is-alive.js'
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'corosync-cleanups-'))
@@ -108,6 +110,23 @@ describe('the cleanups of a guard', { timeout: 60_000 }, () => {
     for (const _ of [1, 2]) assert.match((await cleanups.run('c', false))!, /exit code 1/)
     rmSync(file)
     assert.equal(await cleanups.run('c', false), undefined)
+  })
+})
+
+describe('a probe', { timeout: 60_000 }, () => {
+  it('does not trust a monitor that may have reached the active node', async () => {
+    process.env.COROSYNC_AMF_RUN_DIR = join(FOLDER, 'probes')
+    const text =
+      'service = s {\nnodes = n1\ncomponent = c {\nstart = /bin/true\nstop = /bin/false\nmonitor = /bin/true\n}\n}'
+    const [component] = readModel(text).applications[0]!.groups[0]!.units[0]!.components
+    const cleanups = new ComponentCleanups(() => {})
+    const outcomes = []
+    for (const isAlone of [true, false]) {
+      await cleanups.probe('c,u', component!, isAlone)
+      outcomes.push(await cleanups.run('c,u', false, () => undefined).catch(({ message }) => message))
+    }
+    cleanups.stopped('c,u')
+    assert.deepEqual(outcomes, [undefined, "'/bin/false': exit code 1"])
   })
 })
 

@@ -38,6 +38,31 @@ describe('the components of a service', () => {
     assert.deepEqual(side.obey(), [...steps('terminate c, cleanup b, terminate a'), ...steps(START, 2)])
   })
 
+  it('stay below one that cannot be stopped', () => {
+    const side = new ManagerSide(CHAIN).start()
+    side.fails = words => /n1 \w+ c/.test(words)
+    side.submit(1, { do: 'withdraw' })
+    assert.deepEqual(side.obey(), steps('terminate c, cleanup c'))
+    assert.match(
+      side.explain('safAmfNode=n1'),
+      /^Node n1 is shutting down, and waits .*: component c of s-n1 could not be cleaned up/,
+    )
+    side.fails = () => false
+    side.expire('cleanup')
+    assert.deepEqual(side.obey(), [...steps('cleanup c, terminate b, terminate a'), ...steps(START, 2)])
+  })
+
+  it('are not active while one is starting', () => {
+    const side = new ManagerSide(CHAIN)
+    const seen: string[] = []
+    side.fails = words => words.endsWith(' c') && !seen.push(side.explain('safSi=s,safApp=s'))
+    side.start()
+    assert.match(
+      seen.join(),
+      /^Instance s has no active unit.*\nUnit s-n1 is becoming active: component c of s-n1 is starting/,
+    )
+  })
+
   it('move if one does not start, and try again later', () => {
     const side = new ManagerSide(CHAIN)
     side.fails = words => words.endsWith('instantiate b')

@@ -1,0 +1,71 @@
+// `corosync-amf load`: checks a file against this host and the nodelist before it stops any service. In: the path, the
+// cluster. Out: warnings, a refusal, or the new model in force.
+
+import { resolve } from 'node:path'
+import { checkHost } from '../engine/config/amf/check-host.js'
+import type { AmfModel } from '../engine/config/amf/model.js'
+import { amfServiceOf } from '../library/availability/agent/manager-service.js'
+import { loadAmfModel } from '../library/availability/agent/model-source.js'
+import type { Availability } from '../library/availability/api.js'
+import { nameInDn } from '../library/availability/manager/overview.js'
+import { endingGroups } from '../library/availability/manager/replace-model.js'
+import type { Cluster } from '../library/cluster.js'
+import { readNodeKeys } from '../library/core/node-keys.js'
+import { HOST_FILES } from '../runtime/executive/host.js'
+import { Failure, type Terminal } from './tool.js'
+
+const PROGRAM = 'corosync-amf'
+
+export interface LoadRequest {
+  readonly file: string
+  /** Load it despite what the checks have found. */
+  readonly isForced: boolean
+}
+
+export async function loadModelFile(
+  cluster: Cluster,
+  availability: Availability,
+  { file, isForced }: LoadRequest,
+  terminal: Terminal,
+): Promise<void> {
+  const path = resolve(file)
+  const warn = (line: string): void => terminal.err(`${PROGRAM}: warning: ${line}`)
+  const model = loadAmfModel(path, warn)
+  const current = (await amfServiceOf(cluster).sync()).state?.model
+  const before = current === undefined ? [] : findingsOf(current)
+  const findings = [...findingsOf(model), ...(await unknownNodes(cluster, model, current))]
+  for (const finding of findings) warn(`${file}: ${finding}`)
+  // Scripts rely on the exit status for files of the long form.
+  const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
+  if (isShort && !isForced && findings.some(finding => !before.includes(finding))) {
+    throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
+  }
+  if (!(await availability.replaceModel(model)))
+    return terminal.out(`the cluster has the applications of ${file} already`)
+  const ending = current === undefined ? [] : [...endingGroups(current, model)].map(nameInDn)
+  const effect =
+    ending.length === 0 ? 'Nothing is restarted' : `Changed or removed, and therefore stopped: ${ending.join(', ')}`
+  terminal.out(
+    `${file} is in force. ${effect}. Keep amf.conf the same on all nodes: it counts again after a stop of all.`,
+  )
+}
+
+function findingsOf(model: AmfModel): readonly string[] {
+  return checkHost(model, HOST_FILES).map(({ message, help }) => `${message} (${help})`)
+}
+
+/** A node may also be named after its host, which only that host knows. So nodes that are in use are not reported. */
+async function unknownNodes(
+  cluster: Cluster,
+  model: AmfModel,
+  current: AmfModel | undefined,
+): Promise<readonly string[]> {
+  const listed = (await readNodeKeys(cluster.cmap)).flatMap(keys =>
+    [keys.get('name') ?? [], keys.get('ring0_addr') ?? []].flat(),
+  )
+  const known = [...listed, ...(current?.nodes.map(({ clusterNode }) => clusterNode) ?? [])]
+  const unknown = listed.length === 0 ? [] : model.nodes.filter(({ clusterNode }) => !known.includes(clusterNode))
+  return unknown.map(
+    ({ clusterNode }) => `the node '${clusterNode}' is not in the nodelist (it has ${listed.join(', ')})`,
+  )
+}
