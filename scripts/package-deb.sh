@@ -25,6 +25,7 @@ umask 022
 program=$root/usr/lib/$name
 mkdir -p "$program"/{conf,dist}
 cp -r bin package.json "$program/"
+install -m 755 packaging/kill-leftovers "$program/"
 cp conf/*.html conf/corosync.conf.example.one-node "$program/conf/"
 cp -r dist/src "$program/dist/"
 mkdir "$program/dist/programs"
