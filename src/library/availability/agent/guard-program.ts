@@ -143,7 +143,7 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const) proces
 createInterface({ input: process.stdin })
   .on('line', line => receive(parse(line)))
   .on('close', async () => {
-    for (const message of inbox.splice(0)) if (message.do !== 'start' && message.do !== 'watchdog') perform(message)
+    for (const message of inbox.splice(0)) if (message.do !== 'start') perform(message)
     leases.clear()
     awakeUntil = Number.POSITIVE_INFINITY
     // The timers of cleanups do not keep a process running.

@@ -9,6 +9,8 @@ export class GuardWatchdog {
   readonly #log: (line: string) => void
   #wanted: WatchdogSetting | undefined
   #device: WatchdogDevice | undefined
+  /** Refused while the host was not safe. An earlier guard may have left that device counting down. */
+  #refused: WatchdogSetting | undefined
   #isFed = true
 
   constructor(log: (line: string) => void, open = openWatchdogDevice) {
@@ -16,12 +18,15 @@ export class GuardWatchdog {
     this.#open = open
   }
 
+  /** A device is open, or will be once the host is safe. */
   get isArmed(): boolean {
-    return this.#device !== undefined
+    return this.#device !== undefined || this.#refused !== undefined
   }
 
   /** Returns the timeout of the device in ms, or why it is not armed. Undefined disarms it, and returns 0. */
   use(setting: WatchdogSetting | undefined, isSafe: boolean): number | string {
+    if (isSafe) this.#openRefused()
+    else if (this.#device === undefined) this.#refused ??= setting
     // Closing the device would stop the countdown, and opening it would restart it.
     // rule: unsafe-host-keeps-countdown
     if (!isSafe) return 'a component may still be running'
@@ -38,6 +43,7 @@ export class GuardWatchdog {
 
   /** `isSafe`: nothing may be running, or the lease is valid and no cleanup has failed. */
   review(isSafe: boolean): void {
+    if (isSafe) this.#openRefused()
     if (this.#device === undefined) return
     const { device } = this.#wanted!
     if (isSafe !== this.#isFed) {
@@ -51,5 +57,12 @@ export class GuardWatchdog {
     } catch (error) {
       this.#log(`cannot feed ${device}: ${(error as Error).message}`)
     }
+  }
+
+  #openRefused(): void {
+    const setting = this.#refused
+    this.#refused = undefined
+    const result = setting && this.use(setting, true)
+    if (typeof result === 'string') this.#log(`cannot use the watchdog: ${result}`)
   }
 }

@@ -22,7 +22,8 @@ export class NodeWatchdog {
 
   /** Resolves with false if the device could not be armed or disarmed. */
   async use(setting: WatchdogSetting | undefined): Promise<boolean> {
-    if (isDeepStrictEqual(setting, this.#armed?.setting)) return true
+    // After a failure, the guard may still hold a device.
+    if (this.#failure === undefined && isDeepStrictEqual(setting, this.#armed?.setting)) return true
     this.#changing ??= this.#change(setting).finally(() => {
       this.#changing = undefined
     })
