@@ -13,6 +13,7 @@ export const OCF_PARAMETER = 'OCF_RESKEY_'
 export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
 
 const SYSTEMCTL = '/bin/systemctl'
+const UNIT_SUFFIX = /\.(service|socket|target|mount|automount|swap|path|timer|slice)$/
 /** Exit codes of the OCF specification. */
 const OCF_NOT_INSTALLED = 5
 const OCF_NOT_RUNNING = 7
@@ -122,13 +123,29 @@ function readUnit(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSe
     const help = 'write one name, such as nginx.service or redis-server@main.service'
     reader.report(`'${words.join(' ')}' is not the name of a systemd unit`, help, reader.lineOf('systemd'))
   }
-  const job = (verb: string, timeoutMs: number): ComponentCommand => {
-    return { path: SYSTEMCTL, arguments: [verb, '--', unit], timeoutMs }
+  const shell = (script: string, timeoutMs: number, ...words: string[]): ComponentCommand => {
+    return { path: '/bin/sh', arguments: ['-c', script, ...words], timeoutMs }
   }
-  const state = { path: '/bin/sh', arguments: ['-c', UNIT_MONITOR, unit], timeoutMs: timeouts.monitor }
+  const { start, stop } = unitScripts(UNIT_SUFFIX.test(unit) ? unit : `${unit}.service`)
   return {
-    commands: { instantiate: job('start', timeouts.start), terminate: job('stop', timeouts.stop) },
-    monitor: monitorOf(state, timeouts, [OCF_NOT_RUNNING]),
+    commands: { instantiate: shell(start, timeouts.start), terminate: shell(stop, timeouts.stop) },
+    monitor: monitorOf(shell(UNIT_MONITOR, timeouts.monitor, unit), timeouts, [OCF_NOT_RUNNING]),
+  }
+}
+
+/**
+ * At shutdown, systemd would stop the unit at once, before the components that depend on it. So it has to wait for a
+ * transient unit, which ends with the stop command, with the guard ($PPID), or after systemd's stop timeout. A unit that
+ * is ordered after the daemon gets none, because the daemon's stop waits for it.
+ */
+function unitScripts(unit: string): Readonly<Record<'start' | 'stop', string>> {
+  const hold = `'corosync-amf-hold-${unit.replaceAll('@', '_')}.service'`
+  return {
+    start:
+      `${SYSTEMCTL} start -- '${unit}' || exit; ` +
+      `${SYSTEMCTL} show -p After -- '${unit}' | grep -Eq '[= ](corosync.service|multi-user.target)' || ` +
+      `systemd-run -qG -u ${hold} -p 'After=${unit}' -p KillSignal=CONT tail --pid=$PPID -f /dev/null; exit 0`,
+    stop: `${SYSTEMCTL} kill ${hold} 2>/dev/null; exec ${SYSTEMCTL} stop -- '${unit}'`,
   }
 }
 
