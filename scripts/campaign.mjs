@@ -75,6 +75,11 @@ await runNamed(
       file: 'dist/test/support/power-cuts/campaign.js',
     },
     {
+      name: 'systemd',
+      what: 'the Debian package under systemd in a qemu guest: kills, OOM, shutdown, resource agents, watchdog',
+      file: 'dist/test/support/systemd/campaign.js',
+    },
+    {
       name: 'deploys',
       what: 'real processes under load: rolling deploys, kills of all nodes, an upgrade',
       file: 'dist/test/support/deploys/campaign.js',

@@ -1,5 +1,6 @@
 // Builds the guest of the power-cut campaign: Debian's kernel, and an initramfs with busybox, this Node.js and this
-// build. The packages are downloaded and unpacked, not installed, so no privileges are needed.
+// build. The packages are downloaded and unpacked, not installed, so no privileges are needed. The systemd campaign
+// boots the same kernel.
 
 import { execFileSync } from 'node:child_process'
 import {
@@ -16,7 +17,7 @@ import {
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const PROJECT = fileURLToPath(new URL('../../../../', import.meta.url))
+export const PROJECT = fileURLToPath(new URL('../../../../', import.meta.url))
 const GUEST = 'dist/test/support/power-cuts/guest.js'
 const PROJECT_FILES = ['package.json', 'dist/src', 'node_modules/koffi', 'node_modules/@koromix', GUEST]
 /** In the order in which they are loaded. Those that a kernel has built in are skipped. */
@@ -27,7 +28,7 @@ export interface GuestImage {
   readonly initramfs: string
 }
 
-function run(command: string, args: readonly string[], cwd?: string): string {
+export function run(command: string, args: readonly string[], cwd?: string): string {
   return execFileSync(command, args, { cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] })
 }
 
@@ -51,8 +52,16 @@ function unpackPackages(cache: string): string {
   return unpacked
 }
 
-/** The kernel passes `name=value` words of its command line as environment variables. */
-function initScript(modules: readonly string[]): string {
+export interface InitramfsContents {
+  /** Kernel modules besides those for virtio disks, in the order in which they are loaded. */
+  readonly modules: readonly string[]
+  /** Pairs of a path on this host and one in the guest. */
+  readonly files: readonly (readonly [string, string])[]
+  /** The end of the init script. The kernel passes `name=value` words of its command line as environment variables. */
+  readonly script: string
+}
+
+function initScript(modules: readonly string[], script: string): string {
   return `#!/bin/busybox sh
 set -e
 /bin/busybox mkdir -p /proc /sys /dev /tmp
@@ -63,17 +72,30 @@ mount -t sysfs none /sys
 mount -t devtmpfs none /dev
 for module in ${modules.join(' ')}; do insmod /$module; done
 ip link set lo up
-node=1
+${script}
+`
+}
+
+export function buildGuest(cache: string, work: string): GuestImage {
+  const libraries = run('ldd', [process.execPath]).match(/\/\S+/g) ?? []
+  return buildInitramfs(cache, work, {
+    modules: [],
+    files: [
+      [process.execPath, 'bin/node'],
+      ...libraries.map(library => [library, library] as const),
+      ...PROJECT_FILES.map(file => [join(PROJECT, file), join('project', file)] as const),
+    ],
+    script: `node=1
 for disk in a b c; do
   mkdir /disk$node
   mount -t ext4 /dev/vd$disk /disk$node
   node=$((node + 1))
 done
-exec /bin/node /project/${GUEST}
-`
+exec /bin/node /project/${GUEST}`,
+  })
 }
 
-export function buildGuest(cache: string, work: string): GuestImage {
+export function buildInitramfs(cache: string, work: string, contents: InitramfsContents): GuestImage {
   const packages = unpackPackages(cache)
   const packaged = filesBelow(packages).map(file => join(packages, file))
   const find = (pattern: RegExp): string | undefined => packaged.find(file => pattern.test(file))
@@ -82,12 +104,11 @@ export function buildGuest(cache: string, work: string): GuestImage {
 
   const busybox = find(/\/bin\/busybox$/)!
   copy(busybox, 'bin/busybox')
-  copy(process.execPath, 'bin/node')
-  for (const library of run('ldd', [process.execPath]).match(/\/\S+/g) ?? []) copy(library, library)
-  for (const file of PROJECT_FILES) copy(join(PROJECT, file), join('project', file))
-  const modules = MODULES.flatMap(name => find(new RegExp(`/${name}\\.ko(\\.xz)?$`)) ?? [])
+  for (const [from, to] of contents.files) copy(from, to)
+  const modules = [...MODULES, ...contents.modules].flatMap(name => find(new RegExp(`/${name}\\.ko(\\.xz)?$`)) ?? [])
   for (const module of modules) copy(module, basename(module))
-  writeFileSync(join(root, 'init'), initScript(modules.map(module => basename(module))), { mode: 0o755 })
+  const names = modules.map(module => basename(module))
+  writeFileSync(join(root, 'init'), initScript(names, contents.script), { mode: 0o755 })
 
   const initramfs = join(work, 'initramfs')
   const output = openSync(initramfs, 'w')

@@ -1,0 +1,65 @@
+// `npm run campaign systemd`: runs the Debian package of this build under a real systemd, in a qemu guest. Cgroups,
+// the OOM killer, mounts and the watchdog device that it uses are all the guest's.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { readOptions } from '../../../bench/options.js'
+import { SystemdGuest } from './guest.js'
+import { GuestNode } from './node.js'
+import { buildSystemdGuest, type SystemdImage } from './root-disk.js'
+import { SCENARIOS } from './scenarios.js'
+
+const LOG_LINES = 60
+
+const options = readOptions({
+  only: { type: 'string', default: Object.keys(SCENARIOS).join(',') },
+  accel: { type: 'string', default: 'tcg' },
+})
+
+async function printLogs(guest: SystemdGuest): Promise<void> {
+  console.log(guest.console.slice(-LOG_LINES).join('\n'))
+  const journal = guest.run(`journalctl -o short-monotonic -n ${LOG_LINES}`)
+  console.log(await journal.catch(({ message }) => `no journal: ${message}`))
+}
+
+/** Returns the scenarios that have failed. They share a guest until one fails or takes it down. */
+async function runScenarios(image: SystemdImage, names: readonly string[]): Promise<string[]> {
+  const failed: string[] = []
+  let guest: SystemdGuest | undefined
+  for (const name of names) {
+    console.log(name)
+    try {
+      if (!guest?.isRunning) {
+        guest = new SystemdGuest(image, options.accel)
+        await guest.reply('the boot')
+      }
+      await SCENARIOS[name]!(new GuestNode(guest), result => console.log(`  ok: ${result}`))
+    } catch (error) {
+      failed.push(name)
+      console.log(`  FAILED: ${(error as Error).stack}`)
+      await printLogs(guest!)
+      guest!.powerOff()
+      guest = undefined
+    }
+  }
+  guest?.powerOff()
+  return failed
+}
+
+const work = mkdtempSync(join(tmpdir(), 'systemd-campaign-'))
+process.on('exit', () => rmSync(work, { recursive: true, force: true }))
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
+try {
+  const names = options.only.split(',')
+  const unknown = names.find(name => !Object.hasOwn(SCENARIOS, name))
+  if (unknown !== undefined) throw new Error(`there is no scenario '${unknown}'; --help lists them`)
+  const failed = await runScenarios(buildSystemdGuest(resolve('.campaign'), work), names)
+  if (failed.length > 0) throw new Error(`failed: ${failed.join(', ')}`)
+  console.log('passed')
+} catch (error) {
+  const { code, path, message } = error as NodeJS.ErrnoException
+  const hint = 'the campaign needs Debian on x86-64 with qemu-system-x86 and e2fsprogs'
+  console.error(`systemd: ${code === 'ENOENT' ? `${path} is missing; ${hint}` : message}`)
+  process.exitCode = 1
+}
