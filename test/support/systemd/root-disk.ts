@@ -7,11 +7,11 @@ import { buildInitramfs, type GuestImage, PROJECT, run } from '../power-cuts/gue
 
 const PACKAGES = [
   ...['base-files', 'bash', 'coreutils', 'dash', 'debianutils', 'findutils', 'grep', 'hostname', 'libc-bin', 'sed'],
-  ...['util-linux', 'e2fsprogs', 'gawk', 'iproute2', 'kmod', 'libstdc++6', 'procps', 'psmisc', 'wget'],
+  ...['util-linux', 'e2fsprogs', 'gawk', 'iproute2', 'kmod', 'perl-base', 'libstdc++6', 'procps', 'psmisc', 'wget'],
   ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents', 'pacemaker'],
 ]
 /** Replaced by the package of this build, or of no use in the guest. */
-const SKIPPED = /^(corosync|python3|libpython3|perl|libperl|libsnmp|usrmerge)[\w.+-]*$/
+const SKIPPED = /^(corosync|python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
 const MERGED = ['bin', 'sbin', 'lib', 'lib64']
 
 /** Runs each line, which is a script in base64, and reports its exit code. */
