@@ -1,5 +1,5 @@
-// Builds the disks of the systemd campaign: a small Debian with this Node.js and the package of this build, and an empty
-// file system. Debian's packages are downloaded and unpacked, so their maintainer scripts do not run.
+// Builds the disks of the systemd campaign: a small Debian with this Node.js and the package of this build, and an
+// empty file system. Debian's packages are downloaded and unpacked, so their maintainer scripts do not run.
 
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -135,8 +135,8 @@ function readUnit(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSe
 
 /**
  * At shutdown, systemd would stop the unit at once, before the components that depend on it. So it has to wait for a
- * transient unit, which ends with the stop command, with the guard ($PPID), or after systemd's stop timeout. A unit that
- * is ordered after the daemon gets none, because the daemon's stop waits for it.
+ * transient unit, which ends with the stop command, with the guard ($PPID), or after systemd's stop timeout. A unit
+ * that is ordered after the daemon gets none, because the daemon's stop waits for it.
  */
 function unitScripts(unit: string): Readonly<Record<'start' | 'stop', string>> {
   const hold = `'corosync-amf-hold-${unit.replaceAll('@', '_')}.service'`

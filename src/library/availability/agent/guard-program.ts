@@ -90,10 +90,13 @@ function perform(message: GuardMessage): void {
     case 'cleanUp':
       cleanups.run(message.key, message.isInOrder).then(failure => report({ id: message.id, outcome: failure ?? 0 }))
       break
-    case 'watchdog':
-      report({ id: message.id, outcome: watchdog.use(message.setting, isSafe()) })
+    case 'watchdog': {
+      // Even under a valid lease, the other nodes may count on the device until the components have stopped.
+      const isDisarming = message.setting === undefined && watchdog.isArmed
+      report({ id: message.id, outcome: watchdog.use(message.setting, isDisarming ? cleanups.isEmpty : isSafe()) })
       scheduleTurn()
       break
+    }
     case 'ping':
       report({ pong: true })
       break
