@@ -61,7 +61,7 @@ await runNamed(
       name: 'failover',
       what: 'Redis with a floating address on real daemons: kills, freezes, cuts, power cuts, failing stops; needs root',
       file: 'dist/test/support/failover/campaign.js',
-      usage: '[FAULTS [SEED [CLUSTERS_AT_A_TIME]]]',
+      usage: '[FAULTS [SEED [TITLE_PATTERN]]]',
     },
     {
       name: 'mutations',

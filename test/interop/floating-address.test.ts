@@ -50,6 +50,17 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         assert.match((await site.sh(1, script)).stderr, /IPAddr2 is not on this host.*nothing has changed/s)
       })
 
+      it('keeps running while a standby stops and returns', async () => {
+        await site.whole()
+        const active = await site.serving()
+        const [server, standby] = [await site.serverOf(active), site.nodes.find(node => node !== active)!]
+        await site.host(standby).daemon!.stop('SIGTERM', WAIT_MS)
+        await logs(site, active, /left cleanly.*Completed service synchronization/s)
+        site.startMissing(standby)
+        await site.whole()
+        assert.equal(await site.serverOf(active), server)
+      })
+
       it('fails over from a partitioned node without fencing', async () => {
         await site.whole()
         const active = await site.serving()

@@ -1,7 +1,7 @@
 // Random faults for Redis with a floating address (redis-site.ts), on real daemons, with and without fencing. It fails
 // if two hosts ever have the address, if the service does not return without an operator, or if a fault of a standby
 // interrupts it. Needs root.
-// Arguments: the number of faults (200), the seed (1), and how many clusters run at a time (4).
+// Arguments: the number of faults (200), the seed (1), and a pattern for the titles of the clusters to run.
 
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -71,9 +71,14 @@ async function endFault(site: RedisSite): Promise<void> {
   await site.whole().finally(() => clearInterval(restarting))
 }
 
+function titleOf(index: number): string {
+  const [kind, hasFencing] = CLUSTERS[index]!
+  return `${kind}, ${hasFencing ? 'fenced' : 'unfenced'}`
+}
+
 async function runCluster(index: number, faults: number, seed: number): Promise<number> {
   const [kind, hasFencing] = CLUSTERS[index]!
-  const title = `${kind}, ${hasFencing ? 'fenced' : 'unfenced'}`
+  const title = titleOf(index)
   const prng = new Prng(seed, title)
   const site = await RedisSite.create(kind)
   let done = 0
@@ -114,14 +119,14 @@ async function runCluster(index: number, faults: number, seed: number): Promise<
   return done
 }
 
-const [faults = 200, seed = 1, parallel = CLUSTERS.length] = process.argv.slice(2).map(Number)
-const waiting = [...CLUSTERS.keys()]
-let passed = 0
-const work = async (): Promise<void> => {
-  for (let index = waiting.shift(); index !== undefined; index = waiting.shift()) {
-    const done = await runCluster(index, Math.ceil(faults / CLUSTERS.length), seed)
-    passed += done
-  }
-}
-await Promise.all(Array.from({ length: parallel }, work))
-console.log(`${passed} of ${faults} faults: never the address on two hosts, and the service returned`)
+const [faults = '200', seed = '1', pattern = ''] = process.argv.slice(2)
+const chosen = [...CLUSTERS.keys()].filter(index => new RegExp(pattern).test(titleOf(index)))
+const counts = await Promise.all(
+  chosen.map(index => runCluster(index, Math.ceil(Number(faults) / chosen.length), Number(seed))),
+)
+const passed = counts.reduce((sum, count) => sum + count, 0)
+console.log(
+  process.exitCode
+    ? `FAILED after ${passed} faults`
+    : `${passed} faults: the address was never on two hosts, and the service always returned`,
+)

@@ -153,12 +153,16 @@ export class AmfAgent {
 
   #activeChanged(isActive: boolean): void {
     this.#isActive = isActive
-    // The manager may not have heard that everything has ended here.
-    this.#hasJoined = false
-    // A merge may replace the state with that of the other side, whose timers have the same numbers.
-    if (!isActive && this.#ringChange.quorum !== 'majority') this.#timers.close()
+    if (this.#ringChange.quorum === 'majority') {
+      // The manager may not have heard that everything has stopped here.
+      this.#hasJoined = false
+      if (!isActive) this.#endAll()
+    } else if (!isActive) {
+      // A quorum device may be deciding in favour of this node, so the components run until the lease expires. A merge
+      // may bring the state of the other side, whose timers have the same numbers.
+      this.#timers.close()
+    }
     if (isActive) this.#review()
-    else this.#endAll()
   }
 
   get #isJoined(): boolean {

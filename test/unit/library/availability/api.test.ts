@@ -44,8 +44,11 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     const before = await ask(cluster.availability())
     await assert.rejects(ask(before.lock('u1')), /no program has given the cluster a model/)
     const availability = await ask(cluster.availability({ model: MODEL }))
-    await assert.rejects(ask(availability.lock('u3')), /there is no 'u3' for lock, which is possible with .* u1 or u2 or w$/)
-    await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, .* with safSi=w,safApp=a/)
+    await assert.rejects(
+      ask(availability.lock('u3')),
+      /there is no 'u3' for lock, which is possible with .* u1 or u2 or w$/,
+    )
+    await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, which is possible with w$/)
     await assert.rejects(ask(availability.restart('c')), /'c' may be safAmfCluster=c or safComp=c,safSu=u1/)
     await assert.rejects(ask(availability.unlockInstantiation('u1')), { code: 'CS_ERR_BAD_OPERATION' })
   })
