@@ -181,7 +181,8 @@ export class AmfAgent {
     const isBusy = this.#units.some(({ dn }) => scene!.partsOf({ unit: dn }).some(({ mayBeActive }) => mayBeActive))
     const answer = this.submit({ do: 'alive', ...this.#facts, endsWithinMs, isBusy })
     // The model may have changed, or a cleanup that had failed at the join may have succeeded.
-    if (!this.#components.hasFailure) this.#useWatchdog()
+    // Without a state, the model is unknown, not empty.
+    if (!this.#components.hasFailure && scene !== undefined) this.#useWatchdog()
     return (await answer).isDone
   }
 

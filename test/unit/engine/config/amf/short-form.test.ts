@@ -37,11 +37,10 @@ describe('the short form', () => {
     })
     assert.deepEqual([monitor?.arguments, monitor?.stoppedCodes], [['monitor'], [5, 7]])
     assert.deepEqual([environment.OCF_RESKEY_x, environment.OCF_RESOURCE_INSTANCE], ['a b', 's-c'])
-    assert.deepEqual(componentOf('systemd = a@b.service').commands.instantiate?.arguments, [
-      'start',
-      '--',
-      'a@b.service',
-    ])
+    assert.match(
+      componentOf('systemd = a@b').commands.instantiate!.arguments[1]!,
+      /^\/bin\/systemctl start -- 'a@b.service' /,
+    )
   })
 
   it('lends its keys to the long form', () => {
