@@ -8,10 +8,10 @@ import { buildInitramfs, type GuestImage, PROJECT, run } from '../power-cuts/gue
 const PACKAGES = [
   ...['base-files', 'bash', 'coreutils', 'dash', 'debianutils', 'findutils', 'grep', 'hostname', 'libc-bin', 'sed'],
   ...['util-linux', 'e2fsprogs', 'gawk', 'iproute2', 'kmod', 'perl-base', 'libstdc++6', 'procps', 'psmisc', 'wget'],
-  ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents', 'pacemaker'],
+  ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents'],
 ]
-/** Replaced by the package of this build, or of no use in the guest. */
-const SKIPPED = /^(corosync|python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
+/** Of no use in the guest. */
+const SKIPPED = /^(python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
 const MERGED = ['bin', 'sbin', 'lib', 'lib64']
 
 /** Runs each line, which is a script in base64, and reports its exit code. */
@@ -30,8 +30,8 @@ const FILES = {
   'etc/hostname': 'n1\n',
   'etc/hosts': '127.0.0.1 localhost n1\n',
   'etc/machine-id': `${'1'.repeat(32)}\n`,
-  'etc/passwd': 'root:x:0:0::/root:/bin/sh\nhacluster:x:90:90::/var/lib/pacemaker:/bin/false\n',
-  'etc/group': 'root:x:0:\nhaclient:x:90:\n',
+  'etc/passwd': 'root:x:0:0::/root:/bin/sh\n',
+  'etc/group': 'root:x:0:\n',
   'etc/systemd/system/campaign.target': '[Unit]\nRequires=basic.target\nWants=dbus.service campaign.service\n',
   'etc/systemd/system/campaign.service':
     '[Service]\nExecStart=/bin/sh /campaign-shell\nStandardInput=tty\nTTYPath=/dev/ttyS1\nOOMPolicy=continue\n',

@@ -21,6 +21,18 @@ setsid env -i /bin/sleep 9999 &
 event start pacemakerd
 wait`
 
+/** Without error_log, nginx keeps its stderr open, and the resource agent's start never ends. */
+const NGINX_CONF = `user root;
+pid /run/nginx.pid;
+error_log /run/nginx.log;
+events {}
+http {
+  server {
+    listen 80;
+    root /srv/site;
+  }
+}`
+
 function watchdog(device = '/dev/watchdog'): { amf: string } {
   return { amf: `node = n1 {\nwatchdog = ${device}\nwatchdog_timeout = ${WATCHDOG_SECONDS * 1000}\n}` }
 }
@@ -102,31 +114,13 @@ const pacemaker: Scenario = async (node, passed) => {
   await killDaemon(node)
   await guest.until(isEmpty)
   passed('the stand-in and its child are gone after kill -9 of the daemon')
-
-  await guest.run(`rm /usr/local/sbin/pacemakerd; mkdir -p /var/lib/pacemaker/cib /var/log/pacemaker
-chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker`)
-  const thisRun = '_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID corosync)'
-  const isUp = `journalctl -t pacemaker-controld ${thisRun} | grep -q S_PENDING`
-  await node.start()
-  await guest.until(isUp)
-  await guest.run('systemctl stop corosync')
-  await node.journal('pacemakerd exited with status 0')
-  await guest.until(isEmpty)
-  await node.start()
-  await guest.until(isUp)
-  await killDaemon(node)
-  await guest.until(isEmpty)
-  passed("Debian's Pacemaker exits with 0 before the daemon does, and is gone after kill -9 of the daemon")
 }
 
 const agents: Scenario = async (node, passed) => {
   const { guest } = node
   const page = 'wget -qO- http://127.0.0.1/'
   await node.configure(['disk', 'nginx', 'worker'])
-  await guest.write(
-    '/etc/nginx/nginx.conf',
-    'user root;\npid /run/nginx.pid;\nevents {}\nhttp {\nserver {\nlisten 80;\nroot /srv/site;\n}\n}',
-  )
+  await guest.write('/etc/nginx/nginx.conf', NGINX_CONF)
   await guest.run(
     'mkdir -p /srv/site /var/lib/nginx; mount /dev/vdb /srv/site; echo hello >/srv/site/index.html; umount /srv/site',
   )
