@@ -1,7 +1,7 @@
 // The power of the hosts of a testbed, and a stand-in for their management controllers. Debian's fence_ipmilan runs
 // unmodified: its `ipmitool_path` names a script that asks this process through files, and uses no network.
 
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Host, Testbed } from './testbed.js'
 
@@ -41,6 +41,8 @@ export class PowerSwitches {
   readonly #directory: string
   readonly #boot: (host: Host) => void
   readonly #timer: NodeJS.Timeout
+  /** From the start of the power cut. The stand-in reports it only when the host is dead. */
+  readonly #off = new Set<number>()
   #queue: Promise<void> = Promise.resolve()
   #isServing = false
 
@@ -62,13 +64,14 @@ export class PowerSwitches {
   }
 
   isOn(index: number): boolean {
-    return !existsSync(join(this.#directory, `off-${index}`))
+    return !this.#off.has(index)
   }
 
   /** Its processes die without a packet, and it loses its /run and the addresses that were added. */
   off(index: number): Promise<void> {
     return this.#inTurn(async () => {
       if (!this.isOn(index)) return
+      this.#off.add(index)
       const host = this.#testbed.host(index)
       host.network(
         'nft',
@@ -89,6 +92,7 @@ export class PowerSwitches {
       const host = this.#testbed.host(index)
       host.network('nft', ['delete', 'table', 'netdev', 'off'])
       rmSync(join(this.#directory, `off-${index}`))
+      this.#off.delete(index)
       this.#boot(host)
     })
   }
