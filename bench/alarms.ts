@@ -1,5 +1,5 @@
 // False alarms of the failure detector in a day of virtual time, on a bad network with overloaded hosts. No node dies,
-// so every verdict is false. Anyone can run it. --write records the table in docs/failure-detection.md.
+// so every verdict is false. Anyone can run it. --write records the table in docs/reference/membership.md.
 
 import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'

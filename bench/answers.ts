@@ -1,5 +1,6 @@
 // The short answers above the tables, and the headlines among them, which README.md has, too. Both are read off the
-// tables, so that they never say anything else. In: the text of docs/performance.md. Out: questions and answers.
+// tables, so that they never say anything else. In: the text of docs/reference/performance.md. Out: questions and
+// answers.
 
 import { type MeasuredTable, markdownTable, measuredTable } from './page.js'
 
@@ -132,7 +133,7 @@ function beside(table: MeasuredTable, own: string, column: string, unit: string)
   return `${ours} ${unit}; ${others.join(', ')}`
 }
 
-/** `performance`: how the reader's page links to docs/performance.md; empty in that page itself. */
+/** `performance`: how the reader's page links to docs/reference/performance.md; empty in that page itself. */
 export function answersTable(page: string, performance: string, only: 'all' | 'headlines'): string {
   const rows = ANSWERS.flatMap(({ question, section, isHeadline = false, answer }) => {
     const text = only === 'all' || isHeadline ? answer(page) : undefined

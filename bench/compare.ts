@@ -1,6 +1,6 @@
 // Whether an everyday disturbance costs a ring of this program, or a mixed ring, more than it costs a C ring.
 // Real daemons with default settings run in namespaces, so it needs root. comparison/ has the disturbances, the
-// measurement and the margins. --write records the table in docs/comparison.md.
+// measurement and the margins. --write records the table in docs/reference/performance.md.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ Runs everyday disturbances on a ring of C daemons, a ring of this program and tw
   --only LIST  names of disturbances, or their first words: crash,flood-100 (all)
   --jobs N     disturbances at a time, each with four rings; floods run alone (5)
   --logs DIR   keep the logs of the daemons and their clients in this folder
-  --write      record the table in docs/comparison.md; not with --only
+  --write      record the table in docs/reference/performance.md; not with --only
   --help       print this text
 
 The exit status is 1 if a ring is worse than the C ring, or a measurement failed.

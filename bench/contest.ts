@@ -188,8 +188,8 @@ async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL
 }
 
 /**
- * Its options are those of the command line. `mark` names the place in docs/performance.md for `--write`, which needs
- * all contestants. `needsDisk` refuses a directory in memory.
+ * Its options are those of the command line. `mark` names the place in docs/reference/performance.md for `--write`,
+ * which needs all contestants. `needsDisk` refuses a directory in memory.
  */
 export async function contest(
   contestants: readonly Contestant[],

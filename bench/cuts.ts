@@ -2,7 +2,7 @@
 // of ours, and mixed, each under the same patterns with short timers: how often a node changes its configuration,
 // whether that ends, whether messages go on where a majority could have them, and what healing costs. In namespaces as
 // root. Several rings run at a time; all windows are fixed, so a busy machine can only add changes: the pattern without
-// a cut says whether it did. --write records the tables in docs/one-way-cuts.md.
+// a cut says whether it did. --write records the tables in docs/internals/protocol.md.
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'

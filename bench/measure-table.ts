@@ -14,7 +14,7 @@ const STDERR_CHARS = 10_000
 export interface Measurement {
   readonly command: readonly [program: string, ...args: string[]]
   readonly environment: NodeJS.ProcessEnv
-  /** Holds docs/performance.md. */
+  /** Holds docs/reference/performance.md. */
   readonly pages: string
   /** Of the table in the page. */
   readonly places: readonly string[]
@@ -24,7 +24,7 @@ export interface Measurement {
 }
 
 function pageIn(pages: string): string {
-  return join(pages, 'docs/performance.md')
+  return join(pages, 'docs/reference/performance.md')
 }
 
 /** Undefined when the program has measured everything. */

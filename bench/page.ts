@@ -36,7 +36,7 @@ export function withKept(page: string, name: string): string {
   return !text.includes('|') || text.startsWith(KEPT) ? page : withMeasured(page, name, `${KEPT}\n\n${text}`)
 }
 
-/** Where the short answers stand, in docs/performance.md and in README.md. */
+/** Where the short answers stand, in docs/reference/performance.md and in README.md. */
 export const ANSWERS_PLACE = 'answers'
 
 /** Cells by the title of their row, then by the title of their column. */

@@ -9,7 +9,7 @@ import { answersTable } from './answers.js'
 import { benchCommand } from './options.js'
 import { ANSWERS_PLACE, withMeasured } from './page.js'
 
-/** Names a folder with copies of README.md and docs/performance.md, into which a trial writes. */
+/** Names a folder with copies of README.md and docs/reference/performance.md, into which a trial writes. */
 export const TRIAL_VARIABLE = 'COROSYNC_BENCH_PAGES'
 
 export const isTrial = process.env[TRIAL_VARIABLE] !== undefined
@@ -28,14 +28,14 @@ export function record(page: string, name: string, text: string): void {
 }
 
 /**
- * Puts a table into docs/performance.md, below the command, the machine, and `how` its figures came about, such as
- * `medians of 7 rounds in turns`. The short answers there and in README.md follow it.
+ * Puts a table into docs/reference/performance.md, below the command, the machine, and `how` its figures came about,
+ * such as `medians of 7 rounds in turns`. The short answers there and in README.md follow it.
  */
 export function recordTable(name: string, how: string, table: string): void {
-  const [path, readme] = [join(PAGES, 'docs/performance.md'), join(PAGES, 'README.md')]
+  const [path, readme] = [join(PAGES, 'docs/reference/performance.md'), join(PAGES, 'README.md')]
   const text = [`\`${benchCommand()}\`: ${how}; ${machine()}.`, '', table].join('\n')
   const page = withMeasured(readFileSync(path, 'utf8'), name, text)
-  const headlines = answersTable(page, 'docs/performance.md', 'headlines')
+  const headlines = answersTable(page, 'docs/reference/performance.md', 'headlines')
   const welcome = withMeasured(readFileSync(readme, 'utf8'), ANSWERS_PLACE, headlines)
   replaceFile(path, withMeasured(page, ANSWERS_PLACE, answersTable(page, '', 'all')))
   replaceFile(readme, welcome)

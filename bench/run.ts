@@ -1,6 +1,6 @@
-// Measures all tables of docs/performance.md, one after the other, each in a process of its own, on a quiet machine.
-// In: which tables, if not all. Out: the page and the headlines of README.md with new figures. A table that cannot be
-// measured here keeps its old ones; it is named at the end, and the exit status is 1.
+// Measures all tables of docs/reference/performance.md, one after the other, each in a process of its own, on a quiet
+// machine. In: which tables, if not all. Out: the page and the headlines of README.md with new figures. A table that
+// cannot be measured here keeps its old ones; it is named at the end, and the exit status is 1.
 
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ function tableNames(isLong: boolean): string {
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/performance.md and writes them there: about 20 minutes.
+Measures the tables of docs/reference/performance.md and writes them there: about 20 minutes.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
@@ -31,7 +31,7 @@ Measures the tables of docs/performance.md and writes them there: about 20 minut
 Tables: ${tableNames(false)}
 Only when named: ${tableNames(true)}
 
-Root on Debian with corosync (scripts/install-interop.sh) can measure most of them. docs/performance.md says what the
+Root on Debian with corosync (scripts/install-interop.sh) can measure most of them. docs/reference/performance.md says what the
 others need.`
 
 function fail(message: string): never {
@@ -70,7 +70,7 @@ const pages = options.quick ? TRIAL : ROOT
 const environment = { ...process.env }
 if (options.quick) {
   mkdirSync(join(TRIAL, 'docs'), { recursive: true })
-  for (const page of ['README.md', 'docs/performance.md']) copyFileSync(join(ROOT, page), join(TRIAL, page))
+  for (const page of ['README.md', 'docs/reference/performance.md']) copyFileSync(join(ROOT, page), join(TRIAL, page))
   environment[TRIAL_VARIABLE] = TRIAL
 }
 
@@ -107,7 +107,7 @@ if (interrupted.signal.aborted) {
   console.error('\ninterrupted; the tables that were measured before are in the page')
   process.exit(1)
 }
-console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, 'docs/performance.md')}`)
+console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, 'docs/reference/performance.md')}`)
 if (leftOut.length > 0) {
   console.error(`\nWithout new figures:\n${leftOut.map(line => `  ${line}`).join('\n')}`)
   process.exitCode = 1

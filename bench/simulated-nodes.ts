@@ -1,5 +1,5 @@
 // Large clusters in the simulator, where every node has a processor of its own: formation, idle traffic, a node lost,
-// a rolling restart. Anyone can run it. --write records the table in docs/large-clusters.md.
+// a rolling restart. Anyone can run it. --write records the table in docs/reference/membership.md.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'

@@ -1,2 +1,2 @@
-// Sends the death notice of a node whose process has exited (docs/failure-detection.md).
+// Sends the death notice of a node whose process has exited (docs/reference/membership.md).
 require('./start.cjs')(['cli/death-notice'], ({ main }) => main(process.argv.slice(2)))

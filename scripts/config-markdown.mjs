@@ -1,4 +1,4 @@
-// docs/configuration.md: a row for each key, with what every generation of corosync makes of it.
+// docs/reference/configuration.md: a row for each key, with what every generation of corosync makes of it.
 import { sections, values } from './config-reference.mjs'
 
 const USE = {
@@ -72,7 +72,7 @@ touching the network, \`-t -v\` also prints every effective value and its origin
 - **Old files**, with \`bindnetaddr\` or \`member\` in an interface section and no nodelist, are read as corosync 1.x did: its
   defaults (the first column), node ids generated from the address as a little-endian word, peers from the member list, a section
   \`network\` in place of \`totem\`. They use the wire protocol of 1.4, unless \`totem.wire\` names another one:
-  [from-1x-and-2x.md](from-1x-and-2x.md).
+  [from-1x-and-2x.md](../how-to/migrate.md#from-corosync-1x-and-2x).
 - The default of \`transport\` is **knet** in files with a nodelist and udp in old files.
 - \`-t\` ends with the exit status with which the start would refuse the file, and names the key.
 

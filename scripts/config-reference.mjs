@@ -7,7 +7,7 @@ const SECTIONS = [
   ['totem.interface', 'One section per link. `<link>` in the map is the link number.', /^totem\.interface\./],
   [
     'totem: knet',
-    'For the knet transport: [knet.md](knet.md). Numbers that knet does not accept are ignored, with a warning at the start.',
+    'For the knet transport: [knet.md](network.md). Numbers that knet does not accept are ignored, with a warning at the start.',
     /^totem\.(knet_|link_mode)/,
   ],
   [
@@ -17,7 +17,7 @@ const SECTIONS = [
   ],
   [
     'totem: security',
-    'Corosync 3 encrypts and authenticates packets with knet only: [knet.md](knet.md). 1.x and 2.x do it with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if the file says so: set `secauth: on` on every node before you upgrade C nodes, or they form no ring with it. `corosync -t` warns if a key file exists but is not used.',
+    'Corosync 3 encrypts and authenticates packets with knet only: [knet.md](network.md). 1.x and 2.x do it with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if the file says so: set `secauth: on` on every node before you upgrade C nodes, or they form no ring with it. `corosync -t` warns if a key file exists but is not used.',
     /^totem\.(secauth|crypto_|key)/,
   ],
   ['totem', 'The number 0 selects the default, unless the key gives 0 another meaning.', /^totem\./],

@@ -1,5 +1,5 @@
-// Writes docs/configuration.md and man/corosync.conf.5 from the table of keys (src/engine/config/schema.ts), which has
-// to be compiled first. With --check it writes nothing and fails when a document is not what the table gives.
+// Writes docs/reference/configuration.md and man/corosync.conf.5 from the table of keys (src/engine/config/schema.ts),
+// which has to be compiled first. With --check it writes nothing and fails when a document is not what the table gives.
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,7 +8,7 @@ import { manual } from './config-manual.mjs'
 import { markdown } from './config-markdown.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
-const documents = { 'docs/configuration.md': markdown(), 'man/corosync.conf.5': manual() }
+const documents = { 'docs/reference/configuration.md': markdown(), 'man/corosync.conf.5': manual() }
 
 for (const [name, text] of Object.entries(documents)) {
   const path = join(root, name)

@@ -1,6 +1,6 @@
 // The two sides of the failover benchmark: our availability manager on our daemon, and Pacemaker on the C daemon. Both
-// get the hosts, the corosync.conf and the fence parameters of docs/floating-address.md, and the same commands to run
-// and to monitor Redis.
+// get the hosts, the corosync.conf and the fence parameters of docs/how-to/floating-address.md, and the same commands
+// to run and to monitor Redis.
 
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

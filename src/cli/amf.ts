@@ -1,5 +1,5 @@
-// corosync-amf: applications that fail over (docs/availability.md). It shows what runs where, explains it, and carries
-// out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
+// corosync-amf: applications that fail over (docs/reference/availability.md). It shows what runs where, explains it,
+// and carries out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'

@@ -1,6 +1,6 @@
 // corosync-blackbox: makes the daemon log its state, and prints the records that it keeps; after a crash, the last ones
-// of the dead daemon. The output is that of the C program (spec: tools 8), or JSON with `--json` (docs/observing.md).
-// It also works with the C daemon and its files.
+// of the dead daemon. The output is that of the C program (spec: tools 8), or JSON with `--json`
+// (docs/reference/monitoring.md). It also works with the C daemon and its files.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

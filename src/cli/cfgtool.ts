@@ -1,5 +1,6 @@
 // corosync-cfgtool: shows links and nodes, reloads the configuration, stops nodes. Its options, words and exit
-// codes are those of the C program (spec: tools 3), and `--json` prints the state for programs (docs/observing.md).
+// codes are those of the C program (spec: tools 3), and `--json` prints the state for programs
+// (docs/reference/monitoring.md).
 
 import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
 import { readClusterState, type StateWishes, showState, wireOf } from './cfgtool-state.js'

@@ -1,5 +1,5 @@
 // corosync-cpgtool: the closed process groups of the cluster and who is in them. Its options, words and exit codes are
-// those of the C program (spec: tools 5), and `--json` prints for programs (docs/observing.md).
+// those of the C program (spec: tools 5), and `--json` prints for programs (docs/reference/monitoring.md).
 
 import { printableJson } from '../base/printable.js'
 import { textBytes } from '../base/wire/text.js'

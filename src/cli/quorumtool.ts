@@ -1,6 +1,6 @@
 // corosync-quorumtool: shows and changes quorum and the votes of the nodes. Its
 // options, words and exit codes are those of the C program (spec: tools 6), and `--json` prints for programs
-// (docs/observing.md).
+// (docs/reference/monitoring.md).
 
 import { printableJson } from '../base/printable.js'
 import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'

@@ -1,5 +1,5 @@
-// `corosync-services backup FILE` and `restore FILE` (docs/operations.md). In: the arguments after that word. Out: the
-// file, or the state directory of this node; a line that says what was done.
+// `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the arguments after that word.
+// Out: the file, or the state directory of this node; a line that says what was done.
 
 import { mainFilePath } from '../engine/config/default-files.js'
 import { connect } from '../library/connect.js'

@@ -1,5 +1,5 @@
 // corosync-services: lists locks, maps and queues, waits for readiness, and runs the coordination server
-// (docs/sharing.md). In: options. Out: a list as text or JSON; an exit status.
+// (docs/reference/coordination.md). In: options. Out: a list as text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'

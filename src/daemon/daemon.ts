@@ -1,5 +1,5 @@
 // The daemon from the moment its executive runs until its end: signals, readiness, the heartbeat, and the ways out.
-// In: signals, what the executive reports. Out: log lines, exit status. The ways out (docs/daemon.md):
+// In: signals, what the executive reports. Out: log lines, exit status. The ways out (docs/reference/daemon.md):
 //   orderly       on a signal, the executive leaves the ring and confirms it; then the process exits with 0
 //   executive     it stops or dies unexpectedly: a log line, a flight record, its own exit status
 //   main thread   an exception, or process.exit: the `exit` handler stops the executive, with a time limit

@@ -50,10 +50,10 @@ function says(program: HostProcess, line: string): Promise<true> {
   )
 }
 
-/** What `docs/library.md` shows of a client, as one program. */
+/** What `docs/reference/library.md` shows of a client, as one program. */
 function documented(): string {
   const library = new URL('dist/src/index.js', ROOT)
-  return `import { connect } from '${library}'\n${exampleOf('docs/library.md', 'client')}\nawait cluster.close()\n`
+  return `import { connect } from '${library}'\n${exampleOf('docs/reference/library.md', 'client')}\nawait cluster.close()\n`
 }
 
 /** What that program prints, among other things. */

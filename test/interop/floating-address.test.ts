@@ -1,5 +1,5 @@
-// docs/floating-address.md with its own files and commands, Debian's Redis, IPaddr2 and fence_ipmilan; and the same
-// service with two_node (docs/fencing.md).
+// docs/how-to/floating-address.md with its own files and commands, Debian's Redis, IPaddr2 and fence_ipmilan; and the
+// same service with two_node (docs/how-to/fencing.md).
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
@@ -19,7 +19,7 @@ const logs = (site: RedisSite, node: number, pattern: RegExp) =>
 
 describe('Redis with a floating address', { skip: interopSkip() }, () => {
   it('takes at most 20 lines', () => {
-    assert.ok(exampleOf('docs/floating-address.md', 'service').trim().split('\n').length <= 20)
+    assert.ok(exampleOf('docs/how-to/floating-address.md', 'service').trim().split('\n').length <= 20)
   })
 
   for (const kind of ['three nodes', 'quorum device'] as const) {

@@ -96,7 +96,7 @@ describe('the package, installed from a git URL', () => {
   })
 
   it('runs a test cluster', async () => {
-    write('failover.test.mjs', exampleOf('docs/testing-applications.md', 'first-test'))
+    write('failover.test.mjs', exampleOf('docs/how-to/test-applications.md', 'first-test'))
     assert.match(await run('node', 'failover.test.mjs'), /pass 1/)
   })
 

@@ -41,8 +41,8 @@ async function handleStat(host: Host, name: string): Promise<number> {
   return Number(/= (\d+)/.exec(stdout)?.[1])
 }
 
-// A C daemon that takes the token from another may refuse it when keys change, and the ring breaks (docs/knet.md); here
-// none does.
+// A C daemon that takes the token from another may refuse it when keys change, and the ring breaks
+// (docs/reference/network.md); here none does.
 describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip: interopSkip() }, () => {
   let testbed: Testbed
   let peers: Peer[]
@@ -86,7 +86,7 @@ describe('keys of a ring of c, daemon, c, daemon that carries messages', { skip:
     assert.deepEqual(ringsLogged(peers), before)
   })
 
-  // With a hash alone in between, C daemons among themselves part (docs/knet.md).
+  // With a hash alone in between, C daemons among themselves part (docs/reference/network.md).
   it('stay while the cipher changes', async t => {
     await change('aes256/sha256', 20, 1)
     const before = ringsLogged(peers)

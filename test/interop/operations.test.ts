@@ -1,5 +1,5 @@
-// The commands of docs/operations.md, on three hosts with a daemon and a coordination server each. The hosts have no
-// systemd, so the test itself does what a line with `systemctl` asks for.
+// The commands of docs/how-to/operations.md, on three hosts with a daemon and a coordination server each. The hosts
+// have no systemd, so the test itself does what a line with `systemctl` asks for.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
@@ -15,8 +15,8 @@ const LIBRARY = new URL('../../src/index.js', import.meta.url).href
 const NODES = [1, 2, 3]
 const START_MS = 30_000
 
-describe('the commands of docs/operations.md', { skip: interopSkip(), timeout: 300_000 }, () => {
-  const sections = codeBySection('operations.md', 'sh')
+describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), timeout: 300_000 }, () => {
+  const sections = codeBySection('how-to/operations.md', 'sh')
   const unused = new Set([...sections.values()].flat())
   const servers = new Map<number, HostProcess>()
   let cluster: ServiceCluster

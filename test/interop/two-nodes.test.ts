@@ -1,5 +1,5 @@
-// Checkpoints on two nodes, and with files that have no nodelist (docs/two-nodes.md): power cuts, the restart of a
-// stale node, and a partition.
+// Checkpoints on two nodes, and with files that have no nodelist (docs/how-to/two-nodes.md): power cuts, the restart of
+// a stale node, and a partition.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

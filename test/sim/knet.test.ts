@@ -1,5 +1,5 @@
 // Clusters that talk by knet: what one link may do and several may not, and a number of seeds under all faults, those
-// of single links among them. 20 s of CPU at most; campaigns run the rest (docs/simulator.md).
+// of single links among them. 20 s of CPU at most; campaigns run the rest (docs/internals/simulator.md).
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

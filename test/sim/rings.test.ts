@@ -1,5 +1,5 @@
 // Clusters on two redundant rings, on the wires of 1.4 and 2.4: what one ring may do and both may not, and a number of
-// seeds. Campaigns run the rest (docs/simulator.md).
+// seeds. Campaigns run the rest (docs/internals/simulator.md).
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

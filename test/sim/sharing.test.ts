@@ -1,5 +1,5 @@
-// Locks, maps and queues of programs through random histories: what docs/sharing.md promises holds, and everything that
-// can happen does. What breaks when a rule is missing: mutations/coordination.test.ts.
+// Locks, maps and queues of programs through random histories: what docs/reference/coordination.md promises holds, and
+// everything that can happen does. What breaks when a rule is missing: mutations/coordination.test.ts.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

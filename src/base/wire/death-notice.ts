@@ -1,5 +1,5 @@
-// The datagram with which a host reports that its daemon has exited (docs/protocol-rules.md). It is the same on every
-// transport, and is never encrypted: the secret in it is its proof. In: a node id and a secret, or bytes.
+// The datagram with which a host reports that its daemon has exited (docs/internals/protocol.md). It is the same on
+// every transport, and is never encrypted: the secret in it is its proof. In: a node id and a secret, or bytes.
 //
 //   0            8                     12         28
 //   | "DEADNODE" | node id, big-endian | secret |

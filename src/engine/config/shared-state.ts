@@ -1,6 +1,6 @@
 // Decides whether a replicated service commits with a majority of its voters or follows the cluster's quorum, and says
-// what each set-up can lose (docs/two-nodes.md). In: how the file lists its nodes, and its quorum section. Out: rules
-// and texts. The daemon, `corosync -t` and the library all use it, so they cannot disagree.
+// what each set-up can lose (docs/how-to/two-nodes.md). In: how the file lists its nodes, and its quorum section. Out:
+// rules and texts. The daemon, `corosync -t` and the library all use it, so they cannot disagree.
 
 import type { MapValue } from './map.js'
 import { PARSE_ERROR, type Settings } from './settings.js'

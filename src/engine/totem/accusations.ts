@@ -1,6 +1,6 @@
-// Who has listed whom as failed, and in which order, while a ring is being formed (docs/one-way-cuts.md). A node that
-// is listed answers by listing the other one, so only the first of two accusations shows a broken way. In: joins, also
-// those that come in COMMIT. Out: which accusations count.
+// Who has listed whom as failed, and in which order, while a ring is being formed (docs/internals/protocol.md). A node
+// that is listed answers by listing the other one, so only the first of two accusations shows a broken way. In: joins,
+// also those that come in COMMIT. Out: which accusations count.
 
 import type { Join, Processor } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'

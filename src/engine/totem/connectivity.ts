@@ -1,5 +1,5 @@
-// Who hears whom while a ring is being formed (docs/one-way-cuts.md). Where agreement takes long, each node notes in
-// its joins whom it does not hear, and passes on what others have noted. In: joins. Out: the notes of this node's
+// Who hears whom while a ring is being formed (docs/internals/protocol.md). Where agreement takes long, each node notes
+// in its joins whom it does not hear, and passes on what others have noted. In: joins. Out: the notes of this node's
 // joins, the ways that are broken, and whether this node should leave the ring to the others.
 //
 // Example: node 5 hears neither 1 nor 2. If it declared both failed, 3 and 4 would believe it, and {3, 4, 5} would

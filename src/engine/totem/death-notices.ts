@@ -1,4 +1,4 @@
-// Removes a node before the timeouts when its host has proved that the daemon exited (docs/failure-detection.md).
+// Removes a node before the timeouts when its host has proved that the daemon exited (docs/reference/membership.md).
 // Each node announces the hash of a secret in its joins, and its host reveals the secret after the exit. In: joins,
 // the hashes of received notices. Out: verdicts, and the members that should get this node's own notice.
 //

@@ -1,4 +1,4 @@
-// The opt-in detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/failure-detection.md). A host
+// The opt-in detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/reference/membership.md). A host
 // without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, received packets,
 // timers. Out: probes, verdicts. By default a node only answers, relays and returns the probes of other nodes.
 //

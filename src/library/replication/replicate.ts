@@ -1,6 +1,6 @@
 // `replicate()`: the public API of replicated state machines. The application provides `apply`, `snapshot` and
-// `restore`, and calls `submit`. algorithm.ts chooses the algorithm, and driver.ts runs it. docs/library.md states the
-// guarantees, including those for partitions that merge.
+// `restore`, and calls `submit`. algorithm.ts chooses the algorithm, and driver.ts runs it. docs/reference/library.md
+// states the guarantees, including those for partitions that merge.
 
 import { CsError } from '../../base/cs-errors.js'
 import { type Bytes, bytesOf, checkWhole, U32_MAX } from '../core/arguments.js'

@@ -1,5 +1,5 @@
-// Creates this node's death notice, and hashes the notices of other nodes (docs/failure-detection.md). In: the routes
-// to the members. Out: the hash for the ring, and the instructions for whatever sends the notice after the exit.
+// Creates this node's death notice, and hashes the notices of other nodes (docs/reference/membership.md). In: the
+// routes to the members. Out: the hash for the ring, and the instructions for whatever sends the notice after the exit.
 
 import { createHash, randomBytes } from 'node:crypto'
 import type { LogSink } from '../../base/log-types.js'

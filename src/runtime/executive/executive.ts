@@ -1,6 +1,6 @@
 // The executive: one node on the real loop, with what it needs of this host and the programs that it serves. In: its
 // setup, messages of the main thread. Out: the ring; to the main thread rings, explanations, its end. It never waits
-// for anything but the loop's descriptors. The ways it ends: docs/architecture.md.
+// for anything but the loop's descriptors. The ways it ends: docs/internals/architecture.md.
 
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'

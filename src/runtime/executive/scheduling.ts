@@ -1,6 +1,7 @@
 // Realtime scheduling for the executive's thread, by the engine's rules (spec: config 14.3): round robin with
 // the highest priority; where that fails, the highest ordinary priority. Runs on the thread that it is about. In: the
-// wish, and the calls. Out: log lines for what could not be had. Memory is not locked here: see docs/daemon.md.
+// wish, and the calls. Out: log lines for what could not be had. Memory is not locked here: see
+// docs/reference/daemon.md.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import type { LogSink } from '../../base/log-types.js'

@@ -1,6 +1,6 @@
 // The edge between the daemon's main thread and its executive (the worker thread that runs the ring): what the
 // executive reports and what it can be asked. The embedded library shares the executive; only what a process must know
-// of it stands here. Life and death of the executive: docs/executive.md.
+// of it stands here. Life and death of the executive: docs/internals/architecture.md.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
 import type { LogFilterState } from '../log/filter.js'

@@ -1,5 +1,5 @@
 // The worker thread of the executive: takes its setup, runs the executive on it, and says how it ended. In: workerData.
-// Out: messages to the main thread. The ways it ends: docs/architecture.md.
+// Out: messages to the main thread. The ways it ends: docs/internals/architecture.md.
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'

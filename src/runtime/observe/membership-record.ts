@@ -1,6 +1,6 @@
 // The facts about one membership change, as plain data. membership-journal.ts writes them, explain-membership.ts makes
-// sentences of them, and programs read them as JSON (docs/observing.md). Fields may be added, but never change their
-// meaning.
+// sentences of them, and programs read them as JSON (docs/reference/monitoring.md). Fields may be added, but never
+// change their meaning.
 
 import type { GatherReason } from '../../engine/totem/events.js'
 import { refusalsOf } from './refused-packets.js'

@@ -1,4 +1,4 @@
-// The format of a recording (docs/recordings.md): JSON Lines, a header and then one event per
+// The format of a recording (docs/internals/simulator.md): JSON Lines, a header and then one event per
 // line, of one life of one recorder. Two kinds: an engine records packets and configurations, a member the messages of
 // one group. In: events. Out: lines, and back. Knows nothing of files; what is wrong with a line is thrown as
 // FormatError.

@@ -3,9 +3,9 @@
 // undecided.
 //
 // Replicas without quorum confirm nothing to each other, so a state may give way to that of another side, and its
-// commands with it (docs/library.md). What was answered from such a state is not demanded. It is known by the lineage:
-// the states through which the final one came about. A state may give way only when nodes part or meet, or when the
-// last replica that has it ends. From the last such loss on every answer counts.
+// commands with it (docs/reference/library.md). What was answered from such a state is not demanded. It is known by the
+// lineage: the states through which the final one came about. A state may give way only when nodes part or meet, or
+// when the last replica that has it ends. From the last such loss on every answer counts.
 
 import { Call, type CallJudge, type JudgedCall } from './calls.js'
 import type { Process } from './model.js'

@@ -1,5 +1,5 @@
 // Every property can fail: for each there is an engine broken on purpose that the laboratory catches under it. The
-// table is made of the files beside this one, and is in docs/properties.md.
+// table is made of the files beside this one, and is in docs/internals/verification.md.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import type { Mutation } from './mutation.js'
 import { SCENARIOS } from './scenarios.js'
 import { TABLE } from './table.js'
 
-const DOCUMENT = fileURLToPath(new URL('../../../../docs/properties.md', import.meta.url))
+const DOCUMENT = fileURLToPath(new URL('../../../../docs/internals/verification.md', import.meta.url))
 /** A mutant that runs for longer hangs. */
 const TIMEOUT_MS = 120_000
 /** A property is to be found violated in so many seeds, where `within` allows. */

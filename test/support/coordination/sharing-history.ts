@@ -1,6 +1,6 @@
 // A history of clients that share locks, maps and queues while event loops block, daemons freeze, rings break and nodes
 // restart. The whole library runs in virtual time, and every choice follows from the seed. In: a seed. Out: counts of
-// what has happened. Throws an AssertionError when a promise of docs/sharing.md is broken.
+// what has happened. Throws an AssertionError when a promise of docs/reference/coordination.md is broken.
 
 import { ClusterError } from '../../../src/library/core/errors.js'
 import type { Client } from './history/deployment.js'

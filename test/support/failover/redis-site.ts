@@ -1,5 +1,5 @@
-// The cluster of docs/floating-address.md on a testbed, with the files and commands of that page. An observer outside
-// the cluster looks at the kernels of the hosts, and notes when two of them have the floating address.
+// The cluster of docs/how-to/floating-address.md on a testbed, with the files and commands of that page. An observer
+// outside the cluster looks at the kernels of the hosts, and notes when two of them have the floating address.
 
 import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -9,7 +9,7 @@ import { PowerSwitches } from '../testbed/power-switches.js'
 import { type CommandResult, type Host, type HostProcess, Testbed, until } from '../testbed/testbed.js'
 import { exampleOf } from '../tools/page-examples.js'
 
-const PAGE = 'docs/floating-address.md'
+const PAGE = 'docs/how-to/floating-address.md'
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
 export const ADDRESS = '10.77.0.100'
 const ARBITER = 3

@@ -1,4 +1,4 @@
-// The generated summaries in docs/performance.md and README.md are current with the measured tables.
+// The generated summaries in docs/reference/performance.md and README.md are current with the measured tables.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -9,19 +9,22 @@ import { ANSWERS_PLACE, markdownTable, measuredText, withMeasured } from '../../
 import { TABLES } from '../../../bench/tables.js'
 
 const text = (path: string) => readFileSync(fileURLToPath(new URL(`../../../../${path}`, import.meta.url)), 'utf8')
-const page = text('docs/performance.md')
+const page = text('docs/reference/performance.md')
 
 function pageWith(name: string, columns: readonly string[], ...rows: readonly (readonly string[])[]): string {
   return withMeasured(`<!-- bench:${name} -->\n<!-- /bench:${name} -->\n`, name, markdownTable(columns, rows))
 }
 
 describe('the short answers', () => {
-  it('in docs/performance.md are those of its tables', () => {
+  it('in docs/reference/performance.md are those of its tables', () => {
     assert.equal(measuredText(page, ANSWERS_PLACE), answersTable(page, '', 'all'))
   })
 
-  it('in README.md are those of docs/performance.md', () => {
-    assert.equal(measuredText(text('README.md'), ANSWERS_PLACE), answersTable(page, 'docs/performance.md', 'headlines'))
+  it('in README.md are those of docs/reference/performance.md', () => {
+    assert.equal(
+      measuredText(text('README.md'), ANSWERS_PLACE),
+      answersTable(page, 'docs/reference/performance.md', 'headlines'),
+    )
   })
 
   it('span the ratios of three nodes, whether these miss their goals or not', () => {
@@ -47,7 +50,7 @@ describe('the short answers', () => {
 
 describe('each table', () => {
   for (const { name, places } of TABLES)
-    it(`${name} has its place in docs/performance.md`, () => {
+    it(`${name} has its place in docs/reference/performance.md`, () => {
       for (const place of places) assert.notEqual(measuredText(page, place), undefined, place)
     })
 })

@@ -193,7 +193,7 @@ describe('a mistake with a test cluster', () => {
 describe('a program with a test cluster', () => {
   it('passes the test of the manual without the right to write, start threads or load native code', async () => {
     const permission = process.allowedNodeEnvironmentFlags.has('--permission') ? '' : 'experimental-'
-    const program = `${exampleOf('docs/testing-applications.md', 'first-test')}
+    const program = `${exampleOf('docs/how-to/test-applications.md', 'first-test')}
       import { createHook } from 'node:async_hooks'
       import { createRequire } from 'node:module'
       createHook({ init: (_, type) => /^(UDP|TCP|GETADDRINFO)/.test(type) && process.exit(3) }).enable()

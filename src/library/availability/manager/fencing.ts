@@ -1,6 +1,6 @@
-// Decides when the work of a node that cannot be asked, or cannot stop it, may go to another node (docs/fencing.md).
-// In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in doubt, and which to
-// fence.
+// Decides when the work of a node that cannot be asked, or cannot stop it, may go to another node
+// (docs/how-to/fencing.md). In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in
+// doubt, and which to fence.
 //
 // A fence is claimed by a committed command, so only a quorate side fences, and only one agent at a time.
 

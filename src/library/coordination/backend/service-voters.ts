@@ -1,5 +1,6 @@
-// Chooses the voters of a built-in service, and whether it follows the cluster's quorum (docs/two-nodes.md). In: the
-// configuration map of this node, the name of the service. Out: options for its replica, and quorum decisions for it.
+// Chooses the voters of a built-in service, and whether it follows the cluster's quorum (docs/how-to/two-nodes.md). In:
+// the configuration map of this node, the name of the service. Out: options for its replica, and quorum decisions for
+// it.
 
 import { CsError } from '../../../base/cs-errors.js'
 import type { MapValue } from '../../../engine/config/map.js'

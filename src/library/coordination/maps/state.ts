@@ -5,7 +5,7 @@
 // From feature level 3 on, deletes take their numbers from the same counter, so every change has a revision. Entries
 // then expire at a service time, and the latest changes are kept (history.ts).
 //
-// docs/architecture.md explains how to add an operation.
+// docs/internals/architecture.md explains how to add an operation.
 
 import { keptBytes } from '../../codecs/pooled-bytes.js'
 import { TIMED_LEVEL } from '../state/connections.js'

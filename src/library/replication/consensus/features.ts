@@ -1,5 +1,5 @@
 // The feature level of a log, and the other facts that decide which replicas may join it. In: entries that raise the
-// level or make the state durable. Out: the level at a position. docs/committed-state.md has the rules.
+// level or make the state durable. Out: the level at a position. docs/internals/replication.md has the rules.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import { type Fingerprint, NO_FINGERPRINT } from './term.js'

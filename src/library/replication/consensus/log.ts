@@ -421,7 +421,7 @@ export class ReplicaLog {
     this.#tail = this.#tail.map(entry => ({ ...entry, data: new Uint8Array() }))
   }
 
-  /** Also in files (docs/replica-files.md): another layout needs another version there. */
+  /** Also in files (docs/internals/replication.md): another layout needs another version there. */
   write(fields: FieldWriter): void {
     fields.fingerprint(this.#stateId)
     writePoint(fields, this.#point)

@@ -1,6 +1,6 @@
-// Which state holds when members come together (docs/library.md). In: what each member says of its state, in the order
-// of the members, which is the same everywhere. Out: the status of a member whose state it is. Pure, so that all
-// members come to the same.
+// Which state holds when members come together (docs/reference/library.md). In: what each member says of its state, in
+// the order of the members, which is the same everywhere. Out: the status of a member whose state it is. Pure, so that
+// all members come to the same.
 
 import type { StatusMessage } from './messages.js'
 

@@ -2,7 +2,7 @@
 // it decides which state holds, who gives it to whom, and which commands are applied. In: that stream, commands of the
 // program. Out: messages to send (taken one by one), calls of the program's machine, results of commands. Every
 // decision follows from the stream alone, so all members make it alike. The rule for partitions that merge:
-// docs/library.md.
+// docs/reference/library.md.
 //
 //   electing  from a membership change that brings members until the state that holds is known. Nothing is applied.
 //             The lowest member of each side asks (COLLECT), all answer (STATUS), the last answer decides for everyone.

@@ -1,6 +1,7 @@
 // The directory of a replica, as its storage: entries go to a log file in batches; when the log has grown, an image of
 // the state takes its place. Writes never block the caller. In: what the replica's core stores. Out: how far that is on
-// disk; disk errors, after which everything is written again to new files. The layout is in docs/replica-files.md.
+// disk; disk errors, after which everything is written again to new files. The layout is in
+// docs/internals/replication.md.
 
 import { CsError } from '../../../base/cs-errors.js'
 import { ReplicaFilesError } from '../../core/errors.js'

@@ -172,7 +172,7 @@ describe('groups and a configuration version (exec-messages-3n)', () => {
     // The capture also has two changes of totem.config_version, which are the map's own doing.
     const theirs = [...serviceMessages(captured.get('1.9')!)]
     const leave = theirs.findIndex(message => message.kind === '2.1')
-    // When a device registers, the node's own votes come first here (docs/differences.md).
+    // When a device registers, the node's own votes come first here (docs/reference/differences.md).
     const device = theirs.findIndex(({ kind }, index) => index > leave && kind === '5.0')
     theirs.splice(device, 2, theirs[device + 1]!, theirs[device]!)
     assert.deepEqual(

@@ -1,4 +1,5 @@
-// Backups of embedded nodes on loopback, the clusters that are restored from them, and the code of docs/operations.md.
+// Backups of embedded nodes on loopback, the clusters that are restored from them, and the code of
+// docs/how-to/operations.md.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -65,7 +66,7 @@ async function until(what: string, condition: () => boolean | Promise<boolean>):
   }
 }
 
-const examples = codeBySection('operations.md', 'js')
+const examples = codeBySection('how-to/operations.md', 'js')
 
 /** Runs the example of a section, and returns its `cluster` afterwards. */
 async function example(section: string, options: StartOptions, cluster?: Cluster): Promise<Cluster> {

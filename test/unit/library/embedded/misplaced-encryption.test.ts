@@ -199,9 +199,9 @@ describe('fields that have nothing to do with the encryption of the ring', () =>
   })
 })
 
-describe('the example of encryption in docs/library.md', { skip }, () => {
+describe('the example of encryption in docs/reference/library.md', { skip }, () => {
   it('starts a node that encrypts', async () => {
-    const example = exampleOf('docs/library.md', 'encryption')
+    const example = exampleOf('docs/reference/library.md', 'encryption')
     const program = `import { startNode } from '${new URL('dist/src/index.js', ROOT)}'
       ${example.replace('5405', String(await freeUdpPort()))}
       for (const name of ['transport', 'secauth']) console.log((await cluster.cmap.get('totem.' + name)).value)

@@ -1,11 +1,11 @@
-// The examples of docs/amf-conf.md: they are right, and mean the same.
+// The examples of docs/reference/availability.md: they are right, and mean the same.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { loadAmfModel, type ModelSource } from '../../../../../src/library/availability/agent/model-source.js'
 import { exampleOf } from '../../../../support/tools/page-examples.js'
 
-const PAGE = 'docs/amf-conf.md'
+const PAGE = 'docs/reference/availability.md'
 
 describe('the applications in the manual', () => {
   for (const form of ['model', 'short']) {
@@ -19,7 +19,7 @@ describe('the applications in the manual', () => {
   }
 
   it('can be given again as the model that they result in', () => {
-    const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/fencing.md', 'node'))
+    const model = loadAmfModel(exampleOf(PAGE, 'agents') + exampleOf('docs/how-to/fencing.md', 'node'))
     assert.deepEqual(loadAmfModel(model), model)
   })
 

@@ -91,7 +91,7 @@ describe('a watch', () => {
   })
 
   it('registers an ephemeral entry again, as the manual shows', async () => {
-    const source = encodeURIComponent(exampleOf('docs/sharing.md', 'register'))
+    const source = encodeURIComponent(exampleOf('docs/reference/coordination.md', 'register'))
     const { register } = await import(`data:text/javascript,${source}`)
     const controller = new AbortController()
     const running = register(mapOn(1, 'registry'), 'one', 1, controller.signal)
