@@ -30,7 +30,7 @@ const SECONDS_MAX = 86_400
 
 const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or of that name
        ${PROGRAM} --ready           wait until this node has the state and another node may stop
-       ${PROGRAM} --begin           forced recovery: continue without missing nodes; what only they have is lost
+       ${PROGRAM} --force-recovery  continue without missing nodes; writes that only they have are lost
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
        ${PROGRAM} restore FILE      write that file to the empty state directory of a stopped node
        ${PROGRAM} serve [options]   run the coordination server of this host until SIGTERM
@@ -72,7 +72,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     short: 'h',
     long: isServing
       ? { help: 'h', 'memory-only': 'memory-only' }
-      : { help: 'h', json: 'json', begin: 'begin', ready: 'ready' },
+      : { help: 'h', json: 'json', 'force-recovery': 'force-recovery', begin: 'begin', ready: 'ready' },
     longWithArgument: isServing ? ['socket', 'mode', 'group', 'state-dir', 'hand-over'] : ['timeout'],
   })
   const options = new Map<string, string>()
@@ -87,7 +87,8 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   const [name, extra] = isServing ? [undefined, ...commandLine.operands] : commandLine.operands
   if (extra !== undefined) throw misuse(`unexpected argument: '${extra}'`)
   if (options.has('timeout') && !options.has('ready')) throw misuse('--timeout needs --ready')
-  const commands = ['begin', 'ready', 'json'].filter(command => options.has(command))
+  // --begin is the deprecated name of --force-recovery.
+  const commands = ['force-recovery', 'begin', 'ready', 'json'].filter(command => options.has(command))
   const [command = 'json'] = commands
   if (command !== 'json' && (commands.length > 1 || name !== undefined)) throw misuse(`--${command} stands alone`)
 
@@ -95,7 +96,8 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   else if (command === 'ready') await waitUntilReady(millisecondsOf(options, 'timeout', READY_S * MS_PER_S), terminal)
   else {
     const cluster = await connect()
-    const work = command === 'begin' ? begin(cluster, terminal) : list(cluster, name, options.has('json'), terminal)
+    const work =
+      command === 'json' ? list(cluster, name, options.has('json'), terminal) : forceRecovery(cluster, terminal)
     await work.finally(() => cluster.close())
   }
   return 0
@@ -136,7 +138,7 @@ async function runServer(options: Options, terminal: Terminal): Promise<void> {
   }
 }
 
-async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
+async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void> {
   // The state would be gone with this program.
   const keepers = new Map<string, number[]>()
   for (const { group, nodeId } of await cluster.cpg.processes()) {
@@ -147,7 +149,7 @@ async function begin(cluster: Cluster, terminal: Terminal): Promise<void> {
     const words = `no program on this node keeps ${group.slice(SHARED_GROUP_PREFIX.length)}`
     throw new Failure(`${PROGRAM}: ${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
   }
-  const begun = await cluster.beginShared()
+  const begun = await cluster.forceRecovery()
   for (const service of begun) terminal.out(`${service}: continue without the nodes that are missing`)
   if (begun.length === 0) terminal.out('nothing waits for missing nodes')
 }

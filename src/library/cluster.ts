@@ -104,8 +104,13 @@ export class Cluster extends ClusterHandle {
    * They continue with the available state, and the present nodes become the voters. Writes that only the missing nodes
    * have are lost, even if these nodes return. Resolves with the names of the services that needed it.
    */
-  beginShared(): Promise<readonly string[]> {
+  forceRecovery(): Promise<readonly string[]> {
     return forceQuorum(this)
+  }
+
+  /** @deprecated Use `forceRecovery`. */
+  beginShared(): Promise<readonly string[]> {
+    return this.forceRecovery()
   }
 
   /**

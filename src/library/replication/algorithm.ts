@@ -26,7 +26,7 @@ export interface AlgorithmOptions<Result> {
     'commitsInMemory' | 'followsQuorum' | 'majorityUpToLevel' | 'keepsAbsentOwners' | 'stallSeconds' | 'running'
   >
   readonly directory?: ReplicaDirectory | undefined
-  /** How an administrator forces a recovery, for error messages. The default names `begin()`. */
+  /** How an administrator forces a recovery, for error messages. The default names `forceRecovery()`. */
   readonly recoveryHint?: string
 }
 

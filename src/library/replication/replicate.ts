@@ -109,8 +109,13 @@ export class Replica<Result> {
   }
 
   /** With a majority as quorum: why commits are blocked; undefined while they are not. */
-  get obstacle(): ReplicaObstacle | undefined {
+  get blockingReason(): ReplicaObstacle | undefined {
     return this.#driver.algorithm.obstacle
+  }
+
+  /** @deprecated Use `blockingReason`. */
+  get obstacle(): ReplicaObstacle | undefined {
+    return this.blockingReason
   }
 
   /** With a majority as quorum: the nodes of which more than half must hold a command. Empty before it has a state. */
@@ -156,12 +161,17 @@ export class Replica<Result> {
   }
 
   /**
-   * Forced recovery, for replicas with a majority as quorum whose `obstacle` will not go away. They continue with the
+   * Forced recovery, for replicas with a majority as quorum whose `blockingReason` persists. They continue with the
    * best available state, or start a new one, and the present nodes become the voters. Commands that only the missing
    * nodes have are lost, even if these nodes return. Returns false if no recovery is needed.
    */
-  begin(): boolean {
+  forceRecovery(): boolean {
     return this.#driver.algorithm.begin?.() ?? false
+  }
+
+  /** @deprecated Use `forceRecovery`. */
+  begin(): boolean {
+    return this.forceRecovery()
   }
 
   /**

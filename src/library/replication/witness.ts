@@ -68,8 +68,13 @@ export class Witness {
   }
 
   /** Why commits are blocked; undefined while they are not. */
-  get obstacle(): ReplicaObstacle | undefined {
+  get blockingReason(): ReplicaObstacle | undefined {
     return this.#driver.algorithm.obstacle
+  }
+
+  /** @deprecated Use `blockingReason`. */
+  get obstacle(): ReplicaObstacle | undefined {
+    return this.blockingReason
   }
 
   /** Resolves when it votes and commands are committed. Rejects if it closes first. */

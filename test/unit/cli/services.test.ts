@@ -244,27 +244,30 @@ describe('corosync-services serve', { skip: !isSupportedPlatform() && 'the daemo
   })
 })
 
-describe('corosync-services --begin', { skip: !isSupportedPlatform() && 'the daemon does not run here' }, () => {
+describe('corosync-services --force-recovery', {
+  skip: !isSupportedPlatform() && 'the daemon does not run here',
+}, () => {
   it('lets programs go on without a node that never comes', async () => {
     const prefix = `corosync-services-begin-${process.pid}-`
     const other = '}\nnode {\nnodeid: 8\nring0_addr: 127.0.0.2'
     const daemon = await SingleDaemon.start(prefix, { node: other })
     await daemon.child.until(READY)
     const cluster = await connect({ prefix })
-    const begin = async () => {
-      const { code, stdout, stderr } = await daemon.run(SERVICES, '--begin')
+    const recover = async (option = '--force-recovery') => {
+      const { code, stdout, stderr } = await daemon.run(SERVICES, option)
       assert.equal(code, 0, stderr)
       return stdout
     }
     try {
-      assert.equal(await begin(), 'nothing waits for missing nodes\n')
+      assert.equal(await recover(), 'nothing waits for missing nodes\n')
       const lock = cluster.lock('printer')
       while (!(await cluster.cpg.groups()).includes('corosync-ts locks')) await pause(20)
-      assert.equal(await begin(), 'locks: continue without the nodes that are missing\n')
+      assert.equal(await recover(), 'locks: continue without the nodes that are missing\n')
       assert.equal((await lock).name, 'printer')
       const [held] = await cluster.locks()
       assert.equal(held?.name, 'printer')
-      assert.equal(await begin(), 'nothing waits for missing nodes\n')
+      assert.equal(await recover('--begin'), 'nothing waits for missing nodes\n')
+      assert.deepEqual([await cluster.forceRecovery(), await cluster.beginShared()], [[], []])
     } finally {
       await cluster.close()
       await daemon.end()

@@ -28,7 +28,7 @@ import { storageOf } from './service-storage.js'
 import { followQuorum, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
 
-const RECOVERY_HINT = 'force a recovery (corosync-services --begin, or cluster.beginShared())'
+const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
 /** Locks do not wait for the disk, so their writes can be collected. */
 const LOCK_BATCH_MS = 50
 /** A read that has already waited long still gives the other replicas this long to tell the service time. */

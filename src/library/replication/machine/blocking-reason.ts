@@ -45,7 +45,7 @@ export function toObstacle({ kind, nodes, silent = [] }: Obstacle, advice: Obsta
 }
 
 function textOf(kind: Obstacle['kind'], nodes: readonly number[], advice: ObstacleAdvice): string {
-  const { order = 'call begin()', replicas, isConfigurable, isOutOfSync } = advice
+  const { order = 'call forceRecovery()', replicas, isConfigurable, isOutOfSync } = advice
   const list = nodesInWords(nodes)
   const [has, them] = nodes.length === 1 ? ['has', 'it'] : ['have', 'them']
   const absent = nodes.filter(node => !replicas.includes(node))

@@ -57,7 +57,7 @@ export interface MajorityReplicaOptions<Result> {
   readonly directory?: StateDirectory | undefined
   readonly chunkBytes?: number
   readonly partBytes?: number
-  /** How an administrator forces a recovery, as text. The default names `begin()`. */
+  /** How an administrator forces a recovery, as text. The default names `forceRecovery()`. */
   readonly order?: string | undefined
   /** Set for a coordination service. */
   readonly service?: ServiceOptions | undefined

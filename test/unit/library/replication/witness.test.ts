@@ -62,7 +62,11 @@ describe('a witness', () => {
     await site.stop(1, 2)
     const [one, two] = [await site.start(1, ALL), await site.start(2, ALL)]
     await assert.rejects(site.does(one.submit('a')), /nodes 1 2 restarted without the state/)
-    assert.equal(one.begin(), true)
+    for (const each of [one, third]) {
+      assert.notEqual(each.blockingReason, undefined)
+      assert.deepEqual(each.obstacle, each.blockingReason)
+    }
+    assert.equal(one.forceRecovery(), true)
     await site.does(Promise.all([one.active(), two.active(), third.active()]))
     assert.equal(await site.does(two.submit('b')), 1)
   })

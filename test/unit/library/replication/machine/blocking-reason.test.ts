@@ -35,7 +35,7 @@ describe('the reason for blocking', () => {
       }
     }
     for (const kind of ['memory', 'witness', 'replaced'] as const) {
-      assert.match(toObstacle({ kind, nodes: [1, 3] }, ALL).text, /call begin\(\)$/)
+      assert.match(toObstacle({ kind, nodes: [1, 3] }, ALL).text, /call forceRecovery\(\)$/)
     }
   })
 })
