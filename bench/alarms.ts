@@ -1,5 +1,5 @@
 // False alarms of the failure detector in a day of virtual time, on a bad network with overloaded hosts. No node dies,
-// so every verdict is false. Anyone can run it. --write records the table in docs/reference/membership.md.
+// so every verdict is false. Anyone can run it. --write records the table in docs/reference/measurements.md.
 
 import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'
@@ -83,4 +83,4 @@ const how =
   `A fault every ${FAULT_EVERY_MS / 1000} s, which lasts for up to a token timeout.`
 const table = markdownTable(['ring', 'faults', 'false alarms', 'membership changes'], rows)
 console.log(`${how}\n\n${table}`)
-if (options.write) record('failure-detection.md', 'alarms', `${how}\n\n${table}`)
+if (options.write) record('alarms', `${how}\n\n${table}`)

@@ -1,5 +1,5 @@
 // The short answers above the tables, and the headlines among them, which README.md has, too. Both are read off the
-// tables, so that they never say anything else. In: the text of docs/reference/performance.md. Out: questions and
+// tables, so that they never say anything else. In: the text of docs/reference/measurements.md. Out: questions and
 // answers.
 
 import { type MeasuredTable, markdownTable, measuredTable } from './page.js'
@@ -14,22 +14,22 @@ interface Answer {
 }
 
 const ANSWERS: readonly Answer[] = [
-  { question: 'How fast are C programs on a ring over udpu?', section: 'over-udpu', answer: path('udpu') },
-  { question: 'How fast are they over knet in the clear?', section: 'over-knet', answer: path('knet') },
+  { question: 'How fast are C clients over udpu?', section: 'over-udpu', answer: path('udpu') },
+  { question: 'How fast are C clients over unencrypted knet?', section: 'over-knet', answer: path('knet') },
   {
-    question: 'How fast are C programs on a ring over encrypted knet?',
+    question: 'How fast are C clients over encrypted knet?',
     section: 'over-encrypted-knet',
     isHeadline: true,
     answer: path('knet-sealed'),
   },
   {
-    question: 'How fast is a program with the engine inside?',
+    question: 'How fast is the embedded engine?',
     section: 'embedded-engine',
     isHeadline: true,
     answer: path('embedded'),
   },
   {
-    question: 'How much do jumbo frames carry?',
+    question: 'What is the throughput with jumbo frames?',
     section: 'jumbo-frames',
     answer(page) {
       const { 'ours, MB/s': ours, 'C, MB/s': c } = row(measuredTable(page, 'jumbo'), 'on')
@@ -37,7 +37,7 @@ const ANSWERS: readonly Answer[] = [
     },
   },
   {
-    question: 'How long does a C program wait for an answer of its daemon?',
+    question: 'How long does a request from a C client to its daemon take?',
     section: 'local-ipc',
     answer(page) {
       const { 'ours/libqb': ratio } = row(measuredTable(page, 'ipc'), 'shm, round trip, 64 B')
@@ -45,7 +45,7 @@ const ANSWERS: readonly Answer[] = [
     },
   },
   {
-    question: 'How soon is a replicated write committed?',
+    question: 'How long does a replicated write take to commit?',
     section: 'replicated-writes',
     isHeadline: true,
     answer: page => beside(measuredTable(page, 'commit'), 'corosync-ts, majority', '100 B, one at a time, ms', 'ms'),
@@ -62,7 +62,7 @@ const ANSWERS: readonly Answer[] = [
       ),
   },
   {
-    question: 'How soon is there a ring of three nodes?',
+    question: 'How long does a three-node ring take to form?',
     section: 'start',
     answer(page) {
       const table = measuredTable(page, 'start')
@@ -133,11 +133,11 @@ function beside(table: MeasuredTable, own: string, column: string, unit: string)
   return `${ours} ${unit}; ${others.join(', ')}`
 }
 
-/** `performance`: how the reader's page links to docs/reference/performance.md; empty in that page itself. */
-export function answersTable(page: string, performance: string, only: 'all' | 'headlines'): string {
+/** `link`: how the reader's page links to docs/reference/measurements.md; empty in that page itself. */
+export function answersTable(page: string, link: string, only: 'all' | 'headlines'): string {
   const rows = ANSWERS.flatMap(({ question, section, isHeadline = false, answer }) => {
     const text = only === 'all' || isHeadline ? answer(page) : undefined
-    return text ? [[`[${question}](${performance}#${section})`, text]] : []
+    return text ? [[`[${question}](${link}#${section})`, text]] : []
   })
   return markdownTable(['question', 'answer'], rows)
 }

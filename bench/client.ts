@@ -1,6 +1,6 @@
 // The library as a client beside the stock libqb: round trips, events and one-way messages of a program with either,
 // against the same server of echoes on libqb, in turns within the same run. As root or not; needs libqb's headers.
-// --write records the table in docs/reference/performance.md.
+// --write records the table in docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
 import { IpcClient } from '../src/runtime/ipc/client.js'

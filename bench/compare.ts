@@ -1,6 +1,6 @@
 // Whether an everyday disturbance costs a ring of this program, or a mixed ring, more than it costs a C ring.
 // Real daemons with default settings run in namespaces, so it needs root. comparison/ has the disturbances, the
-// measurement and the margins. --write records the table in docs/reference/performance.md.
+// measurement and the margins. --write records the table in docs/reference/measurements.md.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ Runs everyday disturbances on a ring of C daemons, a ring of this program and tw
   --only LIST  names of disturbances, or their first words: crash,flood-100 (all)
   --jobs N     disturbances at a time, each with four rings; floods run alone (5)
   --logs DIR   keep the logs of the daemons and their clients in this folder
-  --write      record the table in docs/reference/performance.md; not with --only
+  --write      record the table in docs/reference/measurements.md; not with --only
   --help       print this text
 
 The exit status is 1 if a ring is worse than the C ring, or a measurement failed.
@@ -103,5 +103,5 @@ const summary =
 const legend = `Each cell has the rings ${RING_KINDS.map(({ name }) => name).join(' / ')}, or one figure if all are equal.`
 const text = [methodLine(how), summary, `${legend} ${MARGINS}`, comparisonTable(rows)].join('\n\n')
 console.log(text)
-if (options.write) record('comparison.md', 'compare', text)
+if (options.write) record('compare', text)
 if (names.length > 0) process.exitCode = 1

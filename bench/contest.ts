@@ -188,7 +188,7 @@ async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL
 }
 
 /**
- * Its options are those of the command line. `mark` names the place in docs/reference/performance.md for `--write`,
+ * Its options are those of the command line. `mark` names the place in docs/reference/measurements.md for `--write`,
  * which needs all contestants. `needsDisk` refuses a directory in memory.
  */
 export async function contest(

@@ -2,7 +2,7 @@
 // of ours, and mixed, each under the same patterns with short timers: how often a node changes its configuration,
 // whether that ends, whether messages go on where a majority could have them, and what healing costs. In namespaces as
 // root. Several rings run at a time; all windows are fixed, so a busy machine can only add changes: the pattern without
-// a cut says whether it did. --write records the tables in docs/internals/protocol.md.
+// a cut says whether it did. --write records the tables in docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'
@@ -274,5 +274,5 @@ const head =
   `Cut for ${options.seconds} s, watched for ${options.heal} s after healing; token 400 ms, consensus 480 ms.\n`
 const text = [head, table(runs)].join('\n')
 console.log(text)
-if (options.write) record('one-way-cuts.md', 'cuts', text.trimEnd())
+if (options.write) record('cuts', text.trimEnd())
 if (runs.some(run => run.failed !== '')) process.exitCode = 1

@@ -1,5 +1,5 @@
 // The durable default beside etcd: three nodes each, all syncing to the same disk (`--directory`), in turns within one
-// run (contest.ts has what they need). `--write` records the table in docs/reference/performance.md.
+// run (contest.ts has what they need). `--write` records the table in docs/reference/measurements.md.
 
 import { type Contestant, type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 

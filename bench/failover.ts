@@ -133,4 +133,4 @@ const table = markdownTable(
 const how = `medians and ranges of ${rounds} rounds in turns, at a load average of ${median(loads).toFixed(1)}`
 const text = `\`${benchCommand()}\`: ${how}; ${machine()}.\n\n${table}`
 console.log(text)
-if (options.write) record('performance.md', 'failover', text)
+if (options.write) record('failover', text)

@@ -1,7 +1,7 @@
 // What a daemon costs, idle and under load: three daemons of ours and three C daemons, each three in a ring of their
 // own with default timers, side by side. Prints processor time of the idle ones and resident memory of all, and ours in
 // relation to C's. Root, since it makes hosts of namespaces. --seconds sets how long it measures idle ones, 40 when
-// left out. --write records the table in docs/reference/performance.md.
+// left out. --write records the table in docs/reference/measurements.md.
 
 import { fileURLToPath } from 'node:url'
 import { installCpgload } from '../test/support/testbed/peers.js'

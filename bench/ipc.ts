@@ -1,6 +1,6 @@
 // Local IPC: round trips, events and one-way messages between a program on the stock libqb and a server of echoes, ours
 // and one on libqb, in turns within the same run, over both transports. As root or not; needs libqb's headers.
-// --write records the table in docs/reference/performance.md.
+// --write records the table in docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
 import { Child } from '../test/support/processes/child.js'

@@ -1,6 +1,6 @@
 // Messages per second and latency of rings on the protocols of 1.4 and 2.4, beside the C daemons of these generations,
 // in the clear and secured. No package has these daemons: COROSYNC_LEGACY_14 and COROSYNC_LEGACY_24 name the folders in
-// which they are installed. --write records the tables in docs/reference/performance.md.
+// which they are installed. --write records the tables in docs/reference/measurements.md.
 
 import {
   createLegacyRing,

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { replaceFile } from '../src/cli/replace-file.js'
-import { measuredText, withKept } from './page.js'
+import { MEASUREMENTS_PAGE, measuredText, withKept } from './page.js'
 
 /** The tail of what a program writes about its failure. */
 const STDERR_CHARS = 10_000
@@ -14,7 +14,7 @@ const STDERR_CHARS = 10_000
 export interface Measurement {
   readonly command: readonly [program: string, ...args: string[]]
   readonly environment: NodeJS.ProcessEnv
-  /** Holds docs/reference/performance.md. */
+  /** Holds docs/reference/measurements.md. */
   readonly pages: string
   /** Of the table in the page. */
   readonly places: readonly string[]
@@ -24,7 +24,7 @@ export interface Measurement {
 }
 
 function pageIn(pages: string): string {
-  return join(pages, 'docs/reference/performance.md')
+  return join(pages, MEASUREMENTS_PAGE)
 }
 
 /** Undefined when the program has measured everything. */

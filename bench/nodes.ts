@@ -1,7 +1,7 @@
 // What the number of nodes costs: formation, an idle ring, the loss of one daemon, and a rolling restart.
 // Real daemons with default timers run in namespaces, one ring at a time, so it needs root.
 // Every step has a time limit. A ring that this machine cannot carry gets a row with the reason, and the run continues.
-// --write records the table in docs/reference/membership.md.
+// --write records the table in docs/reference/measurements.md.
 
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -36,7 +36,7 @@ Measures formation, idle cost, the loss of a daemon and a rolling restart, by th
   --transport LIST  knet, udpu (knet)
   --seconds N       how long the idle ring is measured (30)
   --restarts N      restart at most N nodes; 0 skips the rolling restart (all, for up to ${ROLLING_LIMIT_MS / 60_000} minutes)
-  --write           record the table in docs/reference/membership.md
+  --write           record the table in docs/reference/measurements.md
   --help            print this text
 
 The exit status is 1 if another node was lost or a step failed.`
@@ -235,5 +235,5 @@ const how =
 const table = markdownTable(['ring', ...COLUMNS, 'other nodes lost, failed steps'], runs.map(rowOf))
 const text = `${methodLine(how)}\n\n${table}`
 console.log(text)
-if (options.write) record('large-clusters.md', 'nodes', text)
+if (options.write) record('nodes', text)
 if (runs.some(run => run.failure !== undefined || run.losses.length > 0)) process.exitCode = 1

@@ -1,7 +1,7 @@
 // How long a ring takes to notice a failed node: from the fault until every survivor has installed the ring without it.
 // Real daemons with default timers run in namespaces, so it needs root. Each measurement has a fresh ring.
 // Rings run in batches: all of a batch form, all get their faults, all end. So no daemon starts during a measurement.
-// --write records the table in docs/reference/membership.md.
+// --write records the table in docs/reference/measurements.md.
 
 import { parseArgs } from 'node:util'
 import { interopObstacle, pause } from '../test/support/testbed/testbed.js'
@@ -34,7 +34,7 @@ Measures the time from a fault on one node until all survivors have a ring witho
   --transport LIST  knet, udpu (knet)
   --rounds N        measurements for each cell, which shows their median (1)
   --jobs N          rings at a time, with 64 daemons at most (10)
-  --write           record the table in docs/reference/membership.md
+  --write           record the table in docs/reference/measurements.md
   --help            print this text
 
 The exit status is 1 if another node was lost or a measurement failed.`
@@ -203,5 +203,5 @@ const how =
   `up to ${jobs} rings or ${DAEMONS_MAX} daemons at a time`
 const text = `${methodLine(how)}\n\n${table}`
 console.log(text)
-if (options.write) record('failure-detection.md', 'notice', text)
+if (options.write) record('notice', text)
 if (trials.some(trial => trial.failure !== undefined)) process.exitCode = 1

@@ -1,6 +1,9 @@
 // A page of docs/ with measured tables, as text. Each table has a place between the comments `<!-- bench:NAME -->` and
 // `<!-- /bench:NAME -->`. In: the page, and what is new. Out: the page as it is then, or figures that it has.
 
+/** The page that holds all generated tables, relative to the repository root. */
+export const MEASUREMENTS_PAGE = 'docs/reference/measurements.md'
+
 /** Above a table whose figures the last run could not renew. */
 const KEPT = '*Figures of an earlier run: the last one could not measure these.*'
 
@@ -36,7 +39,7 @@ export function withKept(page: string, name: string): string {
   return !text.includes('|') || text.startsWith(KEPT) ? page : withMeasured(page, name, `${KEPT}\n\n${text}`)
 }
 
-/** Where the short answers stand, in docs/reference/performance.md and in README.md. */
+/** Where the short answers stand, in docs/reference/measurements.md and in README.md. */
 export const ANSWERS_PLACE = 'answers'
 
 /** Cells by the title of their row, then by the title of their column. */

@@ -2,7 +2,7 @@
 // same program on the stock C library (`cpgload`), and a program with the engine embedded; in turns within the same
 // run, since only ratios of one run mean anything. In namespaces as root, with and without segmentation offload, over
 // udpu or over knet with and without encryption; where that cannot be, the embedded engine alone on loopback
-// addresses. --write records the tables in docs/reference/performance.md.
+// addresses. --write records the tables in docs/reference/measurements.md.
 
 import type { Crypto } from '../test/support/testbed/knet-ring.js'
 import { goalsOf, type MeasuredPath } from './goals.js'

@@ -1,4 +1,4 @@
-// Measures all tables of docs/reference/performance.md, one after the other, each in a process of its own, on a quiet
+// Measures all tables of docs/reference/measurements.md, one after the other, each in a process of its own, on a quiet
 // machine. In: which tables, if not all. Out: the page and the headlines of README.md with new figures. A table that
 // cannot be measured here keeps its old ones; it is named at the end, and the exit status is 1.
 
@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { keepFigures, measureTable } from './measure-table.js'
+import { MEASUREMENTS_PAGE } from './page.js'
 import { becomesQuiet } from './quiet.js'
 import { TRIAL_VARIABLE } from './record.js'
 import { type BenchTable, TABLES } from './tables.js'
@@ -22,7 +23,7 @@ function tableNames(isLong: boolean): string {
 
 const HELP = `usage: npm run bench -- [--only NAME,...] [--wait MINUTES] [--quick]
 
-Measures the tables of docs/reference/performance.md and writes them there: about 20 minutes.
+Measures the tables of docs/reference/measurements.md and writes them there: about 20 minutes.
 
   --only NAME,...   only these tables
   --wait MINUTES    how long to wait for a quiet machine before each table (10)
@@ -69,8 +70,8 @@ const chosen = TABLES.filter(({ name, isLong }) => names?.includes(name) ?? !isL
 const pages = options.quick ? TRIAL : ROOT
 const environment = { ...process.env }
 if (options.quick) {
-  mkdirSync(join(TRIAL, 'docs'), { recursive: true })
-  for (const page of ['README.md', 'docs/reference/performance.md']) copyFileSync(join(ROOT, page), join(TRIAL, page))
+  mkdirSync(join(TRIAL, 'docs/reference'), { recursive: true })
+  for (const page of ['README.md', MEASUREMENTS_PAGE]) copyFileSync(join(ROOT, page), join(TRIAL, page))
   environment[TRIAL_VARIABLE] = TRIAL
 }
 
@@ -107,7 +108,7 @@ if (interrupted.signal.aborted) {
   console.error('\ninterrupted; the tables that were measured before are in the page')
   process.exit(1)
 }
-console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, 'docs/reference/performance.md')}`)
+console.log(`${secondsSince(began)} in all; the tables are in ${join(pages, MEASUREMENTS_PAGE)}`)
 if (leftOut.length > 0) {
   console.error(`\nWithout new figures:\n${leftOut.map(line => `  ${line}`).join('\n')}`)
   process.exitCode = 1

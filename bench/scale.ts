@@ -1,6 +1,6 @@
 // What an operation on locks, maps and queues costs when 100 others are there, and when 100 000 are (--many): in one
 // program, on a ring of one node, with 64 operations in flight. Out: processor time of one with few, many, and few
-// others again. Anyone can run it. --write records the table in docs/reference/performance.md.
+// others again. Anyone can run it. --write records the table in docs/reference/measurements.md.
 
 import { Fifo } from '../src/base/fifo.js'
 import type { Lock } from '../src/library/coordination/locks/api.js'

@@ -1,7 +1,7 @@
 // What scraping /metrics every 100 ms costs a ring: latency of messages on two nodes while one of them is scraped,
 // while it is left alone, and while the same text is fetched from another program on its host, since asking alone takes
 // a share of two cores. In turns within the same run, as root, in namespaces of its own. --write records the table in
-// docs/reference/performance.md.
+// docs/reference/measurements.md.
 
 import { converged, createCluster } from '../test/support/testbed/peers.js'
 import { interopObstacle, until } from '../test/support/testbed/testbed.js'

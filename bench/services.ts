@@ -1,5 +1,5 @@
 // Locks, watchers and messages beside etcd, ZooKeeper and NATS: three nodes each, in turns within one run (contest.ts
-// has what they need). `--write` records the table in docs/reference/performance.md.
+// has what they need). `--write` records the table in docs/reference/measurements.md.
 
 import { type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 

@@ -1,5 +1,5 @@
 // Large clusters in the simulator, where every node has a processor of its own: formation, idle traffic, a node lost,
-// a rolling restart. Anyone can run it. --write records the table in docs/reference/membership.md.
+// a rolling restart. Anyone can run it. --write records the table in docs/reference/measurements.md.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
@@ -104,4 +104,4 @@ const table = markdownTable(
 )
 const how = `\`npm run bench simulated-nodes\`: udpu, default timers, 0.25 ms from node to node; the nodes start within ${START_MS} ms.`
 console.log(`${how}\n\n${table}`)
-if (options.write) record('large-clusters.md', 'simulated-nodes', `${how}\n\n${table}`)
+if (options.write) record('simulated-nodes', `${how}\n\n${table}`)

@@ -1,6 +1,6 @@
 // How much faster than real time the laboratory runs: five whole nodes with the executive's short timers, idle and
 // with 100 messages of 1 KiB a second, and how long a seed of a campaign takes; checkers included. Anyone can run it.
-// --write records the table in docs/reference/performance.md.
+// --write records the table in docs/reference/measurements.md.
 
 import { performance } from 'node:perf_hooks'
 import { QUIET_NETWORK } from '../src/sim/network.js'

@@ -1,7 +1,7 @@
 // Memory under load: three nodes of ours, one sending with the library, two plain daemons; resident memory of each,
 // every ten seconds, for ten minutes (--minutes). Fails when what one uses grows from its second minute to its last by
 // more than a tenth, or when a daemon needs more than 120 MB. Root, since it makes hosts of namespaces. --write records
-// the table in docs/reference/performance.md, unless it fails.
+// the table in docs/reference/measurements.md, unless it fails.
 
 import { fileURLToPath } from 'node:url'
 import { OurPeer } from '../test/support/testbed/peers.js'

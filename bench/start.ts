@@ -2,7 +2,7 @@
 // three programs with the engine inside. Measured until every node has all members, and until a first message of its
 // own has come back to it. `short` are the timers of most tests, `default` those of a file that sets none. As root,
 // since it makes hosts of namespaces. --rounds sets how often, --write records the table in
-// docs/reference/performance.md. The goal is the time of C and that of the shortest program of Node.js.
+// docs/reference/measurements.md. The goal is the time of C and that of the shortest program of Node.js.
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,4 @@
-// The tables of docs/reference/performance.md: which program measures each, and how it runs in a trial.
+// The tables of docs/reference/measurements.md: which program measures each, and how it runs in a trial.
 
 export interface BenchTable {
   /** For `--only`; `npm run bench NAME` measures it alone. */

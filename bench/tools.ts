@@ -1,6 +1,6 @@
 // How long the tools take, as a multiple of the shortest program that Node.js runs: `node -e 0`, in turns within the
 // same run, against a daemon that runs. As root, in a namespace of its own. --write records the table in
-// docs/reference/performance.md.
+// docs/reference/measurements.md.
 
 import { fileURLToPath } from 'node:url'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'

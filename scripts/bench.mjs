@@ -1,9 +1,9 @@
 // `npm run bench NAME`: runs one benchmark of bench/. Without a name, it measures all tables of
-// docs/reference/performance.md.
+// docs/reference/measurements.md.
 import { TABLES } from '../dist/bench/tables.js'
 import { runNamed } from './run-named.mjs'
 
-/** Benchmarks without a table in docs/reference/performance.md. Each is the file of its name in bench/. */
+/** Benchmarks without a table in docs/reference/measurements.md. Each is the file of its name in bench/. */
 const OTHERS = [
   { name: 'compare', what: 'everyday faults on rings of C daemons, of ours, and mixed' },
   { name: 'notice', what: 'how soon a failed node is removed, beside C' },

@@ -76,13 +76,13 @@ fi
 mkdir -p "$root"/etc/corosync/uidgid.d "$root"/var/{lib,log}/corosync "$root/usr/share/doc/$name/examples"
 cp -r conf/corosync.conf.example.* examples/* "$root/usr/share/doc/$name/examples/"
 cp -r docs/* README.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE "$root/usr/share/doc/$name/"
-# All pages are in one folder there, and all examples in one below it.
+# The package has the contents of docs/ beside the top-level pages, and conf/ merged into examples/.
 sed -Ei 's#\]\(docs/#](#g; s#\]\((\.\./)?(conf|examples)/#](examples/#g; s#\]\(\.\./([A-Z]+\.md)#](\1#g' \
   "$root/usr/share/doc/$name/"*.md
-# What the specification refers to.
+sed -Ei 's#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g; s#\]\(\.\./\.\./(conf|examples)/#](../examples/#g
+  s#\]\(\.\./\.\./([A-Z]+\.md|test/)#](../\1#g' "$root/usr/share/doc/$name/"{how-to,reference,internals,spec}/*.md
+# Test data that the specification links to.
 cp -r --parents test/data/{captures/README.md,config,flight-data,services,tools} "$root/usr/share/doc/$name/"
-sed -Ei 's#\]\(\.\./\.\./test/#](../test/#g; s#\]\(\.\./\.\./conf/(COROSYNC-MIB)#](../../../snmp/mibs/\1#g' \
-  "$root/usr/share/doc/$name/spec/"*.md
 find "$root/usr/share/doc/$name/test" -name '*.md' -exec sed -i 's#](../../../docs/#](../../../#g' {} +
 {
   cat LICENSE

@@ -1,4 +1,4 @@
-// The generated summaries in docs/reference/performance.md and README.md are current with the measured tables.
+// The generated summaries in docs/reference/measurements.md and README.md are current with the measured tables.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -9,21 +9,21 @@ import { ANSWERS_PLACE, markdownTable, measuredText, withMeasured } from '../../
 import { TABLES } from '../../../bench/tables.js'
 
 const text = (path: string) => readFileSync(fileURLToPath(new URL(`../../../../${path}`, import.meta.url)), 'utf8')
-const page = text('docs/reference/performance.md')
+const page = text('docs/reference/measurements.md')
 
 function pageWith(name: string, columns: readonly string[], ...rows: readonly (readonly string[])[]): string {
   return withMeasured(`<!-- bench:${name} -->\n<!-- /bench:${name} -->\n`, name, markdownTable(columns, rows))
 }
 
 describe('the short answers', () => {
-  it('in docs/reference/performance.md are those of its tables', () => {
+  it('in docs/reference/measurements.md are those of its tables', () => {
     assert.equal(measuredText(page, ANSWERS_PLACE), answersTable(page, '', 'all'))
   })
 
-  it('in README.md are those of docs/reference/performance.md', () => {
+  it('in README.md are those of docs/reference/measurements.md', () => {
     assert.equal(
       measuredText(text('README.md'), ANSWERS_PLACE),
-      answersTable(page, 'docs/reference/performance.md', 'headlines'),
+      answersTable(page, 'docs/reference/measurements.md', 'headlines'),
     )
   })
 
@@ -50,7 +50,7 @@ describe('the short answers', () => {
 
 describe('each table', () => {
   for (const { name, places } of TABLES)
-    it(`${name} has its place in docs/reference/performance.md`, () => {
+    it(`${name} has its place in docs/reference/measurements.md`, () => {
       for (const place of places) assert.notEqual(measuredText(page, place), undefined, place)
     })
 })

@@ -11,8 +11,8 @@ import { measuredText } from '../../../bench/page.js'
 const PAGE = '<!-- bench:one -->\n| old |\n<!-- /bench:one -->\n<!-- bench:two -->\n| old |\n<!-- /bench:two -->\n'
 
 const pages = mkdtempSync(join(tmpdir(), 'corosync-bench-'))
-const path = join(pages, 'docs/reference/performance.md')
-mkdirSync(join(pages, 'docs'))
+const path = join(pages, 'docs/reference/measurements.md')
+mkdirSync(join(pages, 'docs/reference'), { recursive: true })
 after(() => rmSync(pages, { recursive: true }))
 
 /** Runs a program that has the page's path as `path`, and `write(place)` for new figures. */
