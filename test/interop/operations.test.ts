@@ -91,7 +91,7 @@ describe('the commands of docs/how-to/operations.md', { skip: interopSkip(), tim
   after(() => cluster?.down())
 
   it('deploy without a loss', async () => {
-    for (const node of NODES) await run(node, sections.get('Rolling deploy')?.[0])
+    for (const node of NODES) await run(node, sections.get('Rolling upgrade')?.[0])
     assert.deepEqual(await orders(2), ['first'])
   })
 

@@ -157,7 +157,7 @@ describe('a cluster that is restored from a backup', { timeout: 120_000 }, () =>
     await three.queue('jobs').take()
     await (await two.channel('news')).publish('rain', { retainMs: HOUR_MS })
     lastToken = (await three.lock('printer')).fence
-    await example('Backup', source[0]!, await example('Rolling deploy', source[0]!, one))
+    await example('Backup', source[0]!, await example('Rolling upgrade', source[0]!, one))
     await orders.set('later', 1)
     await closeAll()
   })
