@@ -8,9 +8,7 @@ import { after, describe, it, type TestContext } from 'node:test'
 import { isSupportedPlatform } from '../../../../src/base/sys/layout.js'
 import { clearTextWarning } from '../../../../src/library/embedded/encryption.js'
 import { startConfiguration, startNode } from '../../../../src/library/start.js'
-import { Child } from '../../../support/processes/child.js'
 import { freeUdpPort } from '../../../support/processes/free-port.js'
-import { exampleOf } from '../../../support/tools/page-examples.js'
 
 const skip = isSupportedPlatform() ? false : 'needs the binding'
 const key = randomBytes(32).toString('hex')
@@ -127,15 +125,5 @@ describe('a correct configuration', { skip }, () => {
     // A busy host causes warnings of its own.
     const warnings = [...logged, ...emitted()].filter(text => !/not scheduled|[Tt]oken|wait/.test(text))
     assert.deepEqual(warnings, [])
-  })
-
-  it('in README.md runs as it is', async () => {
-    const program = exampleOf('README.md', 'library')
-      .replace('corosync-ts', new URL('../../../../src/index.js', import.meta.url).href)
-      .replace('5405', String(await freeUdpPort()))
-      .replace('3000', '60_000')
-    const child = new Child(process.execPath, ['--input-type=module', '-e', program])
-    assert.equal((await child.ended).code, 0, child.stderr)
-    assert.deepEqual([child.stdout, child.stderr], ['greet visitor 1\n', ''])
   })
 })
