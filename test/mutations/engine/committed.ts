@@ -13,7 +13,7 @@ export const COMMITTED: readonly Mutation[] = [
   },
   {
     property: 'R4',
-    words: 'with safe delivery, the end of a ring is told after the messages that were not safe',
+    words: 'with safe delivery, the end of a ring is reported after the messages that were not safe',
     on: 'committed',
     within: 5,
     change: rewrite('report-ring-end-first', '$(release-at-ring-end) $it'),

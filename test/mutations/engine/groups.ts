@@ -27,7 +27,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S1',
-    words: 'programs may send while services are synchronised',
+    words: 'clients may send while services are synchronised',
     on: 'groups',
     within: 3,
     change: skip('no-sends-during-sync'),
@@ -48,7 +48,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S4',
-    words: 'a program gets messages of the group from its request to join, not from its join',
+    words: 'a client gets messages of the group from its request to join, not from its join',
     on: 'groups',
     within: 2,
     change: rewrite('no-delivery-before-join', 'this.joinDelivered(); $it'),
@@ -62,7 +62,7 @@ export const GROUPS: readonly Mutation[] = [
   },
   {
     property: 'S5',
-    words: 'the death of a program is reported as a leave',
+    words: 'the crash of a client is reported as a leave',
     on: 'groups',
     within: 2,
     change: set('procdown-reason', '$0.LEAVE'),

@@ -47,7 +47,7 @@ export const SAFE: readonly Mutation[] = [
   },
   {
     property: 'S7',
-    words: 'an idle ring holds its token while somebody waits',
+    words: 'an idle ring holds its token while a client waits',
     on: 'waiting',
     within: 20,
     change: skip('no-hold-while-awaiting-safe'),
