@@ -1,6 +1,6 @@
-// Lets V8 compile the programs for the Node.js that runs this file, so that they need not do so at every start. The build
-// calls it, and the Debian package where it is installed.
-// usage: node bin/compile.cjs [FOLDER]     where the joined files are; dist/programs unless told
+// Precompiles the programs with V8 for the Node.js that runs this file, so that they start faster. The build calls it,
+// and so does the Debian package at installation.
+// usage: node bin/compile.cjs [FOLDER]     the folder of the bundles; the default is dist/programs
 
 const { closeSync, fsyncSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } = require('node:fs')
 const { join } = require('node:path')
@@ -10,7 +10,7 @@ const { markOf } = require('./start.cjs')
 
 const folder = process.argv[2] ?? join(__dirname, '..', 'dist', 'programs')
 
-/** After a power failure the file is complete or not there: V8 crashes on code with a hole in it. */
+/** Writes the file atomically, because V8 crashes on code that a power cut has left incomplete. */
 function writeWhole(path, content) {
   const fd = openSync(`${path}.new`, 'w')
   writeFileSync(fd, content)
@@ -22,7 +22,7 @@ function writeWhole(path, content) {
 for (const name of readdirSync(folder)) {
   if (!name.endsWith('.js')) continue
   const file = join(folder, name)
-  // Otherwise V8 leaves functions for their first call. The code is good for programs without the flag only.
+  // Without this flag, V8 compiles a function at its first call. The cached code is valid only without the flag.
   setFlagsFromString('--no-lazy')
   const text = readFileSync(file, 'latin1')
   const script = new Script(text, { filename: name })

@@ -1,2 +1,2 @@
-// The thread of the ring, which the daemon and programs with the engine inside start.
+// The entry point of the ring thread, in the daemon and in embedded nodes.
 require('./start.cjs')(['runtime/executive/worker'], () => {})

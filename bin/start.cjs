@@ -1,5 +1,5 @@
-// Starts a program of this folder. The build joins the modules of each into one file (scripts/programs.mjs), with V8's
-// compiled code beside it: Node.js needs a fraction of the time that the modules take one by one.
+// Starts a program of this folder. The build bundles the modules of each program into one file (scripts/programs.mjs)
+// with V8's code cache beside it, which loads much faster than separate modules.
 
 const { existsSync, readFileSync } = require('node:fs')
 const { createRequire, SourceMap } = require('node:module')
@@ -10,15 +10,15 @@ const { Script } = require('node:vm')
 const ROOT = join(__dirname, '..')
 const MODULES = pathToFileURL(join(ROOT, 'dist', 'src')).href
 
-/** Characters at the end of a joined file that no other text has. */
+/** The length of the hash at the end of a bundle. */
 const MARK_LENGTH = 16
 
-/** Stands behind the compiled code. V8 takes the code of every text of the same length, and crashes on it. */
+/** The mark at the end of a code cache. V8 accepts the cache of any source of the same length, and then crashes. */
 function markOf(text) {
   return Buffer.from(text.slice(-MARK_LENGTH) + process.version)
 }
 
-/** Undefined where there is none for this text and version of Node.js: V8 compiles it then. */
+/** Returns the code cache, or undefined if there is none for this source and this version of Node.js. */
 function compiledCode(path, text) {
   try {
     const code = readFileSync(path)
@@ -30,7 +30,7 @@ function compiledCode(path, text) {
   }
 }
 
-/** Undefined where there are none. */
+/** Returns the source map of a bundle, or undefined if it has none. */
 function positionsOf(file) {
   try {
     return new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')))
@@ -39,7 +39,7 @@ function positionsOf(file) {
   }
 }
 
-/** As Node.js has it, which tells the code of its own errors. Never throws: errors of programs may be of any shape. */
+/** The first line of a stack trace, with the error code as Node.js prints it. Never throws, whatever the error is. */
 function titleOf(error) {
   try {
     const title = Error.prototype.toString.call(error)
@@ -51,7 +51,7 @@ function titleOf(error) {
   }
 }
 
-/** Positions in errors name the module and its line, as if it had been loaded by itself. */
+/** Makes stack traces name the original module and line instead of the bundle. */
 function tellModules(file) {
   const position = new RegExp(`(?<=^|[ (])${basename(file)}:(\\d+):(\\d+)`)
   let map
@@ -66,9 +66,9 @@ function tellModules(file) {
   }
 }
 
-/** Runs the modules; gives the exports of those that the program names, in their order. */
+/** Runs a bundle, and returns the exports of the requested modules in order. */
 function loadJoined(file) {
-  // The compiled code keeps this name, and the folder may move.
+  // The code cache stores the file name, so it has no folder: the folder may move.
   const text = readFileSync(file, 'latin1')
   const options = { filename: basename(file), cachedData: compiledCode(`${file}.code`, text) }
   const run = new Script(text, options).runInThisContext()
@@ -80,7 +80,7 @@ function loadJoined(file) {
     .map(name => module.exports[name])
 }
 
-/** The modules one by one, as the measurement of coverage wants them. */
+/** Loads the modules one by one, as coverage measurement requires. */
 function loadSeparately(names) {
   return Promise.all(names.map(name => import(`${MODULES}/${name}.js`))).catch(error => {
     if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error
@@ -90,7 +90,7 @@ function loadSeparately(names) {
   })
 }
 
-/** Loads modules of src/, and calls `run` with what they export. The joined file is named after the last one. */
+/** Loads modules of src/, and calls `run` with their exports. The bundle is named after the last module. */
 module.exports = (names, run) => {
   const file = join(ROOT, 'dist', 'programs', `${basename(names.at(-1))}.js`)
   if (existsSync(file) && process.env.NODE_V8_COVERAGE === undefined) run(...loadJoined(file))

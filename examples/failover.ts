@@ -1,6 +1,6 @@
-// `npm run example:failover`: three nodes on this machine have a web service that counts its visitors, and visitors
-// never stop coming. The process that answers is killed, and then the node that answers. Another one answers within a
-// second, and no visitor is forgotten. An argument chooses another port than 8080.
+// `npm run example:failover`: three nodes on this machine run a web service that counts requests, under constant load.
+// The serving process is killed, and then the serving node. Another one takes over within a second, and no count is
+// lost. The optional argument is the port (8080).
 
 import { fork } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -15,7 +15,7 @@ const tell = (text: string) => console.log(`${seconds().padStart(8)}  ${text}`)
 
 let answered = 0
 
-/** Asks until there is an answer. */
+/** Retries until a request succeeds. */
 async function visit(): Promise<Answer> {
   for (;;) {
     const response = await fetch(`http://127.0.0.1:${port}`).catch(() => pause(5))
@@ -28,7 +28,7 @@ async function visit(): Promise<Answer> {
 
 tell(`Three nodes start a web service: http://127.0.0.1:${port}`)
 const nodes = [1, 2, 3].map(id => fork(NODE, [`${id}`, `${port}`]))
-// One that cannot start says why.
+// A node that cannot start prints the reason and exits.
 for (const node of nodes) node.on('exit', code => code && process.exit(code))
 await visit()
 for (const victim of ['web server', 'node'] as const) {

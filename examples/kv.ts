@@ -1,9 +1,9 @@
-// A replicated key-value store. Run one process per node, each with its number, a UDP port and all addresses:
+// A replicated key-value store. Run one process per node, each with its id, a UDP port and all addresses:
 //
 //   node dist/examples/kv.js 1 5405 127.0.0.1 127.0.0.2 127.0.0.3
 //
-// and type `set KEY VALUE`, `delete KEY`, `get KEY` or `list`. Every process has the whole store; a set is answered
-// when it has its place in the one order in which all of them apply it.
+// and type `set KEY VALUE`, `delete KEY`, `get KEY` or `list`. Every process holds the whole store. A write is
+// acknowledged when it is committed, and all nodes apply the writes in the same order.
 
 import { createInterface } from 'node:readline'
 import { replicate, startNode } from 'corosync-ts'
@@ -45,7 +45,7 @@ const replica = await replicate(
     },
   },
   {
-    // A change that was answered is never lost. With fewer than two of three nodes nobody writes.
+    // An acknowledged write is never lost. Writes need two of the three nodes.
     quorum: 'majority',
     onChange: (state, members) => console.log(`${state}, replicas on nodes ${members.map(m => m.nodeId).join(' ')}`),
   },

@@ -1,6 +1,6 @@
-// `npm start`: three nodes on 127.0.0.1 to 127.0.0.3 with real UDP, each a process of its own with a replicated
-// key-value store (kv.ts). Shows them form a ring, replicate, lose a node to SIGKILL, go on, and take it back; then
-// compares the three stores. `--stay` keeps the cluster and takes commands.
+// `npm start`: three processes on 127.0.0.1 to 127.0.0.3, each a node of a replicated key-value store (kv.ts). They
+// form a ring, replicate writes, lose a node to SIGKILL, continue, and let it rejoin. Then the three stores are
+// compared. With `--stay`, the cluster keeps running and takes commands.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createSocket } from 'node:dgram'
@@ -10,15 +10,12 @@ import { parseArgs } from 'node:util'
 
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 const KV = fileURLToPath(new URL('./kv.js', import.meta.url))
-/** The whole story, and one step of it. */
+/** Timeouts of the whole demonstration, and of one step. */
 const STORY_MS = 60_000
 const STEP_MS = 20_000
 const PORT_ATTEMPTS = 20
 
-/**
- * What every store holds in the end. Which of two colours written at once is the later one, the order decides; green
- * comes after.
- */
+/** The final content of every store. Two colours are written concurrently, and green is written after both. */
 const EXPECTED = JSON.stringify({
   animal: 'otter',
   colour: 'green',
@@ -51,7 +48,7 @@ function tell(text: string): void {
   print('', 0, paint(1, text))
 }
 
-/** A process with a store. */
+/** A child process that runs kv.ts. */
 class KvNode {
   readonly id: number
   readonly #process: ChildProcess
@@ -77,9 +74,7 @@ class KvNode {
     }
   }
 
-  /**
-   * Waits for a line that matches, from the place in its output that `mark` has given; without one from the beginning.
-   */
+  /** Waits for a matching line of output, starting at the position `mark`. */
   async line(pattern: RegExp, mark = 0): Promise<string> {
     const late = AbortSignal.timeout(STEP_MS)
     late.addEventListener('abort', () => this.#wake())
@@ -96,7 +91,7 @@ class KvNode {
     return this.#lines.length
   }
 
-  /** Types a command; resolves with the answer. */
+  /** Sends a command, and resolves with the reply. */
   async type(command: string): Promise<string> {
     const { mark } = this
     this.#process.stdin!.write(`${command}\n`)
@@ -108,7 +103,7 @@ class KvNode {
     while (!this.#over) await new Promise<void>(resolve => this.#waiting.push(resolve))
   }
 
-  /** Lets it leave the ring in order. */
+  /** Shuts the node down cleanly. */
   async end(): Promise<void> {
     this.#process.stdin!.end()
     while (!this.#over) await new Promise<void>(resolve => this.#waiting.push(resolve))
@@ -210,7 +205,7 @@ async function stay(nodes: KvNode[], port: number): Promise<void> {
     const node = running.get(Number(first)) ?? running.get(Number(second))
     if (first === 'quit') break
     if (running.has(Number(first)) && second !== '') {
-      // Answers are shown as they come.
+      // Replies are printed as they arrive.
       node?.type([second, ...rest].join(' ')).catch((error: Error) => tell(error.message))
     } else if (first === 'kill' && node !== undefined) {
       running.delete(node.id)

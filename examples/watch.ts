@@ -1,10 +1,10 @@
-// A program beside a daemon, ours or the C one: says who is there, whether this side may act, and what changes. Run it
-// on a host with a daemon, as a user whom the daemon lets in:
+// A client of this daemon or of the C daemon. It prints the members, the quorum, and changes of the configuration map.
+// Run it on a host with a daemon, as a user with access to it:
 //
 //   node dist/examples/watch.js
 //
-// It is a member of the group `watch`; what is typed goes to all members. An empty line, or the end of the input, ends
-// it.
+// It joins the group `watch`, and sends each typed line to all members. It exits on an empty line or at the end of
+// input.
 
 import { createInterface } from 'node:readline'
 import { connect } from 'corosync-ts'
@@ -20,7 +20,7 @@ const quorum = await cluster.quorum.track()
 const changes = await cluster.cmap.track('', { prefix: true })
 const group = await cluster.cpg.join('watch')
 
-/** Until it ends, in order or with its daemon. */
+/** Prints the events until the stream is closed or the daemon exits. */
 async function follow<Event>(events: AsyncIterable<Event>, tell: (event: Event) => string | undefined): Promise<void> {
   try {
     for await (const event of events) {
@@ -35,7 +35,7 @@ async function follow<Event>(events: AsyncIterable<Event>, tell: (event: Event) 
 const input = createInterface({ input: process.stdin })
 const following = Promise.all([
   follow(quorum, event => (event.type === 'quorum' ? (event.quorate ? 'quorate' : 'not quorate') : undefined)),
-  // Counters change all the time.
+  // The counters below `runtime.services.` change constantly, so they are skipped.
   follow(changes, ({ key, event, after }) =>
     key.startsWith('runtime.services.') ? undefined : `${event} ${key} ${after?.value ?? ''}`,
   ),
@@ -57,5 +57,5 @@ try {
   console.log(`${error}`)
 }
 await following
-// An open pipe would keep the process.
+// An open pipe would keep the process running.
 process.stdin.destroy()

@@ -1,6 +1,6 @@
-// Does the set-up that is missing, and nothing else: installs the packages when node_modules lacks what the lock file
-// names, and compiles the sources that changed since the last build. Plain Node, so that it runs in a fresh clone.
-// usage: node scripts/build.mjs [--clean]     --clean compiles everything into an empty dist/, as packages need it
+// Installs the packages if node_modules differs from the lock file, and compiles the sources that have changed since
+// the last build. It uses only Node.js, so that it runs in a fresh clone.
+// usage: node scripts/build.mjs [--clean]     --clean compiles everything into an empty dist/, for packaging
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -14,9 +14,9 @@ const dist = join(root, 'dist')
 const stamp = join(dist, '.built')
 /** Exists while the compiler runs. One that is found at the start is left over from a build that was killed. */
 const unfinished = join(dist, '.unfinished')
-/** Of the package's entry point. */
+/** The type declarations of the package's entry point. */
 const declarations = join(dist, 'src', 'index.d.ts')
-/** Joins the modules of each program. */
+/** The script that bundles each program. */
 const joiner = join(root, 'scripts', 'programs.mjs')
 const programs = join(dist, 'programs')
 const folders = ['src', 'test', 'bench', 'examples']
@@ -42,7 +42,7 @@ function sources() {
   return folders.flatMap(folder => filesIn(join(root, folder))).filter(file => file.endsWith('.ts'))
 }
 
-/** Any difference counts, not only newer files: a checkout or a copy may bring older ones. */
+/** A hash of sizes and times. Any difference counts, because a checkout or a copy may bring older files. */
 function stateOf(files) {
   const hash = createHash('sha256')
   const others = [join(root, 'tsconfig.json'), join(root, 'package-lock.json'), ...filesIn(join(root, 'bin'))]
@@ -121,7 +121,7 @@ function build() {
   const files = sources()
   const state = stateOf(files)
   compile()
-  // The compiler writes again only what changed, also where somebody has removed its output.
+  // The compiler writes only what has changed, even when its earlier output was deleted.
   if (!files.every(source => existsSync(compiled(source)))) {
     rmSync(dist, { recursive: true })
     compile()
@@ -141,7 +141,7 @@ function build() {
 async function lock() {
   const name = `\0corosync-ts-build:${root}`
   for (;;) {
-    // Connections are answered only after the build, which keeps this process busy all the time.
+    // Connections are closed only after the build, because the build blocks this event loop.
     const server = createServer(socket => socket.destroy()).unref()
     const error = await new Promise(resolve => {
       server.once('error', resolve)

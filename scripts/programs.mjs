@@ -1,6 +1,6 @@
-// Joins the modules of each program below bin/ into one file, dist/programs/NAME.js, and lets V8 compile it. Such a
-// file is a function for bin/start.cjs, with the positions of its modules beside it. Run by the build, after the
-// sources are compiled. usage: node scripts/programs.mjs
+// Bundles the modules of each program in bin/ into dist/programs/NAME.js, with a source map and V8's code cache. A
+// bundle is a function that bin/start.cjs calls. The build runs this after the compiler.
+// usage: node scripts/programs.mjs
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,10 +12,13 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
 const modules = join(root, 'dist', 'src')
 const programs = join(root, 'dist', 'programs')
-/** Takes the place of the other when it is complete: programs may start during a build. */
+/**
+ * The temporary output folder. It replaces dist/programs when it is complete, because programs may start during a
+ * build.
+ */
 const made = join(root, 'dist', '.programs')
 
-/** What a program names in its call of start.cjs. */
+/** The modules that a program passes to start.cjs. */
 function modulesOf(program) {
   const [, names] = /require\('\.\/start\.cjs'\)\(\[([^\]]+)\]/.exec(readFileSync(join(bin, program), 'utf8')) ?? []
   return names?.split(',').map(name => name.trim().slice(1, -1))
@@ -64,7 +67,7 @@ await Promise.all(
       plugins: [modulesInPlace],
       logLevel: 'warning',
     })
-    // By this mark start.cjs knows whether compiled code belongs to the file.
+    // start.cjs uses this hash to check that a code cache belongs to the bundle.
     appendFileSync(outfile, `//${createHash('sha256').update(readFileSync(outfile)).digest('hex').slice(0, 16)}`)
   }),
 )

@@ -1,5 +1,5 @@
-// Finds test files by what a person calls them. A test is named by the path of its source without the ending:
-// test/unit/engine/totem/absent.
+// Finds test files by the names that users type. The name of a test is the path of its source without the extension,
+// such as test/unit/engine/totem/absent.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { similarNames } from './similar-names.mjs'
@@ -14,7 +14,7 @@ function allTests(root) {
     .sort()
 }
 
-/** A path of a source or of its compiled file, absolute or not, without what the names of tests lack. */
+/** Converts the path of a source or compiled file to the name of a test. */
 function withoutEnds(root, name) {
   return relative(root, resolve(root, name))
     .replace(/^dist\//, '')

@@ -1,8 +1,7 @@
-// Runs tests with node's own test runner, and says what was skipped and why. Tests are named by tier (unit, sim, mixed,
-// mutations, interop), by a part of their path (engine/totem/absent), or by the source file that they check
-// (src/engine/totem/absent.ts). Without names, the first three tiers run. Options go to the runner. Where CI=true, an
-// interoperation test that was skipped is a failure: nobody would notice otherwise. Only tests with a peer that no
-// package installs may lack it.
+// Runs tests with the test runner of Node.js, and reports skipped tests with their reasons. Tests are selected by tier
+// (unit, sim, mixed, mutations, interop), by a part of their path (engine/totem/absent), or by the source file that
+// they check (src/engine/totem/absent.ts). Without names, the first three tiers run. Options go to the runner. With
+// CI=true, a skipped interoperation test is a failure, unless it needs a peer that no package provides.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -42,8 +41,8 @@ function sourceMap(file) {
 }
 
 /**
- * The line with places in compiled files replaced by those in the sources. Node could do it (--enable-source-maps), but
- * then every process of every test pays for it, a sixth of the whole time; here only lines that name a place do.
+ * Replaces positions in compiled files by those in the sources. --enable-source-maps would do that too, but adds a
+ * sixth to the run time of all tests.
  */
 function withSourcePlaces(line) {
   return line.replace(/(?:file:\/\/)?([^\s:()'"]*\bdist\/[^\s:()'"]+\.js):(\d+):(\d+)/g, (place, path, row, column) => {

@@ -1,5 +1,5 @@
-// A web service that counts its visitors. It runs on several nodes, and works on one of them: the availability manager
-// says where. The count is in a map that all nodes share, so it outlives them.
+// A web service that counts its visitors. It runs on several nodes, and the availability manager makes one of them
+// active. The count is in a replicated map, so it survives a failover.
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'

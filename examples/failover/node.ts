@@ -1,5 +1,5 @@
-// A node of the cluster, which runs the web service (counter.ts) if the availability manager wants that. Start one per
-// node, each with its number, and a port for the ring (UDP) and the service (TCP):
+// A cluster node on which the availability manager runs the web service (counter.ts). Start one process per node, with
+// its id and a port for the ring (UDP) and the service (TCP):
 //
 //   node dist/examples/failover/node.js 1 8080
 
@@ -26,7 +26,7 @@ await cluster.availability({
     applications: [
       {
         name: 'web',
-        // One unit works, another one is ready to take over at once, and the third one is a spare.
+        // One unit is active, one is the standby, and the third is a spare.
         groups: [
           {
             name: 'web',
@@ -40,5 +40,5 @@ await cluster.availability({
   },
 })
 
-// It ends with the program that has started it, if that was another one.
+// If this node was forked, it exits with its parent.
 process.on('disconnect', () => process.exit())

@@ -1,4 +1,4 @@
-// A chat: each line that is typed goes to all. Whoever comes later gets what was said in the last minute.
+// A chat: each typed line goes to all nodes. A node that joins later gets the lines of the last minute.
 
 import { createInterface } from 'node:readline'
 import { cluster } from './node.js'

@@ -1,4 +1,4 @@
-// A counter that all programs share: each line that is typed counts once, however many count at the same time.
+// A shared counter: each typed line increments it exactly once, even when several nodes count concurrently.
 
 import { createInterface } from 'node:readline'
 import { cluster } from './node.js'

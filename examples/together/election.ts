@@ -1,4 +1,4 @@
-// One of the programs works, and another one takes over when it ends or loses its network.
+// Leader election: one process works, and another takes over when it exits or is partitioned.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { cluster } from './node.js'

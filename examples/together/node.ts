@@ -1,4 +1,4 @@
-// A node inside each of the programs of this folder. Start one per node, each with its number, a UDP port and all
+// The embedded node of each program in this folder. Start one process per node, each with its id, a UDP port and all
 // addresses:
 //
 //   node dist/examples/together/chat.js 1 5405 127.0.0.1 127.0.0.2 127.0.0.3

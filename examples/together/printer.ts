@@ -1,4 +1,5 @@
-// One program prints at a time. A program that waits for three seconds gives up; one that hangs loses the printer.
+// A distributed lock: one process prints at a time. A waiter gives up after 3 s, and a holder that hangs loses the
+// lock.
 
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
