@@ -1,6 +1,6 @@
-// The availability manager for programs: what runs where, and what an administrator can do about it. With the name of a
-// node, this program also starts and ends the components of that node. In: calls, names in any unambiguous form. Out:
-// the manager's state and answers.
+// The public API of the availability manager: its state, and administrative commands. Given a node name, this process
+// also acts as that node's agent. In: calls, with names in any unambiguous form. Out: the manager's state and command
+// results.
 
 import { isDeepStrictEqual } from 'node:util'
 import { CsError } from '../../base/cs-errors.js'
@@ -28,21 +28,21 @@ import { isAmfSettled } from './manager/progress.js'
 import { type AmfState, FAILOVER_LEVEL } from './manager/state.js'
 
 export interface AvailabilityOptions {
-  /** This program starts and ends the components of that node of the model. */
+  /** Makes this process the agent of that node of the model: it starts and stops the node's components. */
   readonly node?: string
   /**
-   * What is managed: an object, the path of an `amf.conf`, or its text. The first model counts that any program gives
-   * to the cluster.
+   * The model to manage: an object, the path of an `amf.conf`, or its text. The first model loaded into the cluster
+   * wins.
    */
   readonly model?: ModelSource
   /**
-   * With `node`: the path of a socket for programs that the manager has not started. They look for it at
-   * /run/corosync-amf.sock, or where COROSYNC_AMF_SOCKET says.
+   * With `node`: the path of a socket for clients that the manager did not start. They connect to
+   * /run/corosync-amf.sock, or to the path in COROSYNC_AMF_SOCKET.
    */
   readonly socket?: string
 }
 
-/** Names that an error lists. */
+/** The maximum number of names in an error message. */
 const LISTED_MAX = 10
 
 export class Availability {
@@ -51,10 +51,10 @@ export class Availability {
   readonly #warn: (line: string) => void
   readonly #agent: AmfAgent | undefined
   readonly #closed = new AbortController()
-  /** Why the cluster has ended, if the program has not closed it. */
+  /** The error that closed the cluster handle, unless the application closed it. */
   #lost: Error | undefined
 
-  /** Resolves when the manager has a model, if there is one among the options. */
+  /** If `options.model` is given, resolves only when the manager has a model. */
   static async open(
     cluster: ClusterHandle,
     options: AvailabilityOptions,
@@ -72,7 +72,7 @@ export class Availability {
     })
     if (model === undefined || (await availability.#load(model))) return availability
     cluster.context.log('warning', OTHER_MODEL)
-    // Its nodes may be others.
+    // The model in force may have different nodes.
     const inForce = availability.#service.manager.state?.model
     if (node === undefined || inForce === undefined) return availability
     try {
@@ -100,7 +100,7 @@ export class Availability {
     this.#agent = node === undefined ? undefined : new AmfAgent(cluster, node, openService, socket)
   }
 
-  /** An agent waits until the nodes are there. */
+  /** Loads the model. An agent waits until the cluster is quorate. */
   #load(model: AmfModel): Promise<boolean> {
     return this.#agent === undefined ? this.#service.load(model) : this.#agent.load(model)
   }
@@ -114,13 +114,16 @@ export class Availability {
     return this.#service.sync()
   }
 
-  /** Applications, and what runs where. */
+  /** Returns the applications, and what runs on which node. */
   async state(options: ReadOptions = {}): Promise<AmfOverview> {
     checkOptions(options, { local: checkBoolean }, 'availability.state', this.#strictness)
     return overviewOfAmf((await this.#managed(options)).state)
   }
 
-  /** Why something is as it is, what it waits for, and the next step: lines for people, the answer first. */
+  /**
+   * Explains an entity's state, what it is waiting for, and the next step, as human-readable lines. The summary is
+   * first.
+   */
   async explain(typed: string, options: ReadOptions = {}): Promise<readonly string[]> {
     checkText('name', typed)
     checkOptions(options, { local: checkBoolean }, 'availability.explain', this.#strictness)
@@ -128,7 +131,7 @@ export class Availability {
     return explainAmf(state, findName(catalog, typed, 'explain')) ?? []
   }
 
-  /** The state now, and each time that it has changed, until this is closed. Throws when the node has stopped. */
+  /** Yields the current state, and then every change until this handle is closed. Throws if the node stops. */
   async *changes(): AsyncGenerator<AmfOverview, void> {
     let before: AmfOverview | undefined
     for await (const { state } of managerChanges(this.#service, this.#closed.signal)) {
@@ -139,7 +142,9 @@ export class Availability {
     if (this.#lost !== undefined) throw this.#lost
   }
 
-  /** Resolves when everything that was decided about it is done. False: not before the signal. */
+  /**
+   * Resolves with true when all pending actions on the entity have completed, or with false if the signal aborts first.
+   */
   async settled(typed: string, options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
     checkOptions(options, { signal: unchecked }, 'availability.settled', this.#strictness)
     const { signal } = options
@@ -158,7 +163,7 @@ export class Availability {
     return { state, catalog }
   }
 
-  /** Its units do no more work, and others take over at once. */
+  /** Removes all work from the entity's units. Other units take over immediately. */
   lock(name: string): Promise<boolean> {
     return this.#administer('lock', name)
   }
@@ -167,12 +172,12 @@ export class Availability {
     return this.#administer('unlock', name)
   }
 
-  /** As `lock`, but units finish what they have begun. */
+  /** Like `lock`, but the units finish their current work first. */
   shutdown(name: string): Promise<boolean> {
     return this.#administer('shutdown', name)
   }
 
-  /** The components of something that is locked end. */
+  /** Stops the components of a locked entity. */
   lockInstantiation(name: string): Promise<boolean> {
     return this.#administer('lock-instantiation', name)
   }
@@ -185,24 +190,24 @@ export class Availability {
     return this.#administer('restart', name)
   }
 
-  /** What was given up after failures is used again. */
+  /** Re-enables an entity that was disabled after failures. */
   repair(name: string): Promise<boolean> {
     return this.#administer('repaired', name)
   }
 
-  /** The active unit of a service instance and its standby change roles. */
+  /** Swaps the roles of a service instance's active and standby units. */
   swap(name: string): Promise<boolean> {
     return this.#administer('swap', name)
   }
 
-  /** The work of a service group goes where the ranks want it. */
+  /** Moves the work of a service group to its preferred units, according to their ranks. */
   adjust(name: string): Promise<boolean> {
     return this.#administer('adjust', name)
   }
 
   /**
-   * Confirms that a lost node is powered off or runs nothing, so that others take over. If that is not true, its work
-   * runs twice. False: the node was already known to be down.
+   * Confirms that a lost node is powered off or runs nothing, so that other nodes take over. If that is not true, its
+   * work runs twice. Resolves with false if the node was already known to be down.
    */
   async confirmDown(typed: string): Promise<boolean> {
     checkText('name', typed)
@@ -213,15 +218,15 @@ export class Availability {
   }
 
   /**
-   * The model takes the place of the one that the cluster has. Service groups that are the same in both go on; the
-   * others end, and begin again as the new model has them. False: there is no difference.
+   * Replaces the cluster's model. Unchanged service groups keep running; the others are stopped, and restarted under
+   * the new model. Resolves with false if the model is unchanged.
    */
   replaceModel(model: ModelSource): Promise<boolean> {
     checkModel('model', model)
     return this.#service.replace(loadAmfModel(model, this.#warn))
   }
 
-  /** The components that this program has started end. */
+  /** Closes this handle, and stops the components that this process has started. */
   async close(): Promise<void> {
     this.#closed.abort()
     await this.#agent?.close()
@@ -231,7 +236,7 @@ export class Availability {
     return this.close()
   }
 
-  /** False: it was so already. */
+  /** Resolves with false if the entity was already in the requested state. */
   async #administer(operation: AmfOperation, typed: string): Promise<boolean> {
     checkText('name', typed)
     const { catalog } = await this.#managed()
@@ -270,7 +275,7 @@ function checkNode(node: string, { nodes }: AmfModel): void {
   throw new ClusterError(CsError.NOT_EXIST, `there is no node '${node}' in the availability model, ${others}`)
 }
 
-/** What the operation is possible with. */
+/** The names of the entities to which the operation applies. */
 function namesFor(operation: Operation, catalog: Catalog): readonly string[] {
   const { nodes, units, components, groups, instances, lockable } = catalog
   if (operation === 'explain') return [...lockable, ...components.keys()]

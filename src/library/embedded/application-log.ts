@@ -4,7 +4,10 @@
 import { printable } from '../../runtime/log/format.js'
 import type { LogRecord } from '../../runtime/log/record.js'
 
-/** No watchdog is configured; a node is starting or has left. The ring has its own warning if a node has failed. */
+/**
+ * Warnings of normal operation: no watchdog is configured, or a node is starting or has left. The ring logs its own
+ * warning if a node has failed.
+ */
 const ROUTINE =
   /^(Watchdog (not enabled|disabled) by configuration|resource (load_15min|memory_used) missing a recovery key\.|host: host: \d+ has no active links)$/
 

@@ -1,5 +1,5 @@
-// The connection to a node on this thread over node:dgram: where there is no Linux or no binding to the C library.
-// Assembles node, driver and the in-thread mailboxes.
+// The connection to a node that runs on this thread over node:dgram, used without Linux or the binding to the C
+// library. Assembles the node, the driver and the in-thread mailboxes.
 
 import type { LogSink } from '../../base/log-types.js'
 import { createDeathNotice } from '../../runtime/executive/death-notice.js'

@@ -1,6 +1,6 @@
-// Drives a node over node:dgram and ordinary timers: library use where there is no Linux or no FFI. udpu only, IPv4 and
-// IPv6, the same node and the same rules as the real loop, one system call per datagram. An interface that goes down
-// shows as sends that fail; the protocol copes.
+// Drives an embedded node over node:dgram and ordinary timers, where Linux or the FFI is unavailable. It supports only
+// udpu, over IPv4 and IPv6, and follows the same rules as the native loop, with one system call per datagram. An
+// interface that goes down shows up as failed sends, which the protocol tolerates.
 
 import dgram from 'node:dgram'
 import { RateLimitedLog } from '../../base/log-rate-limit.js'
@@ -15,13 +15,13 @@ import { AddressBook, type MemberAddress } from '../../runtime/net/members.js'
 import { TransportStats } from '../../runtime/net/stats.js'
 import { type PlainTransportConfig, RECEIVE_BUFFER_BYTES } from '../../runtime/net/transport.js'
 
-/** Datagrams read but not handed in yet; more are dropped, as the kernel would. */
+/** The maximum number of received datagrams waiting for the node. Further ones are dropped, as the kernel would do. */
 const QUEUE_MAX = 8192
-/** Source addresses whose text is kept. */
+/** The maximum number of cached source addresses. */
 const SOURCES_MAX = 512
-/** Expirations before sockets get their share. */
+/** The maximum number of timer expirations per turn, so that socket input is not starved. */
 const EXPIRATIONS_PER_TURN = 16
-/** setTimeout takes no more. */
+/** The longest delay that setTimeout accepts. */
 const TIMER_MAX_MS = 0x7fffffff
 
 interface Waiting {
@@ -36,12 +36,12 @@ export class DgramDriver implements NodeNetwork {
   readonly #transport: PlainTransportConfig
   readonly #clock: () => number
   readonly #book: AddressBook
-  /** What to call a source, or null for one to be rejected. */
+  /** A cache of the canonical text of each source address; null for a rejected source. */
   readonly #sources = new Map<string, string | null>()
   readonly #failures: RateLimitedLog
   readonly #rejections: RateLimitedLog
   #queue: Waiting[] = []
-  /** Place in the queue of the datagram that the node has in hand; -1 when none. */
+  /** The queue index of the datagram that the node is processing, or -1. */
   #handing = -1
   #node: DrivenNode | undefined
   #socket: dgram.Socket | undefined
@@ -87,7 +87,7 @@ export class DgramDriver implements NodeNetwork {
     return this.#transport.port
   }
 
-  /** Binds the socket, again and again for a while if need be, and starts the node. Rejects with TransportError. */
+  /** Binds the socket, with retries, and starts the node. Rejects with TransportError. */
   async open(node: DrivenNode): Promise<void> {
     this.#node = node
     for (let attempt = 1; ; attempt++) {
@@ -105,12 +105,12 @@ export class DgramDriver implements NodeNetwork {
     this.#node?.leave(this.#clock())
   }
 
-  /** Call this after having called the node from outside, so that its new deadline is kept. */
+  /** Call this after any outside call into the node, to re-arm the timer for its new deadline. */
   wake(): void {
     this.#arm()
   }
 
-  /** Gives the socket back once what was sent has left. */
+  /** Closes the socket once pending sends have completed. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
@@ -130,7 +130,7 @@ export class DgramDriver implements NodeNetwork {
     const text = bindText(at)
     const socket = dgram.createSocket({
       type: at.family === 4 ? 'udp4' : 'udp6',
-      // Addresses are numbers already: no look-up, so that a send happens within the call.
+      // Addresses are already numeric. Skipping the DNS lookup makes each send happen within the call.
       lookup: (host, _options, callback) => callback(null, host, at.family),
     })
     const problem = await new Promise<string | undefined>(resolve => {
@@ -149,7 +149,7 @@ export class DgramDriver implements NodeNetwork {
     return undefined
   }
 
-  /** The system reports twice what it granted. */
+  /** The size of the receive buffer. The system reports twice what it granted. */
   receiveRoom(): number {
     return (this.#socket?.getRecvBufferSize() ?? 0) / 2
   }
@@ -158,7 +158,7 @@ export class DgramDriver implements NodeNetwork {
     try {
       socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES)
     } catch {
-      // Some systems refuse what others cut down.
+      // Some systems reject an oversized buffer instead of clamping it.
     }
     log('debug', 'TOTEM', `Receive buffer of the ring socket granted=${socket.getRecvBufferSize()}`)
   }
@@ -223,7 +223,7 @@ export class DgramDriver implements NodeNetwork {
       const { bytes, from } = queue[i]!
       this.#handing = i
       node.receive(now, bytes, 0, bytes.length, from)
-      // Discarded from inside the node.
+      // Stop if the node has discarded the queue during this call.
       if (this.#queue !== queue) break
     }
     this.#handing = -1
@@ -244,7 +244,7 @@ export class DgramDriver implements NodeNetwork {
       this.#turnSoon()
       return
     }
-    // A timer that fires early only looks again; a new one is needed only for an earlier deadline.
+    // A timer that fires early is harmless, so a new one is needed only for an earlier deadline.
     if (at >= this.#timerAt) return
     clearTimeout(this.#timer)
     this.#timerAt = at
@@ -267,7 +267,7 @@ export class DgramDriver implements NodeNetwork {
     for (const member of this.#book.members()) this.#send(member, bytes)
   }
 
-  /** Drops what was read, and what comes until the socket was once found empty. */
+  /** Discards the queued datagrams, and all further ones until the socket is found empty. */
   discardInput(): number {
     const count = this.#queue.length - (this.#handing + 1)
     this.#queue = []

@@ -1,5 +1,5 @@
 // The `encryption` option of `startNode`. In: a key, or the path of one. Out: the settings of corosync.conf that
-// encrypt the ring, and the warning for a node that does not. No message shows a key.
+// encrypt the ring, and the warning for an unencrypted node. No message shows a key.
 
 import { hkdfSync } from 'node:crypto'
 import { CsError } from '../../base/cs-errors.js'
@@ -19,7 +19,7 @@ export type EncryptionOptions =
   | { readonly key: Bytes; readonly keyFile?: undefined }
   | { readonly keyFile: string; readonly key?: undefined }
 
-/** The key of AES-256. A key that is shorter than knet needs is expanded. */
+/** The size of an AES-256 key. A key that is shorter than knet needs is expanded. */
 const GIVEN_BYTES_MIN = 32
 /** Part of the wire format: nodes with different values derive different keys. */
 const EXPANSION_LABEL = 'corosync-ts ring key'
@@ -29,7 +29,9 @@ export const GIVEN_KEY_PATH = '(encryption.key)'
 
 const USAGE = 'encryption must be { key }, { keyFile } or false'
 
-/** Undefined if the option does not turn encryption on. Throws a TypeError if it is malformed. */
+/**
+ * Validates the option. Returns undefined if it does not enable encryption, and throws a TypeError if it is malformed.
+ */
 export function checkEncryption(value: unknown, strictness: Strictness): EncryptionOptions | undefined {
   if (value === undefined || value === null) return undefined
   if (typeof value !== 'object' && !asksForEncryption(String(value))) return undefined
@@ -51,7 +53,7 @@ export function checkEncryption(value: unknown, strictness: Strictness): Encrypt
   )
 }
 
-/** The description with the settings that encrypt. Throws if it has settings that contradict or replace these. */
+/** Adds the encryption settings to the description. Throws if it has conflicting settings. */
 export function encryptedDescription(
   config: string | NodeDescription,
   { keyFile }: EncryptionOptions,
@@ -76,7 +78,7 @@ export function encryptedDescription(
   return { ...fields, totem: { ...config.totem, ...added } } as NodeDescription
 }
 
-/** The same bytes as from `totem.key` for long text, and as from a key file for many bytes. */
+/** Derives the ring key. Long text gives the same key as `totem.key`, and a long byte array the same as a key file. */
 export function ringKeyOf(key: Bytes): Uint8Array {
   const bytes = bytesOf('encryption.key', key)
   // corosync includes the terminating NUL of a key that is given as text.
@@ -85,14 +87,17 @@ export function ringKeyOf(key: Bytes): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', bytes, '', EXPANSION_LABEL, KEY_BYTES_MIN))
 }
 
-/** The configuration checks the key that the ring uses. Expansion, or the NUL after text, hides a weakness from it. */
+/** Warns of a weak key that the configuration's own check misses, because expansion or the NUL after text hides it. */
 export function weakKeyWarning(key: Bytes): string | undefined {
   if (weaknessOfKey(ringKeyOf(key)) !== undefined) return undefined
   const weakness = weaknessOfKey(bytesOf('encryption.key', key))
   return weakness && `encryption.key is weak: ${weakness}. Create a new one with: openssl rand -hex 32`
 }
 
-/** Undefined if the node encrypts, or uses only loopback addresses. `file`: its corosync.conf, if it has one. */
+/**
+ * The warning for an unencrypted node, unless it uses only loopback addresses. `file`: its corosync.conf, if it has
+ * one.
+ */
 export function clearTextWarning(configuration: Configuration, file: string | undefined): string | undefined {
   const { crypto, legacyWire, members, nodeId, bindAddress } = configuration
   if (((crypto ?? legacyWire?.security)?.cipher ?? 'none') !== 'none') return undefined

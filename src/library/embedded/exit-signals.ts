@@ -1,23 +1,25 @@
-// Signals that end a program with nodes in it. In: what each node does at the end. Out: the nodes hand their state
-// over and leave the ring, and then the program ends by the same signal. Without this the other nodes would wait for
-// the token in vain. A program with a handler of its own decides by itself.
+// Handles termination signals in a process with embedded nodes. In: each node's shutdown steps. Out: the nodes hand
+// over their state and leave the ring, and the process then exits by the same signal. Otherwise the other nodes would
+// wait for the token timeout. If the application has its own handler, this module does nothing.
 
 import { isMainThread } from 'node:worker_threads'
 import { settledWithin } from '../core/wait-options.js'
 
-/** Leaves the ring; may take its time. */
+/** A shutdown step, which may be asynchronous. */
 type Farewell = () => unknown
 
 const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const
 
-/** A node that does not leave in this time does not hold up the end. */
+/** How long the exit waits for the nodes to leave the ring. */
 const FAREWELL_MS = 2000
 
 const farewells = new Set<Farewell>()
 const handOvers = new Set<Farewell>()
 let ending = false
 
-/** Runs before the nodes leave the ring, and limits its own time. Returns the function that cancels it. */
+/**
+ * Registers a step that runs before the nodes leave the ring, and must limit its own time. Returns a cancel function.
+ */
 export function handOverAtSignal(handOver: Farewell): () => void {
   handOvers.add(handOver)
   return () => handOvers.delete(handOver)
@@ -34,7 +36,7 @@ export function forgetSignal(farewell: Farewell): void {
   if (farewells.delete(farewell) && farewells.size === 0 && !ending) ignore()
 }
 
-/** First in the list, to be gone before the program's listeners look at it. */
+/** Listen first, so that this listener can remove itself before the application's listeners inspect the list. */
 function listen(): void {
   for (const signal of SIGNALS) process.prependListener(signal, received)
 }
@@ -46,7 +48,7 @@ function ignore(): void {
 function received(signal: NodeJS.Signals): void {
   if (ending) return
   if (process.listenerCount(signal) > 1) {
-    // Some libraries clean up and end the program if no other listener is there. They must not see this one.
+    // Some libraries clean up and exit only if they are the sole listener, so hide this one from them.
     process.off(signal, received)
     setImmediate(() => {
       if (farewells.size > 0 && !process.listeners(signal).includes(received)) process.prependListener(signal, received)

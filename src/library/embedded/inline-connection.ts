@@ -1,6 +1,6 @@
-// The connection to a node that runs on this very thread: the same mailboxes as between threads, over ordinary memory,
-// and rings that are turns of Node's event loop. A program that blocks holds up such a node; the worker thread exists
-// for that reason.
+// The connection to a node that runs on the application's own thread. It uses the same mailboxes as a worker thread,
+// but over ordinary memory, with wake-ups through the event loop. An application that blocks stalls such a node, which
+// is why the worker thread exists.
 
 import { type CpgConnector, LocalMembers } from '../../runtime/executive/local-members.js'
 import type { FromService, LocalPrograms, ToService } from '../../runtime/executive/local-programs.js'
@@ -15,14 +15,14 @@ export interface InlineConnectionOptions {
   readonly nodeId: number
   readonly configuredNodeIds: readonly number[]
   readonly cpg: CpgConnector
-  /** The node's services; none where they are not of interest. */
+  /** Creates the access to the node's services. Omit it if they are not needed. */
   readonly programs?: (tell: (message: FromService) => boolean) => LocalPrograms
   readonly maxQueuedBytes?: number
-  /** The node was called on behalf of members: its deadlines may have changed. */
+  /** Called after the node has served its members, because its deadlines may have changed. */
   readonly served?: () => void
   /** Members are about to be notified of their events. */
   readonly notified?: (() => void) | undefined
-  /** Leaves the ring and ends; resolves when that is done. */
+  /** Leaves the ring and stops the node; resolves when that is done. */
   readonly stop: () => Promise<void>
 }
 
@@ -62,7 +62,7 @@ export class InlineConnection implements EngineConnection, MailboxHost {
     return new ArrayBuffer(bytes)
   }
 
-  /** Ordinary memory: the collector sees when nobody holds it. */
+  /** Does nothing, because ordinary memory is garbage collected. */
   release(): void {}
 
   addMember(memory: SharedMemory): void {
@@ -94,28 +94,28 @@ export class InlineConnection implements EngineConnection, MailboxHost {
     return this.#options.stop()
   }
 
-  /** The node's services have begun or ended to agree with those of the others. */
+  /** Called when the node's services start (`false`) or finish (`true`) synchronizing with the other nodes. */
   synchronised(done: boolean): void {
     if (done) this.#programs?.synchronised()
     else this.#programs?.synchronising()
   }
 
-  /** The ring can take more. */
+  /** Called when the ring can accept more messages. */
   ready(): void {
     this.#programs?.resume()
   }
 
-  /** The node has ended. */
+  /** Called when the node has stopped. */
   ended(): void {
     this.services.end()
   }
 
-  /** To be called whenever the node has worked. */
+  /** Call this after every call into the node. */
   worked(): void {
     this.#members.worked()
   }
 
-  /** In a turn of its own, as a request that crosses threads would be. */
+  /** Handles the request in a later turn of the event loop, like a request that crosses threads. */
   #ask(message: ToService): void {
     setImmediate(() => {
       if (this.#programs !== undefined) this.#programs.take(message)

@@ -1,17 +1,17 @@
-// What administrators' orders come to on a node that lives on this thread of a program: it can be ended; files and
-// programs of the host are not its business. In: calls of the configuration service. Out: the end of the node.
+// Implements administrative commands for a node that runs on the application's thread. The node can be stopped, but has
+// no access to the host's files or programs. In: calls of the configuration service. Out: requests to stop the node.
 
 import type { CfgService } from '../../engine/services/cfg/service.js'
 import { type CfgEnvironment, NO_LINKS } from '../../engine/services/cfg/types.js'
 
 export interface InlineEnds {
-  /** At once, without a word to the others. */
+  /** Stops the node immediately, without notifying the other nodes. */
   killed(reason: string): void
-  /** In order. */
+  /** Leaves the ring gracefully. */
   leave(reason: string): void
 }
 
-/** `cfg` is asked for when it is needed: the service and its surroundings need each other. */
+/** `cfg` is a getter, because the service and its environment depend on each other. */
 export function inlineEnvironment(ends: InlineEnds, cfg: () => CfgService): CfgEnvironment {
   return {
     links: NO_LINKS,

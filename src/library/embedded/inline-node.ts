@@ -1,5 +1,6 @@
-// A node on this thread, joined to the connection through which the library reaches it. In: its setup, and a driver's
-// network and clock. Out: what the driver calls. It knows no socket: node:dgram and the test cluster each drive one.
+// Creates a node on this thread, together with the library's connection to it. In: its setup, and a driver's network
+// and clock. Out: the node as the driver calls it. It uses no socket: node:dgram and the test cluster each supply a
+// driver.
 
 import { isDeathNotice } from '../../base/wire/death-notice.js'
 import { ClusterNode } from '../../engine/node/node.js'
@@ -14,7 +15,7 @@ import { inlineEnvironment } from './inline-environment.js'
 
 export interface InlineDriver extends Pick<NodeOptions, 'output' | 'observer'> {
   now(): number
-  /** The node was called on behalf of the library: its deadlines may have changed. */
+  /** Called after the library has called the node, because its deadlines may have changed. */
   wake(): void
   /** Members of groups are about to be notified of their events. */
   readonly notified?: () => void
@@ -75,7 +76,7 @@ export function createInlineNode(setup: ExecutiveSetup, listener: EngineListener
   })
   node.onReady(() => connection.ready())
 
-  /** A failure inside the node is the node's end, not the program's. */
+  /** An exception inside the node stops the node, not the application. */
   const guarded = (work: () => void): void => {
     if (driver.isOver()) return
     try {

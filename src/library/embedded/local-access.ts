@@ -1,6 +1,6 @@
-// Connections to the services of a node that lives in this program. In: a way to send messages to where the node runs,
-// and what comes back. Out: connections as to a daemon. One request at a time per connection, because answers carry no
-// number.
+// Connections to the services of an embedded node. In: a function that sends messages to the node's thread, and its
+// responses. Out: connections like those to a daemon. Each connection has one request in flight, because responses
+// carry no id.
 
 import { Fifo } from '../../base/fifo.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -11,7 +11,7 @@ import { lostError, type ServiceAccess, type ServiceConnection, type ServiceList
 import { SYSTEM_TIMERS } from '../core/timers.js'
 import { WAITING_MAX } from './mailbox-client.js'
 
-/** How long a busy service is asked again. */
+/** How long requests to a busy service are retried. */
 const TIMEOUT_MS = 10_000
 
 interface Waiting {
@@ -82,7 +82,7 @@ class LocalConnection implements ServiceConnection {
 
 export class LocalAccess implements ServiceAccess {
   readonly timeoutMs = TIMEOUT_MS
-  /** A test cluster replaces them. */
+  /** The timers for retries. A test cluster replaces them with virtual ones. */
   timers = SYSTEM_TIMERS
   readonly #send: (message: ToService) => void
   readonly #connections = new Map<number, LocalConnection>()
@@ -108,7 +108,7 @@ export class LocalAccess implements ServiceAccess {
     throw new ConnectionError(Errno.ECONNREFUSED, `the node has no service '${service}'`)
   }
 
-  /** What comes from the node. */
+  /** Handles a message from the node. */
   take(message: FromService): void {
     const { id } = message
     const connection = this.#connections.get(id)
@@ -128,7 +128,7 @@ export class LocalAccess implements ServiceAccess {
     }
   }
 
-  /** The node has ended. */
+  /** Fails all connections, because the node has stopped. */
   end(): void {
     this.#ended = true
     for (const connection of this.#connections.values()) connection.lost('the node has ended')

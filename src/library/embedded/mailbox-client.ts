@@ -1,6 +1,6 @@
-// The user's side of a member's mailbox: puts requests in, settles them as the executive performs them, and shows the
-// events in order. Messages larger than one piece are sent as partial messages (spec: services 2.10). Knows the
-// mailbox's layout, not what a program makes of the events.
+// The client side of a group member's mailbox: it enqueues requests, settles them as the executive performs them, and
+// exposes the events in order. Large messages are sent as partial messages (spec: services 2.10). It knows the
+// mailbox's layout, but does not interpret the events.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
@@ -24,7 +24,7 @@ import type { MailboxBell } from '../../runtime/executive/mailbox-bell.js'
 import { RingReader, RingWriter } from '../../runtime/ipc/ring-buffer.js'
 import { OpenSends, type SendAnswer } from '../core/open-sends.js'
 
-/** Bound of what waits on this side, in requests and in bytes; a program that awaits `send` never comes near. */
+/** The limits on queued requests, by count and in bytes. A client that awaits `send` stays far below them. */
 export const WAITING_MAX = 65_536
 const MAX_WAITING_BYTES = 256 << 20
 
@@ -37,7 +37,7 @@ export interface MailboxExecutive {
   allocate(bytes: number): SharedMemory
   /** Hands over larger rings for a mailbox, and wakes the executive. */
   growMember(id: number, memory: SharedMemory): void
-  /** Wakes the executive if it does not know already. */
+  /** Wakes the executive, unless a wake-up is already pending. */
   ring(): void
 }
 
@@ -50,7 +50,8 @@ interface Request {
 }
 
 /**
- * A message of several pieces. It has the mailbox to itself until every piece is performed, so that it can restart.
+ * A message of several pieces. It has exclusive use of the mailbox until every piece is performed, so that it can
+ * restart.
  */
 interface LargeMessage {
   sentBytes: number
@@ -59,9 +60,9 @@ interface LargeMessage {
 }
 
 export class MailboxClient {
-  /** Has the control words. */
+  /** The mailbox's first memory, which holds the control words. */
   readonly memory: SharedMemory
-  /** That one, and those with larger rings. */
+  /** All memories of the mailbox: the first one, then those with larger rings. */
   readonly memories: SharedMemory[]
   readonly #id: number
   readonly #executive: MailboxExecutive
@@ -72,24 +73,24 @@ export class MailboxClient {
   readonly #events: RingReader
   /** The size of each ring of the last memory. */
   #ringBytes = MAILBOX_RING_BYTES_MIN
-  /** The index of the last memory to which the event reader follows. */
+  /** The index of the newest memory that the event reader knows of. */
   #followed = 0
-  /** Not in the request ring yet; the first may be there in part. */
+  /** The requests that are not in the request ring yet. The first may be partly written. */
   readonly #waiting = new Fifo<Request>()
   #waitingBytes = 0
-  /** Bytes of the request (or piece) at the front that are in the ring. */
+  /** How many bytes of the first waiting request, or piece, have been written to the ring. */
   #progress = 0
   #large: LargeMessage | undefined
-  /** In the request ring, not performed yet. */
+  /** The requests that are in the ring, but not performed yet. */
   readonly #written = new Fifo<Request>()
-  /** Requests whose result is known, modulo 2^32 as COMPLETED. */
+  /** The number of settled requests, modulo 2^32 like COMPLETED. */
   #settled = 0
-  /** As LEAVING was then. */
+  /** The last processed value of the LEAVING control word. */
   #left = 0
   readonly #openSends = new OpenSends()
-  /** How many have had their answer, modulo 2^32 as ANSWERED. */
+  /** The number of acknowledged safe sends, modulo 2^32 like ANSWERED. */
   #answered = 0
-  /** Requests of which the executive has not been told. */
+  /** True if requests were written since the executive was last woken. */
   #wrote = false
   #isTogether = false
   #refusal: CsErrorCode | undefined
@@ -118,8 +119,8 @@ export class MailboxClient {
   }
 
   /**
-   * Resolves when the ring has accepted the whole message. The bytes must stay as they are until then. `isQuiet`: that
-   * may take until the next event, and this thread is not woken for it. `placed`: see MemberConnection.
+   * Resolves when the ring has accepted the whole message; do not modify the bytes until then. `isQuiet`: this thread
+   * is not woken for the result, which may wait until the next event. `placed`: see MemberConnection.
    */
   mcast(bytes: Uint8Array, isQuiet = false, placed?: () => void): Promise<CsErrorCode> {
     const b = isQuiet ? QUIET : 0
@@ -144,7 +145,7 @@ export class MailboxClient {
     })
   }
 
-  /** The executive is woken for all requests at the end of `act`, and not for each. */
+  /** Runs `act`, and wakes the executive once at the end instead of for each request. */
   together(act: () => void): void {
     this.#isTogether = true
     try {
@@ -155,15 +156,15 @@ export class MailboxClient {
     }
   }
 
-  /** The membership is over and the service has let go of it; events may remain. */
+  /** True once the membership has ended and the service has released it. Unread events may remain. */
   get ended(): boolean {
     return Atomics.load(this.#control, MailboxWord.ENDED) !== 0
   }
 
-  /** The oldest event, shown in the reader's fields, or undefined. `consumeEvent` lets go of it. */
+  /** Returns the reader, positioned at the oldest event, or undefined. `consumeEvent` releases the event. */
   peekEvent(): RingReader | undefined {
     if (this.#events.peek() || (this.#follow() && this.#events.peek())) return this.#events
-    // What there was of a long event has been taken in: there is room for the rest.
+    // The reader may have consumed part of a long event, which frees space for the rest.
     this.#offerSpace()
     return undefined
   }
@@ -173,7 +174,7 @@ export class MailboxClient {
     this.#offerSpace()
   }
 
-  /** Tells the executive that there is room, if it waits for that and it is worth its while. */
+  /** Wakes the executive if it is waiting for event space, and at least half of the ring is free. */
   #offerSpace(): void {
     if (this.#control[MailboxWord.EVENT_SPACE_WANTED] === 0 || this.#events.used > this.#ringBytes / 2) return
     if (Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) === 0) return
@@ -212,22 +213,22 @@ export class MailboxClient {
     this.#executive.ring()
   }
 
-  /** True once after the executive has rung for this mailbox. */
+  /** True if the executive has signalled this mailbox since the last call. */
   takeChanged(): boolean {
     return Atomics.exchange(this.#control, MailboxWord.CHANGED, 0) !== 0
   }
 
-  /** The executive has rung: settles what was performed, and writes what waits. */
+  /** Handles a wake-up from the executive: settles performed requests, and writes waiting ones. */
   service(): void {
     if (this.#refusal !== undefined) return
     this.#settleAll()
     this.#pump()
   }
 
-  /** No request will be performed any more: each gets `failure`, now and later. Events can still be taken. */
+  /** Fails all pending and future requests with `failure`. Events can still be read. */
   refuse(failure: CsErrorCode): void {
     if (this.#refusal !== undefined) return
-    // What has been performed by now has its result: a leave whose own event is taken before the executive rings, say.
+    // Settle performed requests first, such as a leave whose own event was read before the executive's wake-up.
     this.#settleAll()
     this.#refusal = failure
     for (const queue of [this.#written, this.#waiting]) {
@@ -236,7 +237,7 @@ export class MailboxClient {
     this.#openSends.end(failure)
   }
 
-  /** Lets go of the mailbox: the executive ends the membership if it lives. */
+  /** Abandons the mailbox. The executive ends the membership if it still exists. */
   close(failure: CsErrorCode): void {
     this.refuse(failure)
     Atomics.store(this.#control, MailboxWord.ABANDONED, 1)
@@ -257,7 +258,7 @@ export class MailboxClient {
     }
   }
 
-  /** Answers are for messages that were performed before: their number is read first, and used last. */
+  /** Acknowledgements refer to requests that were already performed, so read their count first and apply it last. */
   #settleAll(): void {
     const answered = Atomics.load(this.#control, MailboxWord.ANSWERED)
     this.#settle()
@@ -269,7 +270,7 @@ export class MailboxClient {
     const doubtfulAt = Atomics.load(this.#control, MailboxWord.DOUBTFUL_AT)
     const messages = (answered - this.#answered) | 0
     this.#answered = answered
-    // Nothing is counted after doubtful ones; they may have come since the count was read.
+    // No acknowledgement is counted after doubtful messages, which may have been added since the count was read.
     if (doubtful === 0 || answered !== ((doubtfulAt + doubtful) | 0)) {
       this.#openSends.answer(messages, [])
       return
@@ -283,11 +284,11 @@ export class MailboxClient {
 
   #settle(): void {
     const completed = Atomics.load(this.#control, MailboxWord.COMPLETED)
-    // Read after the count: a failure that is counted is seen.
+    // Read the failure after the count, so that the failure of a counted request is always seen.
     const failure = Atomics.load(this.#control, MailboxWord.FAILED) as CsErrorCode | 0
     const failedAt = Atomics.load(this.#control, MailboxWord.FAILED_AT)
     const left = Atomics.load(this.#control, MailboxWord.LEAVING)
-    // Whatever was performed before leaves, too.
+    // All requests performed before the one marked as LEAVING are being sent too.
     let leaving = left === this.#left ? 0 : (left - this.#settled) | 0
     if (((completed - left) | 0) >= 0) this.#left = left
     while (this.#settled !== completed) {
@@ -321,7 +322,7 @@ export class MailboxClient {
     this.#offerRequests()
   }
 
-  /** Brings a large message on; false while something has to happen first. */
+  /** Writes further pieces of a large message. Returns false if it must wait for the executive. */
   #pumpLarge(request: Request): boolean {
     const total = request.bytes.length
     this.#large ??= { sentBytes: 0, performedBytes: 0, failure: undefined }
@@ -348,7 +349,7 @@ export class MailboxClient {
     if (large.failure !== undefined) this.#progress = 0
     if (large.performedBytes < large.sentBytes) return false
     this.#large = undefined
-    // The membership changed between two pieces: nobody delivers what was sent, and it begins again.
+    // The membership changed between two pieces, so no node delivers them. Restart the message.
     if (large.failure === CsError.INTERRUPT) return true
     this.#waiting.shift()
     this.#waitingBytes -= total
@@ -356,9 +357,7 @@ export class MailboxClient {
     return true
   }
 
-  /**
-   * Writes a record from where it stopped; false when the ring is full, and then the executive rings when it is not.
-   */
+  /** Continues writing a record. Returns false if the ring is full; the executive then signals when there is space. */
   #put(kind: number, a: number, b: number, bytes: Uint8Array, off: number, len: number): boolean {
     for (let wordLeft = false; ; ) {
       const progress = this.#requests.write(kind, a, b, 0, bytes, off, len, this.#progress)
@@ -373,7 +372,7 @@ export class MailboxClient {
       if (this.#grow(len)) continue
       if (wordLeft) return false
       wordLeft = true
-      // The executive may have made room since: look again after leaving word, or both sides sleep.
+      // Set the flag, then try once more: the executive may have freed space meanwhile, and both sides would sleep.
       Atomics.store(this.#control, MailboxWord.REQUEST_SPACE_WANTED, 1)
     }
   }

@@ -10,7 +10,7 @@ export const POOLED_BYTES_MAX = 32 << 20
 export class MailboxPool {
   /** Closed mailboxes that the executive may still use, oldest first. */
   readonly #closed = new Set<readonly SharedMemory[]>()
-  /** By size. */
+  /** The reusable memories, keyed by size. */
   readonly #free = new Map<number, SharedMemory[]>()
   #bytes = 0
   #count = 0
@@ -25,7 +25,7 @@ export class MailboxPool {
     return memory
   }
 
-  /** The first memory has the control words. */
+  /** Returns a closed mailbox's memories to the pool. The first one holds the control words. */
   release(memories: readonly SharedMemory[]): void {
     const bytes = memories.reduce((sum, memory) => sum + memory.byteLength, 0)
     if (this.#bytes + bytes > POOLED_BYTES_MAX || this.#count + memories.length > POOLED_MEMORIES_MAX) return

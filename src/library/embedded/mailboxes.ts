@@ -1,5 +1,5 @@
-// The mailboxes of one embedded node, on the user's side. In: members that open and close, wake-ups by the executive.
-// Out: calls of the members that have news. Nothing here takes time for an idle member.
+// The client side of all mailboxes of one embedded node. In: members that open and close, wake-ups by the executive.
+// Out: callbacks for the members whose mailbox has changed. An idle member costs no time.
 
 import type { SharedMemory } from '../../runtime/executive/mailbox.js'
 import type { MailboxBells } from '../../runtime/executive/mailbox-bell.js'
@@ -8,7 +8,7 @@ import { MailboxClient, type MailboxExecutive } from './mailbox-client.js'
 import { MemoryMemberConnection } from './memory-member.js'
 
 export interface MailboxHost extends MailboxExecutive {
-  /** This side is done with the memories of one mailbox. The first has its control words. */
+  /** Releases the memories of a closed mailbox. The first one holds its control words. */
   release(memories: readonly SharedMemory[]): void
   /** Hands over the mailbox of a new member. */
   addMember(memory: SharedMemory): void

@@ -1,5 +1,5 @@
-// A member's mailbox to an executive of this process: requests and events through rings in shared memory. In: the
-// connection that has the memory. Out: events as programs see them. Pieces of long messages are put together here.
+// A group member's connection to an executive in this process, through ring buffers in shared memory. In: the mailbox.
+// Out: events in their public form. Partial messages are reassembled here.
 
 import type { CsErrorCode } from '../../base/cs-errors.js'
 import { decodeAddresses, decodeNodeIds, EventKind } from '../../runtime/executive/mailbox.js'
@@ -14,7 +14,7 @@ export class MemoryMemberConnection implements MemberConnection {
   readonly #onClose: () => void
   readonly #mailbox: MailboxClient
   readonly #assembly = new Assembly()
-  /** Of the last UNCERTAIN. */
+  /** The node ids of the last UNCERTAIN event. */
   #companions: readonly number[] = []
 
   constructor(mailbox: MailboxClient, onClose: () => void) {

@@ -13,17 +13,17 @@ type Setting = (typeof SETTINGS)[number]
 /** Names, without case and separators, that can only mean the encryption of the ring. */
 const ASKS_FOR_ENCRYPTION =
   /^((use|enable|require)?encrypt(ed|ion)?(key|enabled)?|crypto(key)?|cipher|authkey(file|path)?|(pre)?shared(key|secret)|psk|knet)$/
-/** Names that may mean it, or may be the program's own settings. */
+/** Names that may refer to ring encryption, or to the application's own settings. */
 const MAY_ASK_FOR_ENCRYPTION =
   /^(d?tls|ssl|secure|security|secret|password|passphrase|auth|authentication|hmac)$|crypt|cipher|key(s|path|fil.*)?$/
 const ON_OR_PATH = /^(true|on|yes|1|enabled?|required)$|^\.{0,2}\//i
-/** Levels below the options that are searched; `config.nodes[0].security.secauth` is on the last one. */
+/** The maximum nesting depth to search. `config.nodes[0].security.secauth` is at the limit. */
 const DEPTH_MAX = 5
 /** Shorter text cannot be the key of a ring. */
 const KEY_LENGTH_MIN = 127
 
 interface Field {
-  /** As the program wrote it, for example `config.nodes[1].key`. */
+  /** The field's path in the options, for example `config.nodes[1].key`. */
   readonly path: string
   readonly name: string
   readonly meaning: Setting | 'encryption' | 'perhaps encryption'
@@ -116,7 +116,7 @@ function readField(object: object, name: string): unknown {
   try {
     return object instanceof Map ? object.get(name) : Reflect.get(object, name)
   } catch {
-    // A getter of the program's own, which startNode has no other reason to call.
+    // Ignore errors from the application's own getters, which startNode has no other reason to call.
     return undefined
   }
 }
@@ -144,7 +144,7 @@ function meaningOf(name: string, value: unknown, scope: Scope): Field['meaning']
   }
   if (scope === 'other') return undefined
   const meant = meantKey(`totem.${words}`)
-  // The first letter tells a typing error from another word, such as useAuth.
+  // Requiring the same first letter distinguishes a typo from a different word, such as useAuth.
   const misspelled = SETTINGS.find(setting => meant === `totem.${setting}` && setting[0] === plain[0])
   if (misspelled !== undefined && isAboutRing(misspelled, value, 'other')) return misspelled
   const isLikeOption = scope === 'settings' && ['encryption', 'encrypt'].some(word => isMisspelling(name, word))
@@ -186,12 +186,12 @@ function isRingKey(value: unknown): boolean {
   return text.length >= KEY_LENGTH_MIN && !text.includes('-----BEGIN ')
 }
 
-/** The form of the option `encryption`, whose key may be shorter than that of a ring. */
+/** True if the value has the shape of the `encryption` option, whose key may be shorter than a ring key. */
 function namesKey(value: unknown): boolean {
   return typeof value === 'object' && value !== null && namesOf(value).some(name => /^key_?(file)?$/i.test(name))
 }
 
-/** A switch that is on, a key, the path of a file or a cipher; or an object with such a field. */
+/** True for an enabled switch, a key, a file path or a cipher name, or an object with such a field. */
 function couldEncrypt(value: unknown): boolean {
   const isGroup = typeof value === 'object' && value !== null && isData(value)
   const values = isGroup ? namesOf(value).map(name => readField(value, name)) : [value]
@@ -236,7 +236,9 @@ function isInForce(setting: Setting, value: unknown, configuration: Configuratio
   }
 }
 
-/** With knet, the configuration has its own warning for this. A description uses udpu by default. */
+/**
+ * True if a key is set but unused, as with a description's default of udpu. With knet, the configuration warns itself.
+ */
 function hasUnusedKey({ map, transport }: Configuration): boolean {
   const has = (name: Setting): boolean => map.getString(`totem.${name}`) !== undefined
   return transport !== 'knet' && !has('secauth') && (has('key') || has('keyfile'))

@@ -18,15 +18,15 @@ export interface NodeDescription {
   readonly nodeId: number
   readonly nodes: readonly {
     readonly nodeId: number
-    /** A numeric address, or a name that resolves. */
+    /** A numeric IP address, or a resolvable host name. */
     readonly address: string
     readonly name?: string
-    /** False: the node does not keep what programs share, such as locks. It can use everything all the same. */
+    /** If false, the node holds no replica of the coordination services, such as locks. It can still use them. */
     readonly sharedState?: boolean
   }[]
-  /** UDP port, the same on all nodes (5405). */
+  /** The UDP port, which must be the same on all nodes. Default: 5405. */
   readonly port?: number
-  /** Token timeout in milliseconds (1000); the other timers are derived from it. */
+  /** The token timeout in milliseconds, from which the other timeouts are derived. Default: 1000. */
   readonly token?: number
   /**
    * How long the other nodes take at most to notice that a node has died, and to continue: 500 to 600 000 ms. It
@@ -44,9 +44,9 @@ export interface NodeDescription {
   readonly quorum?: Readonly<Record<string, string | number>>
 }
 
-/** The rule of the C engine for its default. */
+/** The ratio from which the C engine derives its default consensus timeout. */
 const CONSENSUS_PER_TOKEN = 1.2
-/** Below this a busy host loses the token without a fault. */
+/** The minimum of `continueAfterMs`. Below it, a busy host causes spurious token losses. */
 const CONTINUE_MIN_MS = 500
 const CONTINUE_MAX_MS = 600_000
 
@@ -78,7 +78,7 @@ export function configurationText(description: NodeDescription): string {
   return `${lines.join('\n')}\n`
 }
 
-/** What decides how long a dead node holds up the others: they wait for the token, then for consensus. */
+/** The timeouts that decide how long a dead node stalls the others: they wait for the token, then for consensus. */
 function timers({ token, continueAfterMs, totem }: NodeDescription): Record<string, string | number> {
   if (continueAfterMs === undefined || continueAfterMs === null) return { token: token ?? 1000 }
   const others = [token, totem?.token, totem?.token_coefficient, totem?.consensus]
@@ -92,7 +92,7 @@ function timers({ token, continueAfterMs, totem }: NodeDescription): Record<stri
   return { token: tokenMs, token_coefficient: 0, consensus: continueAfterMs - tokenMs }
 }
 
-/** Types only: the rules of corosync.conf cover the rest. */
+/** Checks only the types of the fields. The rules of corosync.conf cover the rest. */
 export function checkDescription(description: NodeDescription): void {
   const { nodeId, nodes, clusterName, continueAfterMs } = description
   checkWhole('config.nodeId', nodeId, 1, U32_MAX)

@@ -28,20 +28,20 @@ const NODE_FIELDS = Object.keys({
 
 /** An object in the options, and its valid fields. */
 interface Level {
-  /** For example `config.nodes[]`. Empty for the options themselves. */
+  /** The object's path, such as `config.nodes[]`. Empty for the top-level options. */
   readonly path: string
   readonly fields: readonly string[]
 }
 
 /** The fields that misplaced-encryption.ts warns about. */
 interface EncryptionFields {
-  /** Such as `config.tls`. */
+  /** The paths of the fields, such as `config.tls`. */
   readonly paths: readonly string[]
-  /** True if the fields get a process warning from there, and need no second one. */
+  /** True if the fields already get a process warning, and need no second one. */
   readonly areReported: boolean
 }
 
-/** `valid`: the options of `startNode`. */
+/** `valid`: the names of the valid options of `startNode`. */
 export function reportUnknownFields(
   options: { readonly config: string | NodeDescription },
   valid: readonly string[],
@@ -75,7 +75,7 @@ export function reportUnknownFields(
   }
 }
 
-/** For a key of corosync.conf, such as `totem.token`. */
+/** True if `path`, such as `totem.token`, is not a known key of corosync.conf. */
 function isUnknownKey(path: string): boolean {
   return findKey(path)?.path.endsWith('**') !== false
 }

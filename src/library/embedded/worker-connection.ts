@@ -67,7 +67,7 @@ export class WorkerConnection implements EngineConnection, MailboxHost {
     leaveAtSignal(atExit)
   }
 
-  /** The thread itself has failed, not the ring or its configuration. */
+  /** True if the worker thread itself has crashed, as opposed to a ring or configuration error. */
   get died(): boolean {
     return this.#died
   }

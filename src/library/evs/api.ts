@@ -1,6 +1,6 @@
-// Open groups, the EVS of corosync 1.x (spec: ais 10): programs send to groups without being members, and nobody learns
-// who is in them. In: groups to join, messages. Out: messages and configurations of the ring, in an order that is the
-// same on all nodes. All of it travels in one process group, so nodes without this library need not know it.
+// Open groups, the EVS service of corosync 1.x (spec: ais 10): clients can send to a group without joining it, and
+// group membership is not visible. In: groups to join, messages. Out: messages and ring configurations, in the same
+// order on all nodes. All traffic uses one process group, so nodes without this library need no support for it.
 
 import { CsError } from '../../base/cs-errors.js'
 import { SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
@@ -24,24 +24,24 @@ import {
 } from './state.js'
 
 const GROUP = `${SHARED_GROUP_PREFIX}evs`
-/** Of a message with the keys of its groups. */
+/** The maximum size of a message, including the keys of its groups. */
 export const EVS_MESSAGE_BYTES_MAX = 1 << 20
-/** Groups in one call of `join`. */
+/** The maximum number of groups in one call of `join`. */
 export const EVS_JOIN_GROUPS_MAX = 50
-/** What the events of one listener may take up while they wait to be read. */
+/** The maximum size of one listener's unread events. */
 const UNREAD_BYTES_MAX = 64 << 20
 
 const GUARANTEES = ['unordered', 'fifo', 'agreed', 'safe'] as const
 
-/** The first three are the same: all messages come in one order. */
+/** The delivery guarantee. The first three are equivalent: all messages are totally ordered. */
 export type EvsGuarantee = (typeof GUARANTEES)[number]
 
 const MULTICAST_CHECKS = { guarantee: (name: string, value: unknown) => checkWord(name, value, GUARANTEES) }
 
 export interface MulticastOptions {
   /**
-   * With `safe`, the call resolves when every node of the ring has the message. A daemon of C corosync cannot tell, and
-   * the call rejects with NOT_SUPPORTED. Default: `agreed`.
+   * With `safe`, the call resolves when every node of the ring has the message. C corosync does not support this, so
+   * there the call rejects with NOT_SUPPORTED. Default: `agreed`.
    */
   readonly guarantee?: EvsGuarantee
 }
@@ -49,13 +49,13 @@ export interface MulticastOptions {
 export type OpenGroupEvent = MessageEvent | EvsConfiguration
 
 export interface EvsListener {
-  /** To be answered by `taken` when the program has read it. */
+  /** Delivers an event. Call `taken` on the connection when the application has read it. */
   event(event: OpenGroupEvent): void
-  /** There are no more events; with an error if the program did not end it. */
+  /** Called after the last event, with an error unless the application closed the connection. */
   ended(error: Error | undefined): void
 }
 
-/** The membership of this program in the process group, and those that listen. */
+/** This process's membership in the underlying process group, shared by all its EVS connections. */
 class EvsTraffic implements Closable {
   readonly #connections = new Set<EvsConnection>()
   readonly #configurations = new Configurations()
@@ -80,7 +80,7 @@ class EvsTraffic implements Closable {
     return this.#end !== undefined
   }
 
-  /** The connection gets the current configuration at once, and then all that happens. */
+  /** Adds a connection, which immediately receives the current configuration, and then all later events. */
   add(connection: EvsConnection): void {
     const { current } = this.#configurations
     if (this.#end !== undefined) throw this.#end.error ?? new ClosedError('the cluster')
@@ -123,7 +123,7 @@ class EvsTraffic implements Closable {
   }
 }
 
-/** A listener with the groups that it has joined. A program may have several. */
+/** A listener and the groups that it has joined. A process may have several. */
 export class EvsConnection {
   readonly #traffic: EvsTraffic
   readonly #release: () => Promise<void>
@@ -140,7 +140,7 @@ export class EvsConnection {
     this.#listener = listener
   }
 
-  /** Rejects as `join` of a process group does. */
+  /** Opens a connection. Rejects with the same errors as `join` of a process group. */
   static async open(cluster: ClusterHandle, listener: EvsListener): Promise<EvsConnection> {
     const shared = cluster.context.feature('evs', () => new RefCounted(() => EvsTraffic.open(cluster)))
     const { kept, release } = await shared.acquire()
@@ -154,7 +154,7 @@ export class EvsConnection {
     }
   }
 
-  /** Nodes of the last configuration. */
+  /** The node ids of the latest configuration. */
   get members(): readonly number[] {
     return this.#members
   }
@@ -174,7 +174,7 @@ export class EvsConnection {
     if (unknown !== undefined) throw new ClusterError(CsError.NOT_EXIST, `the open group '${unknown}' is not joined`)
   }
 
-  /** Without `keys`, to the groups that are joined. */
+  /** Sends to the groups in `keys`, or by default to all joined groups. */
   async multicast(data: Uint8Array, guarantee: EvsGuarantee, keys?: readonly string[]): Promise<void> {
     this.#check()
     const bytes = encodeEvsMessage({ groups: keys ?? this.#groups.keys, data })
@@ -186,7 +186,7 @@ export class EvsConnection {
   }
 
   deliver({ type, nodeId, pid }: MessageEvent, message: EvsMessage): void {
-    // A copy: others in this program may get the message, too.
+    // Copy the data, because other connections in this process may receive the same message.
     if (this.#groups.hear(message)) this.offer({ type, nodeId, pid, data: message.data.slice() })
   }
 
@@ -203,7 +203,7 @@ export class EvsConnection {
     this.#unreadBytes -= sizeOf(event)
   }
 
-  /** Calls fail from now on. */
+  /** Ends the connection. All later calls fail with `error`. */
   end(error: Error): void {
     this.#error ??= error
     this.#traffic.remove(this)
@@ -221,8 +221,8 @@ export class EvsConnection {
 }
 
 /**
- * The open groups of a cluster. The events are those since the first call: a configuration, then messages to the groups
- * that are joined, and further configurations. After an error, `close` makes a new beginning possible.
+ * The open groups of a cluster. Events start at the first call: a configuration, then messages to the joined groups,
+ * and further configurations. After an error, call `close` to start over.
  */
 export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
   readonly #cluster: ClusterHandle
@@ -233,7 +233,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
     this.#cluster = cluster
   }
 
-  /** From now on, messages to these groups come. One that is joined twice has to be left twice. */
+  /** Starts receiving messages sent to these groups. A group that is joined twice must be left twice. */
   async join(groups: readonly Bytes[]): Promise<void> {
     const keys = keysOf(groups)
     const { connection } = await this.#open()
@@ -257,7 +257,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
     await this.#send(data, options, keysOf(groups))
   }
 
-  /** One iterator at a time. Leaving the loop does not leave the groups. */
+  /** Iterates over the events; only one iterator may be open at a time. Exiting the loop does not leave the groups. */
   async *[Symbol.asyncIterator](): AsyncGenerator<OpenGroupEvent, void, undefined> {
     const { connection, events } = await this.#open()
     for await (const event of events) {
@@ -266,9 +266,9 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
     }
   }
 
-  /** Leaves all groups. The next call begins anew. */
+  /** Leaves all groups. The next call opens a new connection. */
   async close(): Promise<void> {
-    // There is nothing to close if it could not be opened.
+    // There is nothing to close if the connection failed to open.
     const opened = this.#opened?.catch(() => undefined)
     this.#opened = undefined
     await (await opened)?.connection.close()
@@ -305,7 +305,7 @@ export class OpenGroups implements AsyncIterable<OpenGroupEvent> {
   }
 }
 
-/** Names as they are compared. */
+/** Validates group names, and converts them to the keys by which they are compared. */
 export function keysOf(groups: unknown): readonly string[] {
   if (!Array.isArray(groups)) throw wrongArgument('groups', 'an array', groups)
   return groups.map((group, index) => {

@@ -36,7 +36,7 @@ export interface EvsConfiguration {
   readonly joined: readonly number[]
 }
 
-/** 'E', 'S' and the version as u16. */
+/** The message prefix: 'E', 'S' and the version as u16. */
 const MAGIC = 0x5345 | (1 << 16)
 const GROUP_KEY = mapped(VIEW, {
   encode: (key: string) => Uint8Array.from(key, character => character.charCodeAt(0)),
@@ -62,7 +62,7 @@ export function decodeEvsMessage(bytes: Uint8Array): EvsMessage | undefined {
 export class JoinedGroups {
   readonly #joins = new Map<string, number>()
 
-  /** Without duplicates. */
+  /** The keys of the joined groups, without duplicates. */
   get keys(): readonly string[] {
     return [...this.#joins.keys()]
   }

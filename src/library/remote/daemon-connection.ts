@@ -1,5 +1,5 @@
-// The connection to a node that a daemon of this host runs: a connection for each membership, and one that watches the
-// ring. The end of that one is the end of the daemon.
+// The connection to the local daemon. It uses one IPC connection per group membership, and one that watches the ring.
+// The loss of the latter means that the daemon has exited.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { EngineConnection, EngineListener } from '../core/engine-connection.js'
@@ -41,7 +41,7 @@ export class DaemonConnection implements EngineConnection {
     this.#watch = watch
   }
 
-  /** Begins to tell of the ring. */
+  /** Starts reporting ring changes to the listener. */
   start(): void {
     this.#listener.ringChanged(this.#watch.first.ring, this.#watch.first.members)
     this.#follow().then(

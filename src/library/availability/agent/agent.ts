@@ -1,5 +1,5 @@
-// One node of the availability manager: it does what the manager orders of its components, and ends all of them when
-// others may decide without this node. In: a cluster, the node's name in the model. Out: answers to orders, errors.
+// The availability manager's agent on one node. It executes the manager's orders for local components, and stops them
+// all when other nodes may take over. In: a cluster, the node's name in the model. Out: order results, errors.
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -40,7 +40,7 @@ export class AmfAgent {
   readonly #node: string
   readonly #service: AmfService
   readonly #components: NodeComponents
-  /** Numbers of orders that were begun. */
+  /** The numbers of the orders that this agent has started to execute. */
   readonly #begun = new Set<number>()
   readonly #timers = new ManagerTimers(command => this.submit(command))
   readonly #listener: AmfListener = {
@@ -58,24 +58,24 @@ export class AmfAgent {
   readonly #events: EventLog
   readonly #adopting: Promise<boolean>
   #ending: Promise<boolean> | undefined
-  /** Failed cleanups that are in the log, and the next attempt. */
+  /** The failed cleanups that have already been logged. */
   #failures: readonly CleanupFailure[] = []
   #failedAttempts = 0
   #nextCleanup: NodeJS.Timeout | undefined
   #nextJoin: NodeJS.Timeout | undefined
   #isClosed = false
   #isActive = false
-  /** Since this node was last cut off. */
+  /** True if the agent has joined since this node was last partitioned. */
   #hasJoined = false
   #isJoining = false
-  /** Why it does not take part, as the log has it. */
+  /** The last logged reason why the manager refused this agent's join. */
   #refusal: string | undefined
   /** The model that was last checked for components that already run. Orders wait until that is done. */
   #probedModel: AmfModel | undefined
   #isProbing = false
   #hasWarnedOfLevel = false
 
-  /** `path`: of a socket for programs that are no components of this agent, from `listen` on. */
+  /** `path`: the socket on which `listen` accepts clients that this agent did not start. */
   constructor(cluster: ClusterHandle, node: string, openService: OpenService, path?: string) {
     this.#cluster = cluster
     this.#node = node
@@ -92,16 +92,16 @@ export class AmfAgent {
     this.#service = amfServiceOf(cluster)
     this.#service.listen(this.#listener)
     this.#service.replica.keepRunning()
-    // Even without a quorum.
+    // Clean up components left by an earlier agent, even without a quorum.
     this.#adopting = this.#adoptLeftovers().then(() => this.#endAll())
   }
 
-  /** Resolves when they can connect. Rejects if the socket cannot be opened. */
+  /** Resolves when clients can connect. Rejects if the socket cannot be opened. */
   listen(): Promise<void> {
     return this.#components.listen()
   }
 
-  /** As `loadWhenQuorate` of the service (manager-service.ts). */
+  /** Loads the model once the cluster is quorate; see `loadWhenQuorate` in manager-service.ts. */
   load(model: AmfModel): Promise<boolean> {
     return this.#service.loadWhenQuorate(model)
   }
@@ -114,12 +114,12 @@ export class AmfAgent {
     this.#log('warning', words)
   }
 
-  /** As far as this node knows. */
+  /** This node's replica of the manager. */
   get manager(): AmfManager {
     return this.#service.manager
   }
 
-  /** Others take over what the node does. Then its components end, and another agent may have it. */
+  /** Hands this node's work over to other nodes, stops its components, and releases the node for another agent. */
   async close(): Promise<void> {
     await resultWithin(
       AGENT_CLOSE_MS + stopTimeOf(this.manager.catalog),
@@ -154,7 +154,7 @@ export class AmfAgent {
   #activeChanged(isActive: boolean): void {
     this.#isActive = isActive
     if (this.#ringChange.quorum === 'majority') {
-      // The manager may not have heard that everything has stopped here.
+      // The agent must rejoin, because the manager may not know that all components have stopped here.
       this.#hasJoined = false
       if (!isActive) this.#endAll()
     } else if (!isActive) {
@@ -190,7 +190,7 @@ export class AmfAgent {
     return this.#watchdog.use(this.manager.catalog?.nodes.get(nodeDnOf(this.#node))?.watchdog)
   }
 
-  /** Nothing was committed for so long that others may take over. */
+  /** Called when no heartbeat was committed within the lease, so other nodes may take over. */
   #expired(): void {
     this.#log('warning', 'no heartbeat was committed in time, so it stops all its components')
     this.#hasJoined = false
@@ -203,7 +203,7 @@ export class AmfAgent {
     this.#ending ??= this.#components.endAll().then(failures => {
       this.#ending = undefined
       this.#retryAfter(failures)
-      // The node obeys no orders after a failure, so the others must not take it for working.
+      // After a failed cleanup the node executes no orders, so it must stop sending heartbeats.
       if (failures.length === 0) this.#lease.end()
       else this.#lease.stopRenewing()
       return failures.length === 0
@@ -265,7 +265,7 @@ export class AmfAgent {
     this.#cluster.context.log(level, `The agent of node '${this.#node}' says: ${words}.`)
   }
 
-  /** After everything that the manager has decided. */
+  /** Reacts to the manager's current state. Called after every state change. */
   #review(): void {
     this.#components.review()
     if (!this.#isActive || this.manager.state === undefined) return
@@ -304,13 +304,14 @@ export class AmfAgent {
     this.#review()
   }
 
-  /** The join can report the failed cleanups. Otherwise the agent does not join until they have succeeded. */
+  /** True if the join can report all failed cleanups. Otherwise the agent does not join until they have succeeded. */
   get #mayJoin(): boolean {
     const own = this.#units.flatMap(({ components }) => components.map(({ dn }) => dn))
     const isKnown = this.#service.replica.level >= FAILOVER_LEVEL
     const { nodes, timers } = this.manager.state ?? {}
     const { hasWatchdog, bootId } = nodes?.get(nodeDnOf(this.#node)) ?? {}
-    // The others wait for the reset by an earlier guard's watchdog. A join without one would cancel their takeover.
+    // Other nodes are waiting for an earlier guard's watchdog to reset this host. Joining without a watchdog would
+    // cancel their takeover.
     const isCounting =
       hasWatchdog &&
       bootId === BOOT_ID &&
@@ -327,7 +328,7 @@ export class AmfAgent {
     this.#isJoining = false
     this.#hasJoined = since !== undefined
     if (since !== undefined) {
-      // The manager orders the next attempts.
+      // From now on the manager schedules the retries of failed cleanups.
       clearTimeout(this.#nextCleanup)
       this.#failures = []
       this.#lease.begin(since)
@@ -336,18 +337,18 @@ export class AmfAgent {
   }
 
   /**
-   * The manager takes it that nothing runs here. Resolves with the time from which on this node is the agent's, or
-   * undefined if that is not possible yet.
+   * Stops all components, because the manager assumes that nothing runs on a joining node, then joins. Resolves with
+   * the start time of the lease, or undefined if the agent cannot join yet.
    */
   async #askToJoin(): Promise<number | undefined> {
     await this.#adopting
-    // First, because the steps below may wait for a daemon or a guard that hangs.
+    // Stop the components first, because the steps below may wait for a daemon or a guard that hangs.
     await this.#endAllOnce()
     await this.#ringChange.follow()
     await guardReady()
     const { lastGuard = GUARD_NAME } = this.manager.state?.nodes.get(nodeDnOf(this.#node)) ?? {}
     const isUnsure = lastGuard !== GUARD_NAME && (await isGuarded(lastGuard))
-    // After that check, because a guard that ends now leaves its failed cleanups to this agent.
+    // Adopt leftovers after the guard check, because a guard that exits now leaves its failed cleanups to this agent.
     const isAlone = await this.#adoptLeftovers()
     const owner = this.manager.state?.nodes.get(nodeDnOf(this.#node))?.owner ?? this.#service.self
     // What runs here may belong to another agent of this node.
@@ -375,7 +376,7 @@ export class AmfAgent {
       ({ message }: Error) => ({ isDone: false, reason: message }),
     )
     await this.submit({ do: 'answer', number, ...answer }).catch(() => {
-      // Without an answer, the order stands.
+      // The result was not committed, so the order is still pending and is executed again.
       this.#begun.delete(number)
       setTimeout(() => this.#review(), AGAIN_MS).unref()
     })

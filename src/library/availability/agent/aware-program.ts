@@ -1,5 +1,5 @@
-// A component that uses the library (managed-component.ts): it registers when it has started, is told its work, and
-// answers. In: orders. Out: whether it has carried them out in time.
+// Controls a component that uses the library (managed-component.ts): it registers after it starts, receives assignments
+// and acknowledges them. In: orders. Out: whether the component completed them in time.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
@@ -11,7 +11,7 @@ import { outcomeText } from './guard-messages.js'
 import type { ProcessGroup } from './process-group.js'
 import { exitInWords, type ProcessOutcome } from './process-table.js'
 
-/** A program that was asked to end gets no signal in this time. */
+/** The grace period between a terminate request and the first signal. */
 const ENDING_MS = 1000
 
 export class AwareProgram implements ComponentProgram {
@@ -26,7 +26,7 @@ export class AwareProgram implements ComponentProgram {
     this.#registry = registry
   }
 
-  /** How a process has ended that the command has started. Undefined for others, and while it runs. */
+  /** The exit status of the process that the start command spawned. Undefined for other pids, and while it runs. */
   outcomeOf(pid: number): ProcessOutcome | undefined {
     return this.#group?.pid === pid ? this.#group.outcome : undefined
   }
@@ -36,7 +36,7 @@ export class AwareProgram implements ComponentProgram {
     const registered = this.#registry.expect(this.#dn, this.#component.commands.instantiate?.timeoutMs ?? 0)
     const group = startCommand(this.#dn, this.#component, 'instantiate')
     this.#group = group
-    // The command may end when it has started the program. Otherwise that ends with it.
+    // The start command may exit with 0 after it has launched the program. Any other exit is a failure.
     const failed = group.ended.then(outcome => {
       const command = commandOf(this.#dn, this.#component, 'instantiate')!
       if (outcome !== 0)
@@ -49,7 +49,7 @@ export class AwareProgram implements ComponentProgram {
   async terminate(): Promise<void> {
     const { terminate: timeoutMs } = this.#component.callbacks
     const program = this.#registry.programOf(this.#dn)
-    // From now on, its end is no failure.
+    // From now on, an exit of the program is not a failure.
     this.#registry.forget(this.#dn)
     try {
       await program?.call(this.#dn, { call: 'terminate' }, timeoutMs)

@@ -1,12 +1,12 @@
-// Tells a registered component its work (spec: ais 9.5), whichever program speaks for it. In: assignments. Out: what it
-// has confirmed.
+// Sends work assignments to a registered component or its proxy (spec: ais 9.5). In: assignments. Out: the HA states
+// that the component has confirmed.
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import type { WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
 import { workNameOf } from './component-work.js'
 
-/** Rejects with the reason if the component has not confirmed it in time. */
+/** Rejects with the reason if the component does not confirm the assignment in time. */
 export async function assignWork(
   registry: ComponentRegistry,
   dn: string,

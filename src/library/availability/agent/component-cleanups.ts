@@ -16,18 +16,21 @@ import { openRunFolder, readLeftovers } from './run-records.js'
 interface KnownCleanup {
   readonly key: string
   cleanup: Cleanup
-  /** A leftover without processes. Its monitor says whether there is anything to stop. */
+  /** True for a leftover component without processes. Its monitor decides whether there is anything to stop. */
   needsProbe?: boolean
 }
 
 export interface CleanupFailure {
   readonly component: string
   readonly reason: string
-  /** For the log. */
+  /** The log message for this failure. */
   readonly line: string
 }
 
-/** Resource agents keep their state here. Pacemaker creates it, and their package does only under systemd. */
+/**
+ * OCF resource agents keep their state here. Pacemaker creates the directory; their own package does so only under
+ * systemd.
+ */
 const OCF_STATE_FOLDER = '/run/resource-agents'
 
 /** Without a cleanup command, the stop command is the cleanup. */
@@ -42,9 +45,9 @@ export class ComponentCleanups {
   /** Logs each line once. */
   readonly warn: (line: string) => void
   readonly #warnings = new Set<string>()
-  /** By component, or by the file of a leftover. */
+  /** The cleanups, keyed by component name or by the record file of a leftover. */
   readonly #known = new Map<string, KnownCleanup>()
-  /** The start of the names of this node's records. */
+  /** The file name prefix of this node's run records. */
   #prefix = ''
 
   constructor(warn: (line: string) => void) {
@@ -69,8 +72,8 @@ export class ComponentCleanups {
   }
 
   /**
-   * Adds what earlier agents have left. `scope`: names that tell the node from others on this host. Returns false while
-   * the guard of such an agent is still responsible for a component.
+   * Adopts the components that earlier agents left behind. `scope`: names that distinguish the node from others on this
+   * host. Returns false while an earlier agent's guard is still responsible for a component.
    */
   adopt(scope: readonly string[]): boolean {
     this.#prefix = scope.map(name => `${name.replace(/[^\w.-]/g, '_').slice(-90)}+`).join('')
@@ -79,7 +82,7 @@ export class ComponentCleanups {
     const files = new Set([...this.#known.values()].map(({ cleanup }) => cleanup.file))
     const others = leftovers.filter(({ cleanup }) => !files.has(cleanup.file))
     for (const { cleanup, groups, guard } of others) {
-      // This process may have begun with it before it knew its node.
+      // This process may have registered the cleanup before it knew its node name.
       const isOwn = hasCleanup(cleanup.file)
       if (guard !== undefined && !isOwn) continue
       this.#known.set(cleanup.file, { key: cleanup.file, cleanup, needsProbe: groups.length === 0 && !isOwn })
@@ -95,8 +98,8 @@ export class ComponentCleanups {
   }
 
   /**
-   * Asks the monitor of a component that has no record. Resolves with its verdict, or undefined if it was not asked.
-   * Unless that is `stopped`, the component has to be cleaned up. `isAlone`: an earlier one of its unit has stopped.
+   * Runs the monitor of a component that has no run record. Resolves with its verdict, or undefined if it was not run.
+   * Unless that is `stopped`, the component needs a cleanup. `isAlone`: an earlier component of its unit has stopped.
    */
   async probe(dn: string, component: Component, isAlone: boolean): Promise<MonitorVerdict | undefined> {
     const monitor = monitorOf(dn, component)
@@ -105,7 +108,7 @@ export class ComponentCleanups {
     createOcfFolder(component)
     const { verdict, text } = await runMonitor(monitor)
     if (verdict === 'stopped' || isKnown()) return isKnown() ? undefined : verdict
-    // Without the address on this host, a monitor that connects to it has reached the active node.
+    // If the service address is not on this host, a monitor that connects to it reaches the active node instead.
     // rule: remote-reply-proves-nothing
     const isTrusted = monitor.stoppedCodes !== undefined || !isAlone
     const isRunning = verdict === 'running' && isTrusted
@@ -120,7 +123,7 @@ export class ComponentCleanups {
     return verdict
   }
 
-  /** Before the start command. */
+  /** Registers the component's cleanup. Call this before the start command runs. */
   starting(dn: string, component: Component): void {
     createOcfFolder(component)
     this.#keep(dn, component, { isStopCommand: cleanupCommandName(component) === 'terminate', state: 'starting' })
@@ -148,7 +151,7 @@ export class ComponentCleanups {
     keepCleanup(key, cleanup)
   }
 
-  /** Changes the state if it is `from`. */
+  /** Sets the state of the component's cleanup to `to` if it is currently `from`. */
   move(dn: string, from: Cleanup['state'], to: Cleanup['state']): void {
     const known = this.#known.get(dn)
     if (known?.cleanup.state !== from) return
@@ -162,7 +165,10 @@ export class ComponentCleanups {
     this.#known.delete(dn)
   }
 
-  /** Rejects if something may still run. `kill` stops the processes, even if the guard hangs. */
+  /**
+   * Runs a cleanup, and rejects if the component may still be running. `kill` stops the processes even if the guard
+   * hangs.
+   */
   async run(name: string, isInOrder: boolean, kill: () => Promise<void> | undefined): Promise<void> {
     const known = this.#known.get(name)
     if (known === undefined) return kill()
@@ -209,6 +215,6 @@ function createOcfFolder({ environment }: Component): void {
   try {
     if ('OCF_ROOT' in environment) mkdirSync(OCF_STATE_FOLDER, { recursive: true, mode: 0o755 })
   } catch {
-    // A resource agent that needs it reports that.
+    // A resource agent that needs the directory reports the error itself.
   }
 }

@@ -1,8 +1,8 @@
-// Runs the commands that the configuration has for a component (spec: ais 9.4). In: a component, the names of commands.
-// Out: processes, whether a command has worked, and word when what it has started ends by itself.
+// Runs the configured commands of a component (spec: ais 9.4). In: a component, command names. Out: processes, command
+// results, and a notification when a started process exits unexpectedly.
 //
-// With a command that ends it, the command that starts it is a script: it starts something, and ends with 0. Without
-// one, that command is the program itself: it runs until it gets SIGTERM.
+// If there is a stop command, the start command is a script that launches something and exits with 0. Otherwise the
+// start command is the program itself, which runs until it receives SIGTERM.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { OCF_INTERVAL } from '../../../engine/config/amf/component-types.js'
@@ -23,12 +23,12 @@ import type { ProcessOutcome } from './process-table.js'
 export type CommandVariables = Readonly<Record<string, string>>
 
 export const KILL_MS = 5000
-/** These are also run when nothing may start any more. */
+/** The stop commands, which may run even after the lease has expired. */
 const ENDING: readonly CommandName[] = ['terminate', 'stopMonitor']
-/** A program that still runs after this time has started. */
+/** A program that is still running after this time counts as started. */
 const STARTED_MS = 100
 
-/** Undefined if there is no such command. `variables`: beside those of the component. */
+/** Returns the named command, or undefined if there is none. `variables` are added to the component's environment. */
 export function commandOf(
   dn: string,
   component: Component,
@@ -48,7 +48,7 @@ function withEnvironment(dn: string, component: Component, command: ComponentCom
   return { ...command, environment: { ...all, [COMPONENT_VARIABLE]: dn } }
 }
 
-/** Names the component in the guard, which may serve several agents. */
+/** The key that identifies the component in the guard, which may serve several agents. */
 export function guardKeyOf(dn: string, { environment }: Component): string {
   return `${environment[AGENT_VARIABLE]} ${dn}`
 }
@@ -65,7 +65,7 @@ export function startCommand(
   return new ProcessGroup(command, ENDING.includes(name), guardKeyOf(dn, component))
 }
 
-/** Rejects with the reason if it has not ended with 0 in time. */
+/** Rejects with the reason unless the command exits with 0 within its timeout. */
 async function runCommand(dn: string, component: Component, name: CommandName): Promise<void> {
   await checkCommand(startCommand(dn, component, name), component, name)
 }
@@ -76,9 +76,9 @@ async function checkCommand(group: ProcessGroup, { commands }: Component, name: 
 }
 
 interface CommandEnd {
-  /** Undefined after a timeout. */
+  /** The exit status, or undefined after a timeout. */
   readonly outcome: ProcessOutcome | undefined
-  /** For error messages. */
+  /** A description of the result, for error messages. */
   readonly text: string
 }
 
@@ -94,7 +94,7 @@ export function runToEnd(command: TimedCommand): Promise<CommandEnd> {
   return awaitEnd(new ProcessGroup(command), command)
 }
 
-/** Without the key of a component's cleanup, it is a probe: the component may well have stopped. */
+/** Runs the monitor command once. Without `key`, the run is a probe: the component is not expected to be running. */
 export async function runMonitor(
   monitor: MonitorCommand,
   key?: string,
@@ -105,25 +105,25 @@ export async function runMonitor(
   return { ...end, verdict: verdictOf(monitor, end.outcome) }
 }
 
-/** Of processes that get a signal. Rejects if some go on. */
+/** Signals the process group and waits for it to exit. Rejects if a process survives. */
 export async function endGroup(group: ProcessGroup | undefined, signal: 'SIGTERM' | 'SIGKILL', withinMs: number) {
   if (group === undefined || (await group.end(signal, withinMs))) return
   throw new Error(`process ${group.pid} or one of its descendants still runs ${withinMs} ms after ${signal}`)
 }
 
-/** What one command starts and another one ends. */
+/** A program that is controlled by a start command and an optional stop command. */
 export class StartedByCommand {
   readonly #dn: string
   readonly #component: Component
   readonly #start: CommandName
   readonly #stop: CommandName
   readonly #ended: (reason: string) => void
-  /** Something of it may run. */
+  /** Set while any of the program's processes may be running. */
   #group: ProcessGroup | undefined
-  /** Its end is no error. */
+  /** True while the program is being stopped, so its exit is not an error. */
   #isEnding = false
 
-  /** `ended`: by itself. */
+  /** `ended` is called if the program exits unexpectedly. */
   constructor(
     dn: string,
     component: Component,
@@ -137,7 +137,7 @@ export class StartedByCommand {
     this.#ended = ended
   }
 
-  /** Resolves when it runs. */
+  /** Resolves when the program is running. */
   async start(variables?: CommandVariables): Promise<void> {
     if (this.#group?.isAlive === true) return
     const group = startCommand(this.#dn, this.#component, this.#start, variables)
@@ -157,7 +157,7 @@ export class StartedByCommand {
     // rule: monitor-decides
     const isMonitored =
       this.#start === 'instantiate' && (this.#component.monitor ?? this.#component.commands.startMonitor)
-    // What the command has started may have left the group. Its exit then goes unnoticed.
+    // The launched program may have left the process group. Its exit then goes unnoticed.
     if (group.isAlive && !isMonitored) this.#watch(group, group.gone)
   }
 
@@ -177,7 +177,7 @@ export class StartedByCommand {
     return this.#end('SIGTERM', stop?.timeoutMs ?? this.#component.stopTimeoutMs ?? start?.timeoutMs ?? KILL_MS)
   }
 
-  /** Whatever it does. */
+  /** Kills the processes with SIGKILL, without running the stop command. */
   kill(): Promise<void> {
     this.#isEnding = true
     return this.#end('SIGKILL', KILL_MS)

@@ -1,5 +1,5 @@
-// A program's connection to the agent of its node. In: requests, answers. Out: replies, calls of the agent, word that
-// the agent has gone.
+// A client's connection to the agent of its node. In: requests, responses to calls. Out: replies, calls from the agent,
+// and a notification when the connection is lost.
 
 import { connect, type Socket } from 'node:net'
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
@@ -17,11 +17,11 @@ import {
 } from './component-frames.js'
 
 export interface ComponentConnectionListener {
-  /** To be answered by `answer`. */
+  /** The agent has sent a call, which the client must acknowledge with `answer`. */
   called(invocation: number, component: string, call: ComponentCall): void
-  /** Of a component service instance that is tracked. */
+  /** The protection group of a tracked component service instance has changed. */
   membersChanged(work: string, members: readonly ProtectionMember[]): void
-  /** The program has not closed the connection itself. */
+  /** The connection has closed without a call to `close`. */
   lost(): void
 }
 
@@ -30,7 +30,7 @@ interface WaitingRequest {
   readonly reject: (error: Error) => void
 }
 
-/** Of the agent that has started this program, or of the one beside the daemon that this program uses. */
+/** The socket path of the agent that started this process, or else of the local daemon's agent. */
 export function usualAgentSocket(): string {
   const { COROSYNC_IPC_PREFIX: prefix = '' } = process.env
   // The prefix may have characters that mean something in a path.
@@ -50,7 +50,7 @@ export class ComponentConnection {
   #last = 0
   #isClosed = false
 
-  /** To the agent that has started this program, or that of the daemon. Rejects if it does not answer. */
+  /** Connects to the agent that started this process, or else to the daemon's agent. Rejects if it is unreachable. */
   static async open(listener: ComponentConnectionListener): Promise<ComponentConnection> {
     const path = usualAgentSocket()
     const socket = connect(path)
@@ -83,12 +83,12 @@ export class ComponentConnection {
     })
   }
 
-  /** `kind`: `quiesced` when the component has finished, after it has answered that it will. */
+  /** Responds to a call. `kind` is `quiesced` for the second response to a quiescing call, which reports completion. */
   answer(invocation: number, error?: string, kind: 'answer' | 'quiesced' = 'answer'): void {
     this.#send({ kind, invocation, ...(error === undefined ? {} : { error }) })
   }
 
-  /** Resolves when everything before has been sent. */
+  /** Closes the connection. Resolves when all earlier messages have been sent. */
   close(): Promise<void> {
     this.#isClosed = true
     return new Promise(resolve => {
@@ -108,7 +108,7 @@ export class ComponentConnection {
     this.#isReading = true
     for (let next = this.#unread.shift(); next !== undefined; next = this.#unread.shift()) {
       this.#handle(next)
-      // Whoever has asked gets the reply before anything later.
+      // Let the caller process its reply before any later message is handled.
       if (next.kind === 'reply') await new Promise(resolve => setImmediate(resolve))
     }
     this.#isReading = false

@@ -1,5 +1,5 @@
-// What a component and the agent of its node say to each other over a stream. In: messages. Out: bytes, and back. Each
-// message is JSON behind its length, u32 little-endian.
+// The stream protocol between a component and the agent of its node. Converts messages to bytes and back. Each message
+// is JSON with a length prefix, u32 little-endian.
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import { FrameReader } from '../../coordination/backend/server-frames.js'
@@ -7,34 +7,34 @@ import type { HaState } from '../manager/state.js'
 
 /** A component service instance, as the component gets it. */
 export interface ComponentWork {
-  /** Distinguished name of the service instance. */
+  /** The distinguished name of the service instance. */
   readonly instance: string
-  /** Name of the component's part of it. */
+  /** The name of the component service instance within the service instance. */
   readonly part: string
-  /** As configured: each may have several values. */
+  /** The configured attributes. Each may have several values. */
   readonly attributes: Readonly<Record<string, readonly string[]>>
 }
 
-/** Several values are on lines of their own, as programs find them in their environment. */
+/** Joins the values of each attribute with newlines, the format used in environment variables. */
 export function attributesInText(attributes: ComponentWork['attributes']): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(attributes).map(([name, values]) => [name, values.join('\n')]))
 }
 
-/** `quiescing`: it finishes what it has begun, and takes nothing new. */
+/** `quiescing`: the component finishes its current work and accepts no new work. */
 export type ComponentHaState = HaState | 'quiescing'
 
-/** Where an active component has its work from: from none, or from one that has stopped, failed or is still active. */
+/** The state of the previously active component: there was none, or it has quiesced, failed or is still active. */
 export type ActiveTransition = 'new' | 'quiesced' | 'not_quiesced' | 'still_active'
 
-/** What the agent wants of a component. All are answered. */
+/** A call from the agent to a component. Every call requires a response. */
 export type ComponentCall =
   | {
       readonly call: 'set'
       readonly work: ComponentWork
       readonly to: Exclude<ComponentHaState, 'none'>
-      /** It has had this work in another state. */
+      /** True if the component already has this work in another HA state. */
       readonly isKnown: boolean
-      /** Of another component: active now, or before. Empty if there is none. */
+      /** The name of the other component that is or was active for this work. Empty if there is none. */
       readonly activeName: string
       readonly transition: ActiveTransition
       /** 1 for the first standby to take over; 0 for others. */
@@ -44,17 +44,17 @@ export type ComponentCall =
   | { readonly call: 'terminate' | 'instantiate' | 'cleanup' }
   | { readonly call: 'healthcheck'; readonly key: string }
 
-/** What a program wants of the agent. */
+/** A request from a client to the agent. */
 export type ComponentRequest =
-  /** `proxy`: the registered component that speaks for it. */
+  /** `proxy`: the registered component that acts as this component's proxy. */
   | { readonly ask: 'register' | 'unregister'; readonly component: string; readonly proxy?: string }
-  /** With the health checks of the configuration, or one of the library if there are none. */
+  /** Starts the configured health checks, or the library's default check if there are none. */
   | { readonly ask: 'checkHealth'; readonly component: string }
   | {
       readonly ask: 'startHealthcheck'
       readonly component: string
       readonly key: string
-      /** Otherwise the component confirms its health by itself. */
+      /** True if the agent invokes the check. Otherwise the component confirms its health periodically. */
       readonly isAsked: boolean
       readonly recovery: ErrorRecovery
     }
@@ -64,18 +64,18 @@ export type ComponentRequest =
       readonly key: string
       readonly isHealthy: boolean
     }
-  /** Without a key: all of them. */
+  /** Without `key`, stops all health checks of the component. */
   | { readonly ask: 'stopHealthcheck'; readonly component: string; readonly key?: string }
   | {
       readonly ask: 'watchProcess'
       readonly component: string
       readonly pid: number
-      /** Generations of descendants; -1 for all. */
+      /** The number of descendant generations to watch; -1 for all. */
       readonly depth: number
       readonly ends: number
       readonly recovery: ErrorRecovery
     }
-  /** Without a process: all of the component. */
+  /** Without `pid`, applies to all watched processes of the component. */
   | {
       readonly ask: 'unwatchProcess'
       readonly component: string
@@ -84,7 +84,7 @@ export type ComponentRequest =
       readonly ends: number
     }
   | { readonly ask: 'haState'; readonly component: string; readonly work: string }
-  /** Members of the protection group now, and whenever they change. */
+  /** Reads the members of a protection group, or subscribes to or unsubscribes from its changes. */
   | { readonly ask: 'track' | 'members' | 'untrack'; readonly work: string }
   | {
       readonly ask: 'reportError'
@@ -110,16 +110,16 @@ export interface ComponentReply {
 export type AgentMessage =
   | { readonly kind: 'call'; readonly invocation: number; readonly component: string; readonly call: ComponentCall }
   | { readonly kind: 'reply'; readonly number: number; readonly reply: ComponentReply }
-  /** `code`: of CsError. */
+  /** `code`: a CsError value. */
   | { readonly kind: 'refused'; readonly number: number; readonly code: number; readonly reason: string }
   | { readonly kind: 'members'; readonly work: string; readonly members: readonly ProtectionMember[] }
 
 export type ComponentMessage =
   | { readonly kind: 'request'; readonly number: number; readonly request: ComponentRequest }
-  /** `quiesced`: it has finished, after the answer that it will. `error`: why it could not be done. */
+  /** `quiesced`: the second response to a quiescing call, which reports completion. `error`: why the call failed. */
   | { readonly kind: 'answer' | 'quiesced'; readonly invocation: number; readonly error?: string }
 
-/** Names the agent's socket, for the programs that it starts. */
+/** The environment variable that passes the agent's socket path to the programs that it starts. */
 export const AGENT_VARIABLE = 'COROSYNC_AMF_SOCKET'
 
 const MESSAGE_BYTES_MAX = 1 << 20
@@ -132,7 +132,7 @@ export function componentFrame(message: AgentMessage | ComponentMessage): Uint8A
   return bytes
 }
 
-/** Throws for what is no message. */
+/** Decodes a byte stream into messages. Throws on a malformed frame. */
 export class ComponentFrames<Message extends AgentMessage | ComponentMessage> {
   readonly #frames = new FrameReader(MESSAGE_BYTES_MAX);
 

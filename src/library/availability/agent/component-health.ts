@@ -1,5 +1,5 @@
-// One health check of a component (spec: ais 9.8): it is asked again and again, or confirms its health by itself. In:
-// times, answers. Out: word of each failure. Must not know: what follows from it.
+// One health check of a component (spec: ais 9.8): either the agent polls the component, or the component confirms its
+// health periodically. In: periods, responses. Out: failure notifications. Must not know: the recovery policy.
 
 import { startTimer } from '../../core/wait-options.js'
 
@@ -11,7 +11,10 @@ export class HealthWatch {
   #isOver = false
   #confirmations = 0
 
-  /** `ask`: rejects if something is wrong. Without it, the component confirms its health in every period. */
+  /**
+   * `ask` polls the component and rejects if it is unhealthy. Without it, the component must confirm its health in
+   * every period.
+   */
   constructor(periodMs: number, ask: (() => Promise<void>) | undefined, failed: (reason: string) => void) {
     this.#periodMs = periodMs
     this.#ask = ask
@@ -19,7 +22,7 @@ export class HealthWatch {
     this.#wait()
   }
 
-  /** Undefined if the component is asked. */
+  /** The function with which the component confirms its health. Undefined if the agent polls the component. */
   get confirm(): ((isHealthy: boolean) => void) | undefined {
     if (this.#ask !== undefined) return undefined
     return isHealthy => {
@@ -48,7 +51,9 @@ export class HealthWatch {
     this.#wait()
   }
 
-  /** The time is up. If this program was held up, the confirmation has come and is read only now. */
+  /**
+   * The period has elapsed. If this process was stalled, a confirmation may be waiting unread, so process I/O first.
+   */
   async #confirmed(): Promise<void> {
     const before = this.#confirmations
     await new Promise(resolve => setImmediate(resolve))

@@ -1,5 +1,5 @@
-// A program that watches a component from outside (spec: ais 9.4, 9.8): it runs as long as the component does. When it
-// ends by itself, the component has failed. In: the component's program. Out: the same, with its monitor.
+// Adds an external monitor program to a component (spec: ais 9.4, 9.8). The monitor runs as long as the component does;
+// its unexpected exit means that the component has failed. In: a ComponentProgram. Out: a monitored one.
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import { StartedByCommand } from './component-commands.js'
@@ -11,7 +11,7 @@ export class MonitoredProgram implements ComponentProgram {
   readonly #attempts: Component['attempts']
   #isEnding = false
 
-  /** `failed`: the monitor says so. */
+  /** `failed` is called when the monitor reports a failure. */
   constructor(dn: string, component: Component, program: ComponentProgram, failed: (reason: string) => void) {
     this.#program = program
     this.#attempts = component.attempts
@@ -41,14 +41,14 @@ export class MonitoredProgram implements ComponentProgram {
   }
 }
 
-/** Rejects as the last one does. */
+/** Tries `act` up to `count` times. Rejects with the error of the last attempt. */
 async function attempt(count: number, act: () => Promise<void>): Promise<void> {
   for (let left = count; left > 1; left--) {
     try {
       await act()
       return
     } catch {
-      // The next one may succeed.
+      // Ignore the error and retry.
     }
   }
   await act()

@@ -1,5 +1,5 @@
-// Watches processes of components from outside (spec: ais 9.8), by looking at /proc. In: process ids, which ends are
-// errors. Out: word of such ends. Must not know: what follows from it.
+// Passive monitoring of component processes by polling /proc (spec: ais 9.8). In: process ids, and the kinds of exit
+// that count as errors. Out: notifications of such exits. Must not know: the recovery policy.
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import {
@@ -14,23 +14,23 @@ import {
 export interface ProcessWatch {
   readonly component: string
   readonly pid: number
-  /** Generations of descendants that are watched, too; -1 for all. */
+  /** The number of descendant generations to watch as well; -1 for all. */
   readonly depth: number
-  /** Of ProcessEnd: which ones are errors. */
+  /** A ProcessEnd bit mask of the kinds of exit that count as errors. */
   readonly ends: number
   readonly recovery: ErrorRecovery
 }
 
 interface WatchedProcess {
   readonly startTime: string
-  /** Of ProcessEnd: which ones are errors. */
+  /** A ProcessEnd bit mask of the kinds of exit that count as errors. */
   ends: number
 }
 
 interface WatchedProcesses extends ProcessWatch {
-  /** Of processes that are found later. */
+  /** The ProcessEnd bit mask for descendants that are discovered later. */
   ends: number
-  /** By process id. */
+  /** The watched processes, keyed by process id. */
   readonly known: Map<number, WatchedProcess>
 }
 
@@ -43,7 +43,7 @@ export class ProcessWatches {
   #watches: WatchedProcesses[] = []
   #timer: NodeJS.Timeout | undefined
 
-  /** `outcomeOf`: exit code, or the signal in words, of a process that this program has started itself. */
+  /** `outcomeOf` returns the exit code, or the signal as text, of a process that the agent started itself. */
   constructor(
     failed: (watch: ProcessWatch) => void,
     outcomeOf: (component: string, pid: number) => ProcessOutcome | undefined,
@@ -52,7 +52,7 @@ export class ProcessWatches {
     this.#outcomeOf = outcomeOf
   }
 
-  /** False if there is no such process. */
+  /** Starts watching a process. Returns false if it does not exist. */
   start(watch: ProcessWatch): boolean {
     const process = readProcess(watch.pid)
     if (process === undefined || process.ends !== undefined) return false
@@ -63,8 +63,8 @@ export class ProcessWatches {
   }
 
   /**
-   * Such ends of the process are no errors any more; `pid` undefined: of all processes of the component. False if no
-   * such process is watched.
+   * Stops treating the exits in `ends` as errors, for one process or, if `pid` is undefined, for all processes of the
+   * component. Returns false if no such process is watched.
    */
   stop(component: string, pid: number | undefined, isWithDescendants: boolean, ends: number): boolean {
     const own = this.#watches.filter(watch => watch.component === component)
@@ -121,7 +121,7 @@ export class ProcessWatches {
       if (process?.startTime === startTime && process.ends === undefined) continue
       known.delete(pid)
       const outcome = this.#outcomeOf(component, pid)
-      // Its parent knows how a process has ended, and nobody else. Then it may be any of them.
+      // Only the parent learns how a process exited. If the status is unknown, assume every kind of exit.
       const end = outcome === undefined ? (process?.ends ?? ALL_ENDS) : endOf(outcome)
       hasFailed ||= (end & ends) !== 0
     }

@@ -1,4 +1,4 @@
-// What the agent of a node can do with a component, whether its program knows of that or not.
+// The operations that a node's agent can perform on a component, whether or not the component uses the library.
 
 import type { HaState } from '../manager/state.js'
 import type { ComponentWork } from './component-frames.js'
@@ -6,16 +6,16 @@ import type { ActiveBefore } from './component-work.js'
 
 export interface WorkAssignment extends ActiveBefore {
   readonly work: ComponentWork
-  /** `none`: the work is taken away. */
+  /** The target HA state; `none` removes the assignment. */
   readonly to: HaState
-  /** It may finish what it has begun. */
+  /** True if the component may finish its current work first. */
   readonly isGraceful: boolean
   readonly standbyRank: number
 }
 
-/** Each rejects with the reason if it could not be done. What is done already stays as it is. */
+/** Each operation is idempotent, and rejects with the reason if it fails. */
 export interface ComponentProgram {
-  /** `work`: of a component that runs only while it is active. */
+  /** `work`: the assignments of a component that runs only while it is active. */
   instantiate(work: readonly ComponentWork[]): Promise<void>
   terminate(): Promise<void>
   /** Kills its processes. The guard runs the cleanup command. */

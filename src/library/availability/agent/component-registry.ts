@@ -1,5 +1,5 @@
-// Which program speaks for which component of the node. In: registrations that the agent expects. Out: calls to the
-// right program, and what each component does as it has said itself.
+// Maps the components of a node to their client connections. In: the registrations that the agent expects. Out: the
+// connection of each component, and the HA states that it has confirmed.
 
 import { startTimer } from '../../core/wait-options.js'
 import type { ComponentHaState } from './component-frames.js'
@@ -7,22 +7,22 @@ import type { ConnectedProgram } from './component-server.js'
 
 interface Registration {
   readonly program: ConnectedProgram
-  /** By the names of component service instances. */
+  /** The confirmed HA states, keyed by component service instance name. */
   readonly states: Map<string, ComponentHaState>
 }
 
 export class ComponentRegistry {
   readonly #registrations = new Map<string, Registration>()
-  /** Components that may register, and who waits for that. */
+  /** The components that may register, each with the callback that settles the wait. */
   readonly #expected = new Map<string, (error?: string) => void>()
   readonly #forgotten: (component: string) => void
 
-  /** `forgotten`: the component ends, or has ended. */
+  /** `forgotten` is called when a component is stopping or has exited. */
   constructor(forgotten: (component: string) => void) {
     this.#forgotten = forgotten
   }
 
-  /** From now on, the component may register once. Resolves when it has. Rejects after that time. */
+  /** Allows the component to register once. Resolves when it does, and rejects after `timeoutMs`. */
   expect(component: string, timeoutMs: number): Promise<void> {
     this.#expected.get(component)?.('starts again')
     const registered = new Promise<void>((resolve, reject) => {
@@ -36,7 +36,7 @@ export class ComponentRegistry {
       const timer = startTimer(timeoutMs, () => settle(`has not registered within ${timeoutMs} ms, ${how}`))
       this.#expected.set(component, settle)
     })
-    // A component that could not be started is not waited for.
+    // Avoid an unhandled rejection: the promise is not awaited if the component fails to start.
     registered.catch(() => {})
     return registered
   }
@@ -54,14 +54,14 @@ export class ComponentRegistry {
     return this.#registrations.get(component)?.program
   }
 
-  /** The same. Throws if the component has not registered. */
+  /** Like `programOf`, but throws if the component has not registered. */
   demand(component: string): ConnectedProgram {
     const program = this.programOf(component)
     if (program === undefined) throw new Error('is not registered')
     return program
   }
 
-  /** What it has been told and has confirmed. Undefined for work that it does not have. */
+  /** The HA state that the component has confirmed for this work. Undefined if the work is not assigned to it. */
   stateOf(component: string, work: string): ComponentHaState | undefined {
     return this.#registrations.get(component)?.states.get(work)
   }
@@ -72,7 +72,7 @@ export class ComponentRegistry {
     else states?.set(work, state)
   }
 
-  /** `work`: the whole name of a component service instance, or that of the part alone. */
+  /** `work`: the full name of a component service instance, or only its `safCsi` value. */
   isActiveFor(component: string, work: string): boolean {
     const states = this.#registrations.get(component)?.states ?? []
     return [...states].some(
@@ -80,12 +80,12 @@ export class ComponentRegistry {
     )
   }
 
-  /** A component of this node that is active for that. */
+  /** Returns a local component that is active for this work. */
   activeFor(work: string): string | undefined {
     return [...this.#registrations.keys()].find(component => this.isActiveFor(component, work))
   }
 
-  /** It is told nothing more, and may register again when that is expected. */
+  /** Drops the registration. The component receives no more calls, and may register again after `expect`. */
   forget(component: string): void {
     this.#registrations.delete(component)
     this.#expected.get(component)?.('has ended')

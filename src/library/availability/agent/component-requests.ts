@@ -1,5 +1,5 @@
-// What programs ask of the agent of their node (spec: ais 9.5, 9.8): to register components, to watch them, who has
-// which work. In: requests. Out: replies, errors with their codes, reports of failures.
+// Handles client requests to a node's agent (spec: ais 9.5, 9.8): registration, health monitoring and assignment
+// queries. In: requests. Out: replies, errors with codes, failure reports.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { type Component, ERROR_RECOVERIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
@@ -19,7 +19,7 @@ export interface ComponentEnvironment {
   /** The component runs on this node. */
   isLocal(component: string): boolean
   failed(component: string, recovery: ErrorRecovery, reason: string): void
-  /** Resolves when the manager knows; rejects if it refuses. */
+  /** Resolves when the manager has recorded the error; rejects if it refuses the report. */
   report(component: string, recovery: ErrorRecovery, reason: string): Promise<void>
   clear(component: string): Promise<void>
   outcomeOf(component: string, pid: number): ProcessOutcome | undefined
@@ -34,10 +34,10 @@ interface StartedHealthcheck {
 
 type Asked<Name extends ComponentRequest['ask']> = Extract<ComponentRequest, { readonly ask: Name }>
 
-/** For components that the library checks although the configuration has no health check. */
+/** The default health check for library components that have none configured. */
 const LIBRARY_CHECK = { key: '', periodMs: 5000, maxDurationMs: 5000 }
 const NOTHING: ComponentReply = {}
-/** How long the end of a process may take after that of its connection. */
+/** How long to wait for a process to exit after its connection has closed. */
 const PROCESS_END_MS = 200
 const LOOK_MS = 10
 
@@ -45,7 +45,7 @@ export class ComponentRequests {
   readonly #host: ComponentEnvironment
   readonly #processes: ProcessWatches
   #healthchecks: StartedHealthcheck[] = []
-  /** Component service instances that programs follow, with what they know. */
+  /** The component service instances that each client tracks, with the members last sent to it. */
   readonly #tracked = new Map<ConnectedProgram, Map<string, string>>()
 
   constructor(host: ComponentEnvironment) {
@@ -56,11 +56,11 @@ export class ComponentRequests {
     )
   }
 
-  /** Rejects with the error that the program gets. */
+  /** Executes a request. Rejects with the error to return to the client. */
   async perform(program: ConnectedProgram, request: ComponentRequest): Promise<ComponentReply> {
     checkRequest(request)
     if (this.#host.manager.state === undefined) throw refusal(CsError.TRY_AGAIN, 'the manager has no model yet')
-    // What the program has answered before has its effect first.
+    // Let the client's earlier responses take effect first.
     await new Promise(resolve => setImmediate(resolve))
     switch (request.ask) {
       case 'register':
@@ -105,7 +105,7 @@ export class ComponentRequests {
     }
   }
 
-  /** After each change of the manager's state. */
+  /** Notifies trackers of protection group changes. Called after each change of the manager's state. */
   review(): void {
     for (const [program, works] of this.#tracked) {
       for (const [work, known] of works) {
@@ -118,7 +118,7 @@ export class ComponentRequests {
     }
   }
 
-  /** Nobody watches a component that ends. */
+  /** Stops all health checks and process watches of a component that is stopping. */
   forget(component: string): void {
     this.#stopHealthchecks(each => each.component === component)
     this.#processes.forget(component)
@@ -130,7 +130,7 @@ export class ComponentRequests {
     for (const component of this.#host.registry.componentsOf(program)) this.#lost(component)
   }
 
-  /** If its process is watched, its end says more than that of the connection. */
+  /** Reports a lost connection. If the process is watched, waits briefly for its exit, which is more informative. */
   async #lost(component: string): Promise<void> {
     const { registry } = this.#host
     const program = registry.programOf(component)
@@ -142,7 +142,7 @@ export class ComponentRequests {
     if (isLost()) this.#host.failed(component, 'no_recommendation', 'has ended its connection to the agent')
   }
 
-  /** Throws if there is none of that name. */
+  /** Throws if there is no component with that name. */
   #componentOf(name: string, code: CsErrorCode = CsError.NOT_EXIST): Component {
     const component = this.#host.manager.componentOf(name)
     if (component === undefined) throw refusal(code, `there is no component '${name}'`)
@@ -167,7 +167,7 @@ export class ComponentRequests {
     return NOTHING
   }
 
-  /** Without an order to end, this is a failure. */
+  /** A component that unregisters without being ordered to stop has failed. */
   #unregister(program: ConnectedProgram, name: string): ComponentReply {
     const { registry } = this.#host
     if (registry.programOf(name) !== program) {
@@ -285,7 +285,7 @@ function isText(value: unknown): boolean {
   return typeof value === 'string'
 }
 
-/** The program may have another version, or no library at all. */
+/** Validates a request, because the client may use another library version, or none. */
 function checkRequest(request: ComponentRequest): void {
   for (const [name, value] of Object.entries(request ?? {})) {
     if (FIELDS[name]?.(value) === false)

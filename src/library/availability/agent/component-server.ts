@@ -1,5 +1,5 @@
-// Where the programs of a node find its agent. In: programs on a socket. Out: their requests; calls that wait for their
-// answers. Must not know: what a request means, and which components a program is.
+// The agent's socket server for local clients. In: connections. Out: their requests, and calls that await a response.
+// Must not know: what a request means, or which components a client represents.
 
 import { chmodSync, existsSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
@@ -18,14 +18,14 @@ import {
 } from './component-frames.js'
 
 export interface ComponentServerListener {
-  /** Rejects with the error that the program gets. */
+  /** Handles a request. Rejects with the error to return to the client. */
   asked(program: ConnectedProgram, request: ComponentRequest): Promise<ComponentReply>
   disconnected(program: ConnectedProgram): void
 }
 
-/** Only the user of the agent may say what happens to its components. */
+/** Only the agent's own user may control its components. */
 const SOCKET_MODE = 0o600
-/** What may wait for a program that does not read. */
+/** The maximum output buffered for a client that does not read. Beyond it, the client is disconnected. */
 const UNREAD_BYTES_MAX = 16 << 20
 
 export class ComponentServer {
@@ -38,7 +38,7 @@ export class ComponentServer {
     this.#server = createServer(socket => this.#accept(socket))
   }
 
-  /** What an agent that was killed has left there is replaced. Rejects if another one is there. */
+  /** Replaces a stale socket file left by a killed agent. Rejects if another agent is listening. */
   async listen(path: string): Promise<void> {
     if (existsSync(path) && !(await isServed(path))) rmSync(path)
     await new Promise<void>((resolve, reject) => {
@@ -64,7 +64,7 @@ export class ComponentServer {
 export class ConnectedProgram {
   readonly #socket: Socket
   readonly #listener: ComponentServerListener
-  /** What it has to answer, by kind and invocation. */
+  /** The calls that await a response, keyed by kind and invocation number. */
   readonly #awaited = new Map<string, (error?: string) => void>()
   #invocations = 0
 
@@ -87,12 +87,12 @@ export class ConnectedProgram {
     })
   }
 
-  /** Resolves when it has said that it has done it. Rejects with the reason if it has not, or is late. */
+  /** Resolves when the client confirms the call. Rejects with the reason on failure or timeout. */
   call(component: string, call: ComponentCall, timeoutMs: number): Promise<void> {
     return this.#await('answer', this.#tell(component, call), timeoutMs, call)
   }
 
-  /** The same for what takes longer: it first says that it has begun. */
+  /** Like `call`, for long operations: the client first acknowledges the start, and later reports completion. */
   async callAtLength(
     component: string,
     call: ComponentCall,
@@ -130,7 +130,7 @@ export class ConnectedProgram {
         if (error === undefined) resolve()
         else reject(new Error(`${what}: ${error}`))
       }
-      // If this program was held up, the answer has come and is read only now.
+      // If this process was stalled, the response may be waiting unread, so process I/O before timing out.
       const timer = startTimer(timeoutMs, () => setImmediate(() => settle(`no answer within ${timeoutMs} ms`)))
       this.#awaited.set(key, settle)
       if (this.#socket.destroyed) settle('has ended')

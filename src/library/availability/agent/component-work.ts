@@ -1,5 +1,5 @@
-// Who has a component service instance, and how it gets there (spec: ais 9.5). In: the manager's state. Out: protection
-// groups, and what a component is told when it gets work.
+// Derives the holders of each component service instance (spec: ais 9.5). In: the manager's state. Out: protection
+// groups, and the details that a component receives with an assignment.
 
 import type { AmfState, PartState } from '../manager/state.js'
 import type { ActiveTransition, ProtectionMember } from './component-frames.js'
@@ -29,7 +29,7 @@ function isConfigured({ model }: AmfState, work: string): boolean {
   )
 }
 
-/** 1 for the first to take over, also while it does that. */
+/** The standby rank: 1 for the first standby to take over, including during the takeover. */
 export function standbyRankOf({ plans }: AmfState, { unit, instance }: Pick<PartState, 'unit' | 'instance'>): number {
   const comma = unit.indexOf(',')
   const plan = plans.get(unit.slice(comma + 1)) ?? []
@@ -46,16 +46,16 @@ export interface ActiveBefore {
   readonly transition: ActiveTransition
 }
 
-/** Remembers which component was the last active one, also when it has failed. */
+/** Remembers which component was last active for each piece of work, even after it has failed. */
 export class ActiveHistory {
   readonly #last = new Map<string, string>()
 
-  /** After each change. */
+  /** Records the active components. Called after each state change. */
   review({ parts }: AmfState): void {
     for (const part of parts.values()) if (part.state === 'active') this.#last.set(workNameOf(part), part.component)
   }
 
-  /** How that component gets the work now. */
+  /** Describes the previously active component, for a component that is about to receive the work. */
   before({ parts }: AmfState, component: string, work: string): ActiveBefore {
     const others = [...parts.values()].filter(part => part.component !== component && workNameOf(part) === work)
     const active = others.find(({ state }) => state === 'active')

@@ -8,7 +8,7 @@ import { CoordinationServer } from '../../coordination/server.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import { createSocketFolder, removeSocketFolder } from './process-guard.js'
 
-/** The node's id and the path of the socket. */
+/** The environment variable that holds the node id and the socket path. */
 export const NODE_VARIABLE = 'COROSYNC_AMF_NODE'
 const OWN_USER_ONLY = 0o600
 

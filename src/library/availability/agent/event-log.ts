@@ -19,7 +19,7 @@ export class EventLog {
     this.#log = log
   }
 
-  /** `isKnown`: the failures on this node are in the log already. */
+  /** Logs new events. `isKnown`: the failures on this node have already been logged. */
   review(state: AmfState, catalog: Catalog, isKnown: boolean): void {
     const newest = state.events.at(-1)?.number ?? 0
     const last = this.#last ?? newest

@@ -9,15 +9,15 @@ import { runToEnd } from './component-commands.js'
 import { startLongTimer } from './long-timer.js'
 import type { ManagerAccess } from './node-components.js'
 
-/** After its own attempt has failed, an agent lets the others go first. */
+/** The extra delay after an agent's own attempt has failed, so that other agents try first. */
 const TURN_MS = 500
-/** A node that has never joined may be starting its agent. */
+/** The extra delay before fencing a node that has never joined, because it may be starting its agent. */
 const UNSEEN_MS = 30_000
 
 export interface FencerEnvironment {
   /** The node ids of the ring. */
   members(): readonly number[]
-  /** This agent has joined, and commands are committed. */
+  /** True if this agent has joined and commands can be committed. */
   isJoined(): boolean
 }
 
@@ -25,9 +25,9 @@ export class Fencer {
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #environment: FencerEnvironment
-  /** By target: the delay before a claim, or 'running' from then on. */
+  /** For each target node: the timer that delays the claim, or 'running' after it has fired. */
   readonly #attempts = new Map<string, ReturnType<typeof startLongTimer> | 'running'>()
-  /** By target: why the last attempt of this agent has failed. */
+  /** For each target node: why this agent's last attempt failed. */
   readonly #failures = new Map<string, string>()
 
   constructor(node: string, access: ManagerAccess, environment: FencerEnvironment) {
@@ -62,7 +62,7 @@ export class Fencer {
     const node = scene?.state.nodes.get(dn)
     if (scene === undefined || node === undefined || dn === this.#nodeDn || !this.#environment.isJoined()) return false
     if (!needsFence(scene, dn) || scene.state.timers.has(fenceTimer(dn))) return false
-    // If only its agent has exited, the next one may clean up and join before the lease expires.
+    // If only the node's agent has exited, its successor may clean up and join before the lease expires.
     const mayReturn = node.owner === undefined && scene.state.timers.has(lostTimer(dn))
     // rule: restarting-agent-is-spared
     return !mayReturn || !this.#environment.members().includes(node.lastNodeId!)

@@ -29,12 +29,12 @@ interface KeptCleanup {
 }
 
 export class GuardCleanups {
-  /** In the order of the starts. */
+  /** The registered cleanups, in the order in which their components started. */
   readonly #kept = new Map<string, KeptCleanup>()
-  /** Process groups of no component. */
+  /** Process groups that belong to no component. */
   readonly #others = new Set<number>()
 
-  /** No component may be running. */
+  /** True if no component can still be running. */
   get isEmpty(): boolean {
     return this.#kept.size === 0
   }
@@ -90,7 +90,9 @@ export class GuardCleanups {
     await Promise.all([killing, ...[...this.#kept.keys()].map(key => this.run(key, true))])
   }
 
-  /** Resolves with the reason if the component may still be running. The cleanup then stays. */
+  /**
+   * Runs a cleanup. If the component may still be running, resolves with the reason and keeps the cleanup registered.
+   */
   run(key: string, isInOrder: boolean): Promise<string | undefined> {
     const kept = this.#kept.get(key)
     if (kept === undefined) return Promise.resolve(undefined)
@@ -111,7 +113,7 @@ export class GuardCleanups {
   }
 }
 
-/** A component starts without a record rather than not at all. */
+/** Writes the run record. A write failure is only logged, so it does not prevent the component from starting. */
 function record(kept: KeptCleanup): void {
   const { cleanup, groups, hasFailed } = kept
   if (cleanup.file === undefined || hasFailed) return
@@ -133,7 +135,7 @@ async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): P
   const begun = kept.stop
   const { command } = cleanup
   let result = isConfirmed || command === undefined ? undefined : await runWithin(command, begun)
-  // A stop command may wait for a frozen process. With a turn, there is no time for a second attempt.
+  // A stop command may hang on a frozen process, so kill it and retry. Ordered cleanups have no time for a retry.
   // rule: hung-stop-is-repeated
   if (result !== undefined && result.outcome === undefined && stopsBeforeKill(cleanup) && turn === undefined) {
     await killGroups(groups.keys())
@@ -146,10 +148,10 @@ async function cleanUp(kept: KeptCleanup, turn: Promise<unknown> | undefined): P
 }
 
 interface CommandResult {
-  /** Undefined after a timeout. */
+  /** The exit status, or undefined after a timeout. */
   readonly outcome: ProcessOutcome | undefined
   readonly text: string
-  /** The unused part of its timeout. */
+  /** The unused part of the command's timeout. */
   readonly leftMs: number
 }
 

@@ -5,7 +5,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { inheritedNodeFlags } from '../../../base/sys/jit.js'
 
-/** The unit of the daemon. Only its unit file sets this variable. */
+/** The environment variable that names the daemon's systemd unit. Only the packaged unit file sets it. */
 const SCOPE_VARIABLE = 'COROSYNC_AMF_SYSTEMD_UNIT'
 const SYSTEMD_RUN = '/usr/bin/systemd-run'
 const SCOPE_MS = 10_000
@@ -32,7 +32,10 @@ function findScope(unit: string): readonly string[] {
   return []
 }
 
-/** `mayUseScope`: false after a guard in a scope did not start. Messages go to stdin, reports come on descriptor 3. */
+/**
+ * Starts the guard. `mayUseScope`: false after a guard failed to start in a scope. Messages go to stdin, reports come
+ * on descriptor 3.
+ */
 export function launchGuard(mayUseScope: boolean): ChildProcess {
   const unit = process.env[SCOPE_VARIABLE] || undefined
   const program = fileURLToPath(new URL('./guard-program.js', import.meta.url))
@@ -40,6 +43,7 @@ export function launchGuard(mayUseScope: boolean): ChildProcess {
   if (unit !== undefined) scope ??= findScope(unit)
   const name = `--unit=corosync-amf-${process.pid}-${Date.now().toString(36)}`
   const [path, ...words] = mayUseScope && scope?.length ? [SYSTEMD_RUN, ...scope, name, '--', ...guard] : guard
-  // In a process group of its own, so that a signal for the agent's group spares it. The unit discards stderr.
+  // Use a separate process group, so that signals to the agent's group miss the guard. The systemd unit discards
+  // stderr.
   return spawn(path!, words, { cwd: '/', env: {}, stdio: ['pipe', 1, unit ? 1 : 2, 'pipe'], detached: true })
 }

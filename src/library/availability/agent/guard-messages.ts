@@ -5,13 +5,13 @@ import { exitInWords, type ProcessOutcome } from './process-table.js'
 export const COMPONENT_VARIABLE = 'SA_AMF_COMPONENT_NAME'
 
 export interface GuardedCommand {
-  /** Absolute. */
+  /** The absolute path of the executable. */
   readonly path: string
   readonly arguments: readonly string[]
   readonly environment: Readonly<Record<string, string>>
-  /** Its standard input. */
+  /** The text to write to the command's standard input. */
   readonly input?: string
-  /** Its output appears only in error messages. */
+  /** If true, the command's output appears only in error messages. */
   readonly isQuiet?: boolean
 }
 
@@ -20,13 +20,13 @@ export interface TimedCommand extends GuardedCommand {
 }
 
 export interface MonitorCommand extends TimedCommand {
-  /** See PeriodicMonitor. */
+  /** The exit codes that mean "stopped"; see PeriodicMonitor. */
   readonly stoppedCodes?: readonly number[]
 }
 
 export type MonitorVerdict = 'running' | 'stopped' | 'unclear'
 
-/** `outcome` is undefined after a timeout. */
+/** Interprets a monitor's exit status. `outcome` is undefined after a timeout. */
 export function verdictOf({ stoppedCodes }: MonitorCommand, outcome: ProcessOutcome | undefined): MonitorVerdict {
   if (typeof outcome !== 'number') return 'unclear'
   return outcome === 0 ? 'running' : (stoppedCodes?.includes(outcome) ?? true) ? 'stopped' : 'unclear'
@@ -53,19 +53,22 @@ export interface Cleanup {
   /** The components of one unit are cleaned up in the reverse order of their starts. */
   readonly unit: string
   readonly command?: TimedCommand | undefined
-  /** If the command fails, it decides whether the component still runs. */
+  /** The monitor decides whether the component still runs if the cleanup command fails. */
   readonly monitor?: MonitorCommand | undefined
-  /** There is no cleanup command, and this is the stop command. */
+  /** True if `command` is the stop command, because the component has no cleanup command. */
   readonly isStopCommand: boolean
-  /** `unknown`: it has started, but may have stopped since. */
+  /** `unknown`: the component has started, but may have stopped since. */
   readonly state: 'starting' | 'running' | 'unknown'
   /** The command has failed before, while the component was known to run. */
   readonly hasFailed?: true
-  /** Its record on the host (run-records.ts). */
+  /** The path of the component's run record (run-records.ts). */
   readonly file?: string | undefined
 }
 
-/** A stop command expects the processes that it stops. An unfinished start must not continue beside it. */
+/**
+ * True if the stop command runs before the kill, because it needs the processes that it stops. An unfinished start is
+ * killed first.
+ */
 export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
   // rule: unfinished-start-is-killed-first
   return isStopCommand && state !== 'starting'
@@ -73,9 +76,9 @@ export function stopsBeforeKill({ isStopCommand, state }: Cleanup): boolean {
 
 /** Times are those of the host's clock (host-clock.ts). A `key` names one component of one agent. */
 export type GuardMessage =
-  /** Whoever can connect there knows that something may still run. */
+  /** Listens on a socket, which shows other agents that this guard's components may still be running. */
   | { readonly do: 'listen'; readonly name: string }
-  /** Starts a process in its own group. `isEnding`: it stops something, so it also starts after the lease. */
+  /** Starts a process in its own group. `isEnding`: a stop command, which may run even after the lease has expired. */
   | {
       readonly do: 'start'
       readonly id: number
@@ -83,22 +86,25 @@ export type GuardMessage =
       readonly isEnding: boolean
       readonly key: string | undefined
     }
-  /** Nothing is left of that process group. */
+  /** Forgets a process group whose processes have all exited. */
   | { readonly do: 'forget'; readonly group: number }
-  /** The cleanup to run when the lease or the agent ends. `groups`: those that an earlier guard has started. */
+  /**
+   * Registers the cleanup to run when the lease expires or the agent exits. `groups`: process groups from an earlier
+   * guard.
+   */
   | { readonly do: 'keep'; readonly key: string; readonly cleanup: Cleanup; readonly groups?: readonly number[] }
   | { readonly do: 'drop'; readonly key: string }
   /** Runs the cleanup now. `isInOrder`: after those of the unit's later components. */
   | { readonly do: 'cleanUp'; readonly id: number; readonly key: string; readonly isInOrder: boolean }
-  /** After that time everything is stopped. Null: there is no such time. */
+  /** Sets the lease deadline, after which the guard stops all components. Null removes the deadline. */
   | { readonly do: 'lease'; readonly key: string; readonly until: number | null }
   /** Arms the device, or disarms the current one. The outcome is its timeout in ms, or why that has failed. */
   | { readonly do: 'watchdog'; readonly id: number; readonly setting?: WatchdogSetting | undefined }
-  /** The guard replies, unless it hangs. */
+  /** A liveness check, which the guard answers with `pong`. */
   | { readonly do: 'ping' }
   /** A folder to remove when the agent has exited. */
   | { readonly do: 'folder'; readonly path: string }
-  /** After that time the agent's process is killed. */
+  /** Sets the deadline after which the guard kills the agent's process. */
   | { readonly do: 'awake'; readonly until: number }
 
 export type GuardReport =

@@ -57,7 +57,7 @@ export function logFromGuard(line: string): void {
   QUEUES[1].add(Buffer.from(`corosync-amf: ${line}\n`))
 }
 
-/** Resolves with false if output is still waiting after that time. */
+/** Waits for queued output to be written. Resolves with false on timeout. */
 export async function flushOutput(withinMs: number): Promise<boolean> {
   for (let waitedMs = 0; QUEUES.some(({ isWriting }) => isWriting); waitedMs += RETRY_MS) {
     if (waitedMs >= withinMs) return false

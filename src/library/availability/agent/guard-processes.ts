@@ -10,20 +10,20 @@ import type { GuardedCommand } from './guard-messages.js'
 import { followOutput } from './guard-output.js'
 import { GroupLife, type ProcessOutcome, signalGroup } from './process-table.js'
 
-/** How long killed processes may take to end. */
+/** How long to wait for killed processes to exit. */
 const KILLED_MS = 1000
 const GONE_MS = 5
 const USUAL_PRIORITY = getPriority()
 
 export interface SpawnedGroup {
-  /** Undefined if it could not be started. */
+  /** The process id, or undefined if the command could not be started. */
   readonly pid: number | undefined
   readonly ended: Promise<ProcessOutcome>
-  /** Its last lines so far. */
+  /** The last lines of the command's output so far. */
   output(): string
 }
 
-/** Never throws. The output appears with that of the agent. */
+/** Starts a command in its own process group; never throws. Its output is merged with the agent's. */
 export function spawnGroup({ path, arguments: words, environment, input, isQuiet }: GuardedCommand): SpawnedGroup {
   const pipes = [realPipe(), realPipe()]
   prioritize(USUAL_PRIORITY)
@@ -34,7 +34,7 @@ export function spawnGroup({ path, arguments: words, environment, input, isQuiet
     const output = followOutput([pipes[0]?.reader ?? child.stdout, pipes[1]?.reader ?? child.stderr], isQuiet !== true)
     const ended = new Promise<ProcessOutcome>(resolve => {
       child.on('error', ({ message }) => resolve(message))
-      // Its last output is read in the next turn of the event loop. A descendant may keep the pipes open for good.
+      // The final output is read in the next turn of the event loop. A descendant may keep the pipes open forever.
       child.on('exit', (code, signal) => setImmediate(() => setImmediate(resolve, code ?? `ended by ${signal}`)))
     })
     return { pid: child.pid, ended, output }
@@ -52,7 +52,7 @@ export function notStarted(reason: string): SpawnedGroup {
   return { pid: undefined, ended: Promise.resolve(reason), output: () => '' }
 }
 
-/** Undefined where the C library cannot be called. */
+/** Opens an operating system pipe. Returns undefined where the C library cannot be called. */
 function realPipe(): { readonly reader: Socket; readonly writeFd: number } | undefined {
   try {
     const { readFd, writeFd } = openPipe()
@@ -62,16 +62,16 @@ function realPipe(): { readonly reader: Socket; readonly writeFd: number } | und
   }
 }
 
-/** The guard has little to do, and must not wait for busy programs. */
+/** Raises the guard's priority by default: it uses little CPU, and must not be starved by busy programs. */
 export function prioritize(priority: number = constants.priority.PRIORITY_HIGHEST): void {
   try {
     setPriority(priority)
   } catch {
-    // Without the privilege, it keeps the agent's priority.
+    // Without the privilege, the guard keeps the agent's priority.
   }
 }
 
-/** Resolves with those that are still running a while after SIGKILL. */
+/** Sends SIGKILL to the process groups. Resolves with those that are still running after KILLED_MS. */
 export async function killGroups(groups: Iterable<number>): Promise<readonly number[]> {
   let left = [...groups].filter(group => signalGroup(group, 'SIGKILL')).map(id => ({ id, life: new GroupLife(id) }))
   for (let waitedMs = 0; waitedMs < KILLED_MS && left.length > 0; waitedMs += GONE_MS) {

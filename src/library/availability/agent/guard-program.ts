@@ -22,13 +22,13 @@ const REPORTS = createWriteStream('', { fd: 3 }).on('error', () => {})
 const cleanups = new GuardCleanups()
 const watchdog = new GuardWatchdog(logFromGuard)
 const folders = new Set<string>()
-/** Until when components may run, for each agent of the program. */
+/** The lease deadline of each agent in the parent process. */
 const leases = new Map<string, number>()
 /** Messages that wait until the leases are checked. */
 const inbox: GuardMessage[] = []
 /** A lease has expired, and none has been renewed since. */
 let isOver = false
-/** Until when the program must have said that it does not hang. */
+/** The deadline for the parent's next heartbeat. The guard kills the parent if it is missed. */
 let awakeUntil = Number.POSITIVE_INFINITY
 let timer: NodeJS.Timeout | undefined
 let isTurnScheduled = false
@@ -54,7 +54,7 @@ function receive(message: GuardMessage | undefined): void {
   scheduleTurn()
 }
 
-/** After the event loop has read its input: if the guard was stalled, renewals may be waiting there. */
+/** Checks deadlines only after pending input is read: if the guard was stalled, lease renewals may be waiting there. */
 function scheduleTurn(): void {
   if (isTurnScheduled) return
   isTurnScheduled = true
@@ -70,7 +70,7 @@ function scheduleTurn(): void {
 function perform(message: GuardMessage): void {
   switch (message.do) {
     case 'listen':
-      // Any local user can connect, so it keeps no connection.
+      // Any local user can connect, so close every connection immediately.
       createServer(socket => socket.destroy())
         .on('error', () => {})
         .listen(message.name)
@@ -105,7 +105,7 @@ function perform(message: GuardMessage): void {
   }
 }
 
-/** No other node can be waiting for a reset of this host. */
+/** True if no other node can be waiting for a reset of this host. */
 function isSafe(): boolean {
   return cleanups.isEmpty || (leases.size > 0 && Math.min(...leases.values()) > hostClock() && !cleanups.hasFailure)
 }
@@ -133,7 +133,7 @@ function checkDeadlines(): void {
     isOver = true
     cleanups.runAll()
   }
-  // Once the agent has ended, the parent is another process.
+  // Check the parent pid, because it changes once the agent has exited.
   if (awakeUntil <= now && process.ppid === OWNER) process.kill(OWNER, 'SIGKILL')
   watchdog.review(isSafe())
   const next = Math.min(awakeUntil, ...leases.values(), watchdog.isArmed ? now + CHECK_MS : Number.POSITIVE_INFINITY)
@@ -141,7 +141,7 @@ function checkDeadlines(): void {
 }
 
 prioritize()
-// A service manager may send these to all processes of a service. This one ends last.
+// A service manager may send these signals to all processes of a service. The guard must exit last.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => {})
 createInterface({ input: process.stdin })
   .on('line', line => receive(parse(line)))

@@ -9,7 +9,7 @@ export class GuardWatchdog {
   readonly #log: (line: string) => void
   #wanted: WatchdogSetting | undefined
   #device: WatchdogDevice | undefined
-  /** Refused while the host was not safe. An earlier guard may have left that device counting down. */
+  /** A setting that was refused while the host was unsafe. An earlier guard may have left that device counting down. */
   #refused: WatchdogSetting | undefined
   #isFed = true
 
@@ -18,12 +18,14 @@ export class GuardWatchdog {
     this.#open = open
   }
 
-  /** A device is open, or will be once the host is safe. */
+  /** True if a device is open, or will be opened once the host is safe. */
   get isArmed(): boolean {
     return this.#device !== undefined || this.#refused !== undefined
   }
 
-  /** Returns the timeout of the device in ms, or why it is not armed. Undefined disarms it, and returns 0. */
+  /**
+   * Arms the device and returns its timeout in ms, or an error text. An undefined setting disarms it, and returns 0.
+   */
   use(setting: WatchdogSetting | undefined, isSafe: boolean): number | string {
     if (isSafe) this.#openRefused()
     else if (this.#device === undefined) this.#refused ??= setting
@@ -41,7 +43,7 @@ export class GuardWatchdog {
     }
   }
 
-  /** `isSafe`: nothing may be running, or the lease is valid and no cleanup has failed. */
+  /** Feeds the device if `isSafe`: no component may be running, or the lease is valid and no cleanup has failed. */
   review(isSafe: boolean): void {
     if (isSafe) this.#openRefused()
     if (this.#device === undefined) return

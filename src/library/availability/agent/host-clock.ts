@@ -1,4 +1,4 @@
-// The time since this host has started, in ms: the same in all its processes, and it goes on while the host is asleep.
+// The host's uptime in ms. It is the same in all processes, and keeps advancing while the host is suspended.
 
 import { uptime } from 'node:os'
 

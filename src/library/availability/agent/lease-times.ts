@@ -1,10 +1,10 @@
-// How long the components of a node run without the others. In: the timers of the ring, from the configuration map of
-// the node, and their changes. Out: times for the agent (lease.ts), its guard, and the other nodes.
+// Computes how long a node's components may run without contact to the cluster. In: the ring timeouts from the
+// configuration map, and their changes. Out: durations for the agent (lease.ts), its guard, and the other nodes.
 //
-// When a node is lost, nothing is committed until the others have a ring without it: for the token timeout and the time
-// of consensus, and up to a seventh more. The others must not end their own components because of that. An example with
-// the defaults of three nodes: token 3650 ms, consensus 4380 ms, so components end 10.9 s after the last sign of life,
-// and others take over after 11.5 s.
+// When a node is lost, nothing is committed until the others form a ring without it. That takes the token timeout plus
+// the consensus timeout, and up to a seventh more. The survivors' leases must outlast this pause. With the defaults for
+// three nodes (token 3650 ms, consensus 4380 ms), components stop 10.9 s after the last heartbeat, and other nodes take
+// over after 11.5 s.
 
 import { serviceVoters } from '../../coordination/backend/service-voters.js'
 import type { ClusterHandle } from '../../core/handle.js'
@@ -12,17 +12,19 @@ import { DEFAULT_RING_CHANGE_MS, RING_TIMER_KEYS, readRingChangeMs } from '../..
 import type { QuorumRule } from '../manager/state.js'
 
 export interface LeaseTimes {
-  /** From one sign of life to the next. */
+  /** The interval between heartbeats. */
   readonly renewMs: number
-  /** So long after the last one, the agent ends the components. */
+  /** The time after the last heartbeat at which the agent stops the components. */
   readonly leaseMs: number
-  /** So long after the last one, everything has ended, and others may take over. */
+  /** The time after the last heartbeat by which all components have stopped and other nodes may take over. */
   readonly endsWithinMs: number
 }
 
-/** How long the guard waits for the agent, which ends the components itself if it can. */
+/** How long the guard waits after the lease expires, so that the agent can stop the components itself. */
 export const GUARD_LATE_MS = 50
-/** What a busy host takes until the guard has ended everything: at least this, and a part of the time for the ring. */
+/**
+ * The time allowed for the guard to kill everything on a busy host: KILL_MS plus a fraction of the ring change time.
+ */
 const KILL_MS = 100
 const KILL_PART = 1 / 20
 const RENEWALS = 10
@@ -54,9 +56,9 @@ export function leaseTimesOf(ringChangeMs: number, commandMs: number, decisionMs
 
 export class RingChangeTime {
   readonly #cluster: ClusterHandle
-  /** Token timeout and consensus, as this node uses them now. */
+  /** The token timeout plus the consensus timeout, as currently used by this node. */
   ms = DEFAULT_RING_CHANGE_MS
-  /** See `leaseTimesOf`. */
+  /** The time in which a quorum device decides about a new ring; see `leaseTimesOf`. */
   decisionMs: number | undefined
   quorum: QuorumRule = 'majority'
   #following: Promise<void> | undefined
@@ -71,7 +73,7 @@ export class RingChangeTime {
     return Math.min(HANG_MS, leaseTimesOf(this.ms, 0, this.decisionMs).leaseMs - AFTER_HANG_MS)
   }
 
-  /** Until the cluster is closed. Resolves when the time is known. */
+  /** Tracks configuration changes until the cluster is closed. Resolves once the initial values are loaded. */
   follow(): Promise<void> {
     this.#following ??= this.#follow().catch(error => {
       this.#following = undefined
@@ -104,8 +106,7 @@ export class RingChangeTime {
         async key => (await cluster.cmap.get(`${QUORUM_KEYS}device.${key}`))?.value,
       ),
     )
-    // The server of the device gives up on a lost node within two timeouts, and votequorum waits no longer than the
-    // other.
+    // The quorum device server drops a lost node within two timeouts, and votequorum waits at most `sync_timeout`.
     const timeoutMs = Number(timeout ?? DEVICE_TIMEOUTS_MS.timeout)
     this.decisionMs = model ? Math.min(2 * timeoutMs, Number(sync ?? DEVICE_TIMEOUTS_MS.sync_timeout)) : 0
   }

@@ -1,56 +1,58 @@
-// For how long the components of a node run: until others may start them elsewhere. The agent submits signs of life,
-// and each one that was committed lets the components run a while longer. Otherwise they end, before the time has
-// passed after which the others take over. In: how to submit a sign of life. Out: word of the end; times for the guard
-// (process-guard.ts), which ends the components if the agent hangs.
+// The lease under which a node runs its components. The agent submits heartbeats, and each committed one extends the
+// lease. If it expires, the components stop before other nodes may take over. In: a function that submits a heartbeat.
+// Out: an expiry notification; deadlines for the guard (process-guard.ts), which stops the components if the agent
+// hangs.
 //
-// The others measure from when a sign of life was committed, this node from before it was submitted. So this node is
-// always earlier, however long the ring takes.
+// Other nodes measure the lease from the commit of a heartbeat, and this node from before its submission. So the lease
+// always expires here first, however slow the ring is.
 
 import { hostClock } from './host-clock.js'
 import { GUARD_LATE_MS, type LeaseTimes } from './lease-times.js'
 import { guardUntil } from './process-guard.js'
 
-/** After a sign of life that was not committed. */
+/** The retry delay after a heartbeat that was not committed. */
 const AGAIN_MS = 20
 
 export interface LeaseOwner {
   times(): LeaseTimes
-  /** Resolves with false if the others have given up this node. Rejects if it was not committed. */
+  /**
+   * Submits a heartbeat. Resolves with false if the cluster considers this node lost. Rejects if it was not committed.
+   */
   renew(endsWithinMs: number): Promise<boolean>
-  /** The components must end now. */
+  /** The lease has expired, so the components must stop now. */
   expired(): void
 }
 
 export class NodeLease {
   readonly #key: string
   readonly #owner: LeaseOwner
-  /** By the host's clock. Undefined while there is none. */
+  /** The lease deadline on the host's clock. Undefined while there is no lease. */
   #until: number | undefined
-  /** Rises with each beginning and end. */
+  /** Incremented whenever a lease starts or ends, so that stale renewals are ignored. */
   #term = 0
   #renewal: NodeJS.Timeout | undefined
   #end: NodeJS.Timeout | undefined
 
-  /** `key`: of this agent, for the guard. */
+  /** `key` identifies this agent to the guard. */
   constructor(key: string, owner: LeaseOwner) {
     this.#key = key
     this.#owner = owner
   }
 
-  /** `since`: before the agent has joined. */
+  /** Starts the lease. `since`: the host's clock just before the agent submitted its join. */
   begin(since: number): void {
     this.#stop()
     this.#extend(since + this.#owner.times().leaseMs)
     this.#renewAt(since)
   }
 
-  /** Nothing runs here. */
+  /** Ends the lease and removes the guard's deadline. Call this only when no component is running. */
   end(): void {
     this.#stop()
     guardUntil(this.#key, undefined)
   }
 
-  /** Something may still run here, so the guard keeps its deadline. */
+  /** Stops the heartbeats. A component may still be running, so the guard keeps its deadline. */
   stopRenewing(): void {
     this.#stop()
   }
@@ -71,12 +73,12 @@ export class NodeLease {
 
   #expire(): void {
     if (this.#until === undefined) return
-    // The guard waits until everything has ended.
+    // The guard keeps its deadline until all components have stopped.
     this.#stop()
     this.#owner.expired()
   }
 
-  /** `last`: when the last sign of life was submitted. */
+  /** Schedules the next heartbeat. `last`: when the previous one was submitted. */
   #renewAt(last: number): void {
     clearTimeout(this.#renewal)
     const { renewMs } = this.#owner.times()
@@ -87,7 +89,7 @@ export class NodeLease {
     const { leaseMs, endsWithinMs } = this.#owner.times()
     const since = hostClock()
     const term = this.#term
-    // The others may wait for a shorter time from now on.
+    // This heartbeat may shorten the time that other nodes wait, so shorten the local lease first.
     if (since + leaseMs < (this.#until ?? 0)) this.#extend(since + leaseMs)
     const isOurs = await this.#owner.renew(endsWithinMs).catch(() => undefined)
     if (this.#term !== term) return

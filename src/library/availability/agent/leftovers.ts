@@ -4,7 +4,7 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { backoffMs } from '../manager/fencing.js'
 import { ComponentCleanups } from './component-cleanups.js'
 
-/** Tells the cluster node from others on this host. */
+/** A name that distinguishes this cluster node from others on the same host. */
 export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promise<string> {
   if (engine === 'daemon') return `daemon${process.env.COROSYNC_IPC_PREFIX ?? ''}`
   const keys = ['totem.cluster_name', 'totem.interface.0.mcastport', 'nodelist.node.0.ring0_addr']
@@ -12,7 +12,10 @@ export async function runScopeOf({ engine, cmap, nodeId }: ClusterHandle): Promi
   return ['embedded', nodeId, ...(entries?.map(entry => entry?.value ?? '') ?? [process.pid])].join('-')
 }
 
-/** Needs neither a quorum nor a model. Resolves after the first attempt, and repeats those that have failed. */
+/**
+ * Stops leftover components without needing a quorum or a model. Resolves after the first attempt, and retries
+ * failures.
+ */
 export async function cleanUpLeftovers(cluster: ClusterHandle, warn: (line: string) => void): Promise<void> {
   const cleanups = new ComponentCleanups(warn)
   const scope = [await runScopeOf(cluster)]

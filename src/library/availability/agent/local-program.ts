@@ -1,5 +1,5 @@
-// A component that knows nothing of the availability manager: any program (spec: ais 9.4). In: orders to start and to
-// end it. Out: whether that has worked, and word when it ends by itself.
+// Controls a component that is an ordinary program, unaware of the availability manager (spec: ais 9.4). In: start and
+// stop orders. Out: their results, and a notification if it exits unexpectedly.
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import { StartedByCommand } from './component-commands.js'
@@ -9,12 +9,12 @@ import type { ComponentProgram } from './component-program.js'
 export class LocalProgram implements ComponentProgram {
   readonly #started: StartedByCommand
 
-  /** `ended`: by itself. */
+  /** `ended` is called if the program exits unexpectedly. */
   constructor(dn: string, component: Component, ended: (reason: string) => void) {
     this.#started = new StartedByCommand(dn, component, ['instantiate', 'terminate'], ended)
   }
 
-  /** It finds the attributes of its work in its environment. */
+  /** Starts the program, with the attributes of its work as environment variables. */
   instantiate(work: readonly ComponentWork[]): Promise<void> {
     return this.#started.start(Object.assign({}, ...work.map(({ attributes }) => attributesInText(attributes))))
   }
@@ -27,7 +27,7 @@ export class LocalProgram implements ComponentProgram {
     return this.#started.kill()
   }
 
-  /** It is started for its work, and ends with that. */
+  /** Always rejects: such a program is started for its work and stopped with it. */
   async assign(): Promise<void> {
     throw new Error('it takes no work while it runs')
   }

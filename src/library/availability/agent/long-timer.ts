@@ -4,7 +4,7 @@ import type { Timer } from '../../core/timers.js'
 
 const STEP_MS = 2 ** 31 - 1
 
-/** It does not keep the process running. */
+/** Starts a timer that does not keep the process running. */
 export function startLongTimer(ms: number, act: () => void): Pick<Timer, 'cancel'> {
   let timer: NodeJS.Timeout
   const wait = (leftMs: number): void => {
@@ -14,7 +14,7 @@ export function startLongTimer(ms: number, act: () => void): Pick<Timer, 'cancel
   return { cancel: () => clearTimeout(timer) }
 }
 
-/** Resolves with the result of the work, or with undefined after that time. */
+/** Resolves with the result of `work`, or with undefined after `ms`. */
 export function resultWithin<Result>(ms: number, work: Promise<Result>): Promise<Result | undefined> {
   return new Promise((resolve, reject) => {
     const timer = startLongTimer(ms, () => resolve(undefined))

@@ -1,5 +1,5 @@
-// The availability manager each time that it has changed, for programs that follow it. Changes that come together count
-// as one. In: the service, a signal that ends it. Out: the manager.
+// Streams the availability manager after each change; changes in quick succession are coalesced. In: the service, an
+// abort signal. Out: the manager.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AmfManager } from '../manager/manager.js'
@@ -7,7 +7,7 @@ import type { AmfService } from './manager-service.js'
 
 const AGAIN_MS = 1000
 
-/** Begins with the manager as it is now on all nodes. */
+/** Yields the up-to-date manager first, and then again after each change. */
 export async function* managerChanges(service: AmfService, signal: AbortSignal): AsyncGenerator<AmfManager, void> {
   let isNew = true
   let wake = () => {}
@@ -23,7 +23,7 @@ export async function* managerChanges(service: AmfService, signal: AbortSignal):
     while (!signal.aborted) {
       if (isNew) {
         isNew = false
-        // Where the state was lost, it comes again from others.
+        // If this replica has lost its state, wait for a state transfer from another node.
         const manager = await service.open().catch(() => undefined)
         if (manager !== undefined) yield manager
         else {

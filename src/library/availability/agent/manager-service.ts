@@ -1,5 +1,5 @@
-// The availability manager as this program follows it: one copy, however many parts of the program look at it or act
-// on it. In: commands. Out: answers, and word of every change.
+// This process's replica of the availability manager, shared by all its users in the process. In: commands. Out:
+// results, and change notifications.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
@@ -16,9 +16,9 @@ const SERVICE = 'amf'
 const AGAIN_MS = 1000
 
 export interface AmfListener {
-  /** The manager has decided something, or this program has just got its state. */
+  /** The manager's state has changed, or this replica has just received it. */
   changed(): void
-  /** False: others may decide without this node. */
+  /** `isActive` is false while other nodes may commit commands without this node. */
   activeChanged(isActive: boolean): void
 }
 
@@ -26,7 +26,7 @@ export class AmfService {
   readonly replica: ServiceReplica<AmfManager, AmfAnswer>
   readonly #listeners = new Set<AmfListener>()
   #isActive = false
-  /** The cluster has ended. */
+  /** True once the cluster handle has closed. */
   #isOver = false
 
   constructor(cluster: ClusterHandle) {
@@ -42,7 +42,7 @@ export class AmfService {
         this.#isActive = isActive
         for (const listener of this.#listeners) listener.activeChanged(isActive)
       },
-      // It was told before that nothing is committed here.
+      // Listeners have already been notified through `activeChanged`.
       closed: () => {},
     })
   }
@@ -61,7 +61,7 @@ export class AmfService {
     return this.replica.submit(amfCommand(command, Date.now()))
   }
 
-  /** Resolves when the manager has a model. False: it is another one, which some program has given it before. */
+  /** Loads the model unless the manager has one. Resolves with false if a different model was loaded earlier. */
   async load(model: AmfModel): Promise<boolean> {
     const { isDone, reason = '' } = await this.submit({ do: 'load', model })
     const loaded = this.manager.state?.model
@@ -70,8 +70,8 @@ export class AmfService {
   }
 
   /**
-   * The model takes the place of the one that the cluster has. Resolves when that is decided; false: it is the same.
-   * What differs ends first, and begins again.
+   * Replaces the cluster's model. Resolves once committed, with false if the model is unchanged. Changed parts are
+   * stopped and then restarted.
    */
   async replace(model: AmfModel): Promise<boolean> {
     if (await this.load(model)) return false
@@ -80,7 +80,7 @@ export class AmfService {
     return true
   }
 
-  /** The same as `load`, but waits for the other nodes. */
+  /** Like `load`, but retries until the cluster is quorate. */
   async loadWhenQuorate(model: AmfModel): Promise<boolean> {
     for (;;) {
       try {
@@ -92,7 +92,7 @@ export class AmfService {
     }
   }
 
-  /** Resolves when the manager has everything that was decided anywhere before. */
+  /** Resolves when this replica has applied every command committed before the call. */
   sync(): Promise<AmfManager> {
     return this.replica.sync()
   }
@@ -102,23 +102,23 @@ export class AmfService {
     return this.replica.open()
   }
 
-  /** As far as this node knows. */
+  /** The local replica of the manager, which may be out of date. */
   get manager(): AmfManager {
     return this.replica.machine
   }
 
-  /** Commands are committed here. */
+  /** True while this node can commit commands. */
   get isActive(): boolean {
     return this.#isActive
   }
 
-  /** This program, as the manager names it. */
+  /** The identity of this process in the manager's state. */
   get self(): AmfOwner {
     return this.replica.self
   }
 }
 
-/** Of the cluster, not of the call. */
+/** True for a transient cluster error, after which the call can be retried. */
 function isPassing(error: unknown): boolean {
   const passing: readonly number[] = [CsError.TRY_AGAIN, CsError.INTERRUPT, CsError.LIBRARY]
   return error instanceof ClusterError && passing.includes(error.number)

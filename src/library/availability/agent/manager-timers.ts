@@ -1,5 +1,5 @@
-// Tells the manager when the time of its timers has passed. Every agent does, so that one is enough; the first to say
-// so counts. In: the timers after each change. Out: commands, again until one is committed.
+// Submits a command when one of the manager's timers expires. Every agent does so for redundancy, and the first command
+// wins. In: the timers after each change. Out: commands, retried until one is committed.
 
 import { ClosedError } from '../../core/errors.js'
 import type { AmfCommand } from '../manager/manager.js'
@@ -16,7 +16,7 @@ export class ManagerTimers {
     this.#submit = submit
   }
 
-  /** A timer runs since it was first seen here, also while this node has to begin anew. */
+  /** Each timer runs from when this node first saw it, even while the node has to rejoin. */
   review(timers: readonly TimerState[]): void {
     const numbers = new Set(timers.map(({ number }) => number))
     for (const number of this.#timers.keys()) if (!numbers.has(number)) this.#stop(number)
@@ -43,7 +43,7 @@ export class ManagerTimers {
     try {
       await this.#submit({ do: 'time', number })
     } catch (error) {
-      // Perhaps nobody else has told it either.
+      // Retry, because no other agent may have reported the expiry.
       if (this.#timers.has(number) && !(error instanceof ClosedError)) this.#start(number, AGAIN_MS)
     }
   }

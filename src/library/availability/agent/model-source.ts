@@ -1,5 +1,5 @@
-// Where a model comes from: an object of the program, the text of an amf.conf, or a file. Out: the model, or an error
-// with all that is wrong.
+// Loads a model from an object, the text of an amf.conf, or a file. Out: the model, or an error that lists all
+// problems.
 
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -30,7 +30,7 @@ function read(source: ModelSource): { readonly reading: AmfReading; readonly pla
     return { reading: problems.length > 0 ? { problems } : reading, place: 'the model' }
   }
   const path = source instanceof URL ? fileURLToPath(source) : source
-  // No path has braces or several lines.
+  // A string with a brace or a newline is configuration text, not a path.
   const isText = /[{\n]/.test(path)
   return { reading: readAmfModel(withPlainBlanks(isText ? path : textOf(path))), place: isText ? 'the model' : path }
 }

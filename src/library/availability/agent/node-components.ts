@@ -1,5 +1,5 @@
-// All components of a node: their programs, and what these ask of the agent. In: orders of the manager, its state after
-// each change. Out: whether an order was carried out, and errors of components.
+// Manages all components of a node, and their requests to the agent. In: the manager's orders, and its state after each
+// change. Out: order results, and component errors.
 
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -32,7 +32,7 @@ export interface ManagerAccess {
 
 const AGAIN_MS = 1000
 const ANSWER_POLL_MS = 20
-/** Components find the daemon of their agent, where that is not the usual one. */
+/** The environment variables that let components find their agent's daemon if it is not the default one. */
 const DAEMON_VARIABLES = ['COROSYNC_IPC_PREFIX', 'COROSYNC_SERVICES_SOCKET']
 const REFUSALS = {
   not_exist: CsError.NOT_EXIST,
@@ -44,34 +44,37 @@ export class NodeComponents {
   readonly #nodeDn: string
   readonly #access: ManagerAccess
   readonly #path: string | undefined
-  /** Of the socket for components. */
+  /** The folder that holds the socket for components. */
   #folder: string | undefined
   readonly #programs = new Map<string, ComponentProgram>()
-  /** What they were made for. */
+  /** The configuration from which each program was created. */
   readonly #configured = new Map<string, Component>()
-  /** The same, with the variables of this agent. */
+  /** Each component's configuration, with this agent's environment variables added. */
   readonly #runnable = new Map<string, Component>()
   readonly #aware = new Map<string, AwareProgram>()
-  /** How often each component was cleaned up: errors from before count no more. */
+  /** The number of cleanups of each component, used to discard errors from before the latest one. */
   readonly #ends = new Map<string, number>()
   readonly #cleanups = new ComponentCleanups(words => this.#access.warn(words))
-  /** Components that are being cleaned up. What happens to them is no failure. */
+  /** The cleanups in progress. Errors of these components are not reported as failures. */
   readonly #cleaning = new Map<string, Promise<void>>()
   /** The number of each component's last order to clean up, if that has failed. */
   readonly #failedOrders = new Map<string, number>()
-  /** The components whose monitor was asked before their first start, as they were configured then. */
+  /** The components that were probed before their first start, with their configuration at that time. */
   readonly #probed = new Map<string, Component>()
   readonly #history = new ActiveHistory()
   readonly #registry: ComponentRegistry
   readonly #requests: ComponentRequests
-  /** For components, and for all programs of this host. */
+  /** `#server` accepts this agent's components; `#hostServer` accepts other clients on this host. */
   readonly #server: ComponentServer
   readonly #hostServer: ComponentServer
   readonly #sharing: CoordinationSocket | undefined
   #hostListening: Promise<void> | undefined
   #listening: Promise<void> | undefined
 
-  /** `path`: of a socket for programs that are no components of this agent. `sharing`: without a daemon. */
+  /**
+   * `path`: the socket for clients that this agent did not start. `sharing`: the coordination server of an embedded
+   * node.
+   */
   constructor(node: string, access: ManagerAccess, path?: string, sharing?: CoordinationSocket) {
     this.#sharing = sharing
     this.#nodeDn = nodeDnOf(node)
@@ -116,7 +119,7 @@ export class NodeComponents {
     return join(this.#folder, 'agent.sock')
   }
 
-  /** For good: whatever runs ends first. */
+  /** Stops all components, then closes the sockets. */
   async close(): Promise<void> {
     await this.endAll()
     await Promise.all([this.#server.close(), this.#hostServer.close()])
@@ -124,7 +127,7 @@ export class NodeComponents {
     if (this.#folder !== undefined) removeSocketFolder(this.#folder)
   }
 
-  /** After each change of the manager's state. */
+  /** Called after each change of the manager's state. */
   review(): void {
     const { state } = this.#access.manager
     if (state === undefined) return
@@ -132,7 +135,10 @@ export class NodeComponents {
     this.#requests.review()
   }
 
-  /** The next `endAll` includes what earlier agents have left. False: one of their guards is still at work. */
+  /**
+   * Adds the components left by earlier agents to the next `endAll`. Returns false while one of their guards is
+   * running.
+   */
   adoptLeftovers(scope: readonly string[]): boolean {
     return this.#cleanups.adopt(scope)
   }
@@ -165,7 +171,7 @@ export class NodeComponents {
     return this.#cleanups.names.some(name => !names.includes(name))
   }
 
-  /** Resolves with the components that may still be running. */
+  /** Cleans up the named components, by default all. Resolves with those that may still be running. */
   async endAll(
     names: readonly string[] = [...new Set([...this.#programs.keys(), ...this.#cleanups.names])],
   ): Promise<readonly CleanupFailure[]> {
@@ -182,7 +188,7 @@ export class NodeComponents {
     return (await Promise.all(failures)).flat()
   }
 
-  /** Rejects with the reason if that is not possible. */
+  /** Executes an order from the manager. Rejects with the reason if it fails. */
   async perform(order: AmfOrder): Promise<void> {
     const { component: dn } = order
     if (order.kind === 'instantiate') this.#followModel(dn)
@@ -190,7 +196,7 @@ export class NodeComponents {
     switch (order.kind) {
       case 'instantiate': {
         const ends = this.#ends.get(dn)
-        // Only some programs need it.
+        // Ignore socket errors here, because only some components need the sockets.
         await Promise.allSettled([this.#listenToComponents(), this.#sharing?.listen()])
         if (this.#ends.get(dn) !== ends) throw new Error('it has to end before it has started')
         this.#cleanups.starting(dn, this.#runnable.get(dn)!)
@@ -258,7 +264,7 @@ export class NodeComponents {
     return catalog?.units.get(unit)?.nodeDn === this.#nodeDn
   }
 
-  /** The manager hears of it in any case, unless the component has ended since. */
+  /** Reports a failure to the manager, retrying until it is committed or the component has been cleaned up. */
   async #failed(component: string, recovery: ErrorRecovery, reason: string): Promise<void> {
     if (this.#cleaning.has(component)) return
     const ends = this.#ends.get(component)
@@ -286,7 +292,7 @@ export class NodeComponents {
     throw new ClusterError(refusal === undefined ? CsError.NOT_EXIST : REFUSALS[refusal], reason)
   }
 
-  /** Before it starts, so nothing of it runs. The model may have another component of that name now. */
+  /** Called before a component starts. Discards its program if the model has changed its configuration. */
   #followModel(dn: string): void {
     const configured = this.#access.manager.componentOf(dn)
     if (!isDeepStrictEqual(configured, this.#configured.get(dn))) this.#programs.delete(dn)

@@ -1,5 +1,5 @@
-// Keeps the guard's watchdog as the model wants it. In: the setting of this node. Out: the timeout of the armed device,
-// which is all that the other nodes may count on.
+// Keeps the guard's watchdog in line with the model. In: this node's setting. Out: the timeout of the armed device,
+// which is the only value that other nodes may rely on.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { WatchdogSetting } from './guard-messages.js'
@@ -15,7 +15,7 @@ export class NodeWatchdog {
     this.#log = log
   }
 
-  /** Undefined unless a device is armed. */
+  /** The watchdog's timeout, or undefined if no device is armed. */
   get timeoutMs(): number | undefined {
     return this.#armed?.timeoutMs
   }

@@ -1,5 +1,5 @@
-// A component with a periodic monitor. It has started when the monitor first succeeds, and has failed when a later run
-// does not. In: the component's program. Out: the same, with its monitor.
+// Adds a periodic monitor to a component. The component counts as started when the monitor first succeeds, and as
+// failed when a later run fails. In: a ComponentProgram. Out: a monitored one.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Component } from '../../../engine/config/amf/model.js'
@@ -14,7 +14,7 @@ const PAUSE_MAX_MS = 1000
 /** One start of the component, until it is stopped. */
 interface Run {
   hasStarted: boolean
-  /** Why it will not start. */
+  /** The reason why the start has failed. */
   failure?: string
   timer?: ReturnType<typeof startLongTimer>
 }
@@ -75,7 +75,7 @@ export class PolledProgram implements ComponentProgram {
   async #check(run: Run): Promise<string | undefined> {
     const monitor = monitorOf(this.#dn, this.#component)!
     const { verdict, outcome, text } = await runMonitor(monitor, guardKeyOf(this.#dn, this.#component))
-    // It cannot be started, so waiting would not help.
+    // The monitor cannot be spawned, so waiting would not help.
     if (`${outcome}`.startsWith('spawn ')) run.failure ??= `monitor ${text}`
     return verdict === 'running' ? undefined : `monitor ${text}`
   }

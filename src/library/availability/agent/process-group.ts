@@ -1,5 +1,5 @@
-// A process with all that it starts, as one thing that can be ended. In: a command. Out: its exit, or the time that it
-// has run for. Must not know: what it is for.
+// A process and its descendants, controlled as one group. In: a command. Out: its exit status and output. Must not
+// know: what the command is for.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { GuardedCommand } from './guard-messages.js'
@@ -7,28 +7,28 @@ import { releaseGroup, startGuarded } from './process-guard.js'
 import { GroupLife, signalGroup } from './process-table.js'
 
 const LOOK_MS = 20
-/** How soon it is noticed that the last process has ended. */
+/** The polling interval for detecting that the group's last process has exited. */
 const GONE_MS = 200
 
 export class ProcessGroup {
-  /** Undefined: nothing of it is left, or it has not started yet. */
+  /** The process group id. Undefined before the start, and after all processes have exited. */
   #id: number | undefined
   #life: GroupLife | undefined
   #isStarting = true
-  /** Resolves when it runs, or could not be started. */
+  /** Resolves when the process has started or failed to start. */
   readonly started: Promise<void>
-  /** Of the first process. Undefined until it runs. */
+  /** The id of the first process. Undefined until it has started. */
   pid: number | undefined
-  /** Resolves with how the first process has ended: its exit code, or why it has none. */
+  /** Resolves with the exit code of the first process, or the reason why it has none. */
   readonly ended: Promise<number | string>
-  /** The same once it has ended. */
+  /** The result of `ended`, once it has resolved. */
   outcome: number | string | undefined
-  /** Its last lines, once the first process has exited. */
+  /** The last lines of output, once the first process has exited. */
   readonly output: () => string
-  /** Resolves when nothing of it is left, which may be later. */
+  /** Resolves when all processes of the group have exited. */
   readonly gone: Promise<void>
 
-  /** `isEnding`: the command ends something, so it is also run when components may not run. */
+  /** `isEnding`: this is a stop command, so it may run even after the lease has expired. */
   constructor(command: GuardedCommand, isEnding = false, key?: string) {
     const { started, ended, output } = startGuarded(command, isEnding, key)
     this.output = output
@@ -46,19 +46,19 @@ export class ProcessGroup {
     })
   }
 
-  /** Some process of the group runs, also after the first one has ended. */
+  /** True while any process of the group runs, even after the first one has exited. */
   get isAlive(): boolean {
     return this.#isStarting || (this.#id !== undefined && this.#life?.isThere === true)
   }
 
-  /** Its id may be that of another group later. */
+  /** Forgets an empty group, because its id may be reused. */
   #release(): void {
     if (this.#id === undefined || this.isAlive) return
     releaseGroup(this.#id)
     this.#id = undefined
   }
 
-  /** Resolves with false if something of it still runs after that time. */
+  /** Signals the group. Resolves with false if a process is still running after `withinMs`. */
   async end(signal: 'SIGTERM' | 'SIGKILL', withinMs: number): Promise<boolean> {
     await this.started
     if (this.#id !== undefined) signalGroup(this.#id, signal)

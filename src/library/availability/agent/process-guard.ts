@@ -1,6 +1,5 @@
-// Starts processes by way of a guard (guard-program.ts), which ends them when this program has ended in any way, hangs
-// or was stopped. So no component goes on without its node's agent. In: commands, and until when what they start may
-// run. Out: processes.
+// Starts processes through a guard (guard-program.ts), which stops them if this process exits, hangs or is suspended.
+// So no component outlives its node's agent. In: commands and lease deadlines. Out: processes.
 
 import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
@@ -16,11 +15,11 @@ import type { Cleanup, GuardedCommand, GuardMessage, GuardReport, WatchdogSettin
 import { signalGroup } from './process-table.js'
 
 export interface GuardedProcess {
-  /** Resolves with its id, which is that of its group. Undefined: it could not be started. */
+  /** Resolves with the process id, which is also the group id, or with undefined if the start failed. */
   readonly started: Promise<number | undefined>
-  /** Resolves with its exit code, or why it has none. */
+  /** Resolves with the exit code, or the reason why there is none. */
   readonly ended: Promise<number | string>
-  /** Its last lines, once it has exited. */
+  /** The last lines of output, once the process has exited. */
   output(): string
 }
 
@@ -35,10 +34,10 @@ const START_SECONDS = 50
 const RESTART_MS = 100
 const READY_MS = 10
 
-/** Names this program's guard: somebody listens there until everything that this program has started has ended. */
+/** The name of this process's guard, which listens under it until everything that this process started has exited. */
 export const GUARD_NAME = randomUUID()
 const processes = new Map<number, OpenProcess>()
-/** What is left of them, perhaps without the first process. */
+/** The process groups that may still have members, even if their first process has exited. */
 const groups = new Set<number>()
 const cleanups = new Map<string, Cleanup>()
 const leases = new Map<string, { readonly until: number; readonly expired: (() => void) | undefined }>()
@@ -46,7 +45,8 @@ const folders = new Set<string>()
 let lastId = 0
 let guard: ChildProcess | undefined
 /**
- * Counted while this process runs, so that its own stall is not blamed on the guard. Negative until the first reply.
+ * Seconds since the guard's last reply. Counted in ticks, so that a stall of this process is not blamed on the guard.
+ * Negative until the first reply.
  */
 let silentSeconds = 0
 let pinging: NodeJS.Timeout | undefined
@@ -58,7 +58,7 @@ function placeOf(name: string): string {
   return process.platform === 'linux' ? `\0corosync-amf-${name}` : join(tmpdir(), `corosync-amf-${name}.sock`)
 }
 
-/** Undefined: this program can start components. */
+/** Returns the reason why this process cannot start components, or undefined if it can. */
 export function guardProblem(): string | undefined {
   return isInPlace(import.meta.url, 'library/availability/agent/process-guard') ? undefined : BUNDLE_ADVICE
 }
@@ -67,7 +67,7 @@ export function guardPid(): number | undefined {
   return guard?.pid
 }
 
-/** Nothing, if there is no guard: it is told everything when it starts. */
+/** Sends a message to the guard, if there is one. A new guard receives the full state when it starts. */
 function tell(message: GuardMessage): void {
   guard?.stdin?.write(`${JSON.stringify(message)}\n`)
 }
@@ -89,7 +89,7 @@ function startGuard(): void {
   reports?.on('error', () => {})
   if (reports !== undefined)
     createInterface({ input: reports }).on('line', line => take(JSON.parse(line) as GuardReport))
-  // It keeps no program running, unless that waits for a process.
+  // The guard keeps this process alive only while a request is pending.
   child.unref()
   ;(child.stdin as Socket | null)?.unref()
   reports?.unref()
@@ -107,13 +107,15 @@ function ping(): void {
   tell({ do: 'ping' })
 }
 
-/** Something has killed it. What it has started ends, too, as nobody would end it later. */
+/**
+ * Handles an unexpected exit of the guard. Kills the processes that it started, because nothing else would stop them.
+ */
 function lost(child: ChildProcess): void {
   if (guard !== child) return
   guard = undefined
   clearInterval(pinging)
   mayUseScope = silentSeconds >= 0
-  // The device keeps counting down.
+  // Restart the guard soon, because the watchdog keeps counting down.
   if (watchdog !== undefined) setTimeout(startGuard, RESTART_MS).unref()
   for (const group of groups) signalGroup(group, 'SIGKILL')
   for (const id of processes.keys()) take({ id, outcome: 'its guard has ended' })
@@ -141,7 +143,10 @@ function take(report: GuardReport): void {
   open.ended(report.outcome, report.output ?? '')
 }
 
-/** `isEnding`: it stops something, so it also starts after the lease. `key`: that of its cleanup. */
+/**
+ * `isEnding`: a stop command, which may run even after the lease has expired. `key`: the key of the component's
+ * cleanup.
+ */
 export function startGuarded(command: GuardedCommand, isEnding = false, key?: string): GuardedProcess {
   return request(id => ({ do: 'start', id, command, isEnding, key }))
 }
@@ -166,13 +171,13 @@ function request(messageOf: (id: number) => GuardMessage): GuardedProcess {
   return { started, ended, output: () => output }
 }
 
-/** Nothing of it is left. Another group may get its id. */
+/** Forgets a process group that has no processes left, because its id may be reused. */
 export function releaseGroup(group: number): void {
   groups.delete(group)
   tell({ do: 'forget', group })
 }
 
-/** A new folder for sockets, which is removed when this program has ended in any way. */
+/** Creates a folder for sockets, which is removed however this process exits. */
 export function createSocketFolder(): string {
   const path = mkdtempSync(join(tmpdir(), 'corosync-amf-'))
   folders.add(path)
@@ -213,8 +218,8 @@ export function runCleanup(key: string, isInOrder: boolean): Promise<number | st
 }
 
 /**
- * Everything ends at that time of the host's clock, unless a later one is said before. Undefined: there is no such
- * time. `key`: whose time it is; the first one counts. `expired`: the guard has begun to stop everything.
+ * Sets the lease deadline for `key` on the host's clock; undefined removes it. The guard stops everything at the
+ * earliest deadline of all keys, and `expired` is called when it starts to do so.
  */
 export function guardUntil(key: string, until: number | undefined, expired?: () => void): void {
   if (until !== undefined) {
@@ -224,19 +229,19 @@ export function guardUntil(key: string, until: number | undefined, expired?: () 
   } else if (leases.delete(key)) tell({ do: 'lease', key, until: null })
 }
 
-/** This program is killed at that time of the host's clock, unless a later one is said before. */
+/** Has the guard kill this process at `until` on the host's clock, unless a later call extends the deadline. */
 export function killUnlessAwake(until: number): void {
   startGuard()
   tell({ do: 'awake', until })
 }
 
-/** Resolves when others can see that this program has a guard. */
+/** Resolves when the guard is listening, so that other agents can detect it. */
 export async function guardReady(): Promise<void> {
   startGuard()
   while (!(await isGuarded(GUARD_NAME))) await pause(READY_MS)
 }
 
-/** What a program of this host has started may still run: its guard is there. `name`: its GUARD_NAME. */
+/** True if the guard with this GUARD_NAME is listening on this host, so its components may still be running. */
 export function isGuarded(name: string): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connect(placeOf(name))

@@ -1,9 +1,8 @@
-// The processes of this host, as /proc shows them. In: process ids. Out: what runs, and how something has ended that
-// nobody has waited for yet.
+// Reads this host's process table from /proc. In: process ids. Out: running processes, and the exit status of zombies.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 
-/** How processes end: with exit code 0, with another one, by a signal. Bits as in the C header. */
+/** The kinds of process exit: code 0, another code, or a signal. The bits match the C header. */
 export const ProcessEnd = { ZERO_EXIT: 1, NON_ZERO_EXIT: 2, ABNORMAL_END: 4 } as const
 
 export type ProcessOutcome = number | string
@@ -11,15 +10,15 @@ export type ProcessOutcome = number | string
 export interface ListedProcess {
   readonly parent: number
   readonly group: number
-  /** Another process with the same id has another one. */
+  /** The start time, which distinguishes processes that reuse an id. */
   readonly startTime: string
-  /** Of ProcessEnd. Undefined while it runs. */
+  /** The ProcessEnd bit of an exited process. Undefined while it runs. */
   readonly ends: number | undefined
-  /** By SIGSTOP. */
+  /** True if the process is stopped, as by SIGSTOP. */
   readonly isStopped: boolean
 }
 
-/** Fields of /proc/PID/stat behind the name, which may contain anything. */
+/** Field indexes in /proc/PID/stat, counted after the command name, which may contain any character. */
 const STATE = 0
 const PARENT = 1
 const GROUP = 2
@@ -27,10 +26,10 @@ const START_TIME = 19
 const EXIT_CODE = 49
 const SIGNAL_BITS = 0x7f
 
-/** Only Linux has it. */
+/** Only Linux has /proc/PID/stat. */
 const hasTable = existsSync('/proc/self/stat')
 
-/** Undefined if there is none. */
+/** Returns undefined if the process does not exist. */
 export function readProcess(pid: number): ListedProcess | undefined {
   let text: string
   try {
@@ -51,7 +50,7 @@ export function readProcess(pid: number): ListedProcess | undefined {
   }
 }
 
-/** By process id. */
+/** Returns all processes, keyed by process id. */
 export function readProcesses(): ReadonlyMap<number, ListedProcess> {
   const ids = readdirSync('/proc').filter(name => /^\d+$/.test(name))
   return new Map(
@@ -62,7 +61,7 @@ export function readProcesses(): ReadonlyMap<number, ListedProcess> {
   )
 }
 
-/** `outcome`: exit code, or the signal in words. */
+/** Maps an exit code, or a signal as text, to its ProcessEnd bit. */
 export function endOf(outcome: ProcessOutcome): number {
   if (typeof outcome === 'string') return ProcessEnd.ABNORMAL_END
   return outcome === 0 ? ProcessEnd.ZERO_EXIT : ProcessEnd.NON_ZERO_EXIT
@@ -72,7 +71,7 @@ export function exitInWords(outcome: ProcessOutcome | undefined): string {
   return typeof outcome === 'number' ? `exit code ${outcome}` : (outcome ?? 'has ended')
 }
 
-/** False if nothing of it is left, or if it belongs to another user. Then it stays. */
+/** Signals a process group. Returns false if it is empty or belongs to another user. */
 export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
   // 0 would be the group of this program, and 1 every process.
   if (group <= 1) return false
@@ -84,12 +83,12 @@ export function signalGroup(group: number, signal: NodeJS.Signals): boolean {
 }
 
 /**
- * Whether something of a process group runs. What has ended stays in the group until its parent asks how, which some
- * programs never do, such as the first one of a container.
+ * Tracks whether a process group has a live member. Zombies stay in the group until they are reaped, which some parents
+ * never do, such as the init process of a container.
  */
 export class GroupLife {
   readonly #group: number
-  /** Ran when this was asked last. */
+  /** A member that was running at the last check. */
   #member: number
 
   constructor(group: number) {

@@ -1,5 +1,5 @@
-// A component that another component speaks for, its proxy (spec: ais 9.4): the one of this node that is active for the
-// component service instance that the configuration names. In: orders. Out: whether the proxy has carried them out.
+// Controls a component through its proxy (spec: ais 9.4): the local component that is active for the configured
+// component service instance. In: orders. Out: whether the proxy completed them.
 
 import type { Component } from '../../../engine/config/amf/model.js'
 import { isPreinstantiable } from '../manager/catalog.js'
@@ -9,14 +9,14 @@ import type { ComponentProgram, WorkAssignment } from './component-program.js'
 import type { ComponentRegistry } from './component-registry.js'
 import type { ConnectedProgram } from './component-server.js'
 
-/** How a component gets work that no other one has had. */
+/** The assignment details for work that no other component has had. */
 const ALONE = { isGraceful: false, standbyRank: 0, activeName: '', transition: 'new' } as const
 
 export class ProxiedProgram implements ComponentProgram {
   readonly #dn: string
   readonly #component: Component
   readonly #registry: ComponentRegistry
-  /** Of a component that runs only while it is active. */
+  /** The current work, if the component runs only while it is active. */
   #work: readonly ComponentWork[] = []
 
   constructor(dn: string, component: Component, registry: ComponentRegistry) {
@@ -35,7 +35,7 @@ export class ProxiedProgram implements ComponentProgram {
       await Promise.all([program.call(this.#dn, { call: 'instantiate' }, set), registered])
       return
     }
-    // It runs only while it is active, so it starts with its work.
+    // The component runs only while it is active, so assigning its work starts it.
     this.#registry.register(this.#dn, program)
     this.#work = work
     await this.#assignAll('active')
@@ -48,7 +48,7 @@ export class ProxiedProgram implements ComponentProgram {
     this.#registry.forget(this.#dn)
   }
 
-  /** Without a proxy, nothing is done for it any more. */
+  /** Asks the proxy to clean up, unless there is a cleanup command. Does nothing more if there is no proxy. */
   async cleanUp(): Promise<void> {
     this.#registry.forget(this.#dn)
     if (this.#component.commands.cleanup !== undefined) return

@@ -1,5 +1,5 @@
-// What the daemon's page of applications shows. In: the availability manager as this program follows it. Out: plain
-// data, with an explanation of each thing.
+// The data for the daemon's applications page. In: the local replica of the availability manager. Out: plain data, with
+// an explanation of each entity.
 
 import { explainAllAmf } from '../manager/explain.js'
 import { type AmfOverview, overviewOfAmf } from '../manager/overview.js'
@@ -8,9 +8,9 @@ import type { AmfService } from './manager-service.js'
 export type AvailabilityReport =
   | { readonly problem: string }
   | (AmfOverview & {
-      /** False: this node is cut off, and others decide without it. */
+      /** False if this node is partitioned, so the report may be out of date. */
       readonly isCurrent: boolean
-      /** Lines for people, by distinguished name. */
+      /** Human-readable explanations, keyed by distinguished name. */
       readonly explanations: Readonly<Record<string, readonly string[]>>
     })
 

@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { type Cleanup, COMPONENT_VARIABLE } from './guard-messages.js'
 import { readProcess, readProcesses } from './process-table.js'
 
-/** The start time tells a process from a later one with the same id. */
+/** The start time distinguishes a process from a later one with the same id. */
 interface ProcessIdentity {
   readonly pid: number
   readonly startTime: string | undefined
@@ -25,7 +25,7 @@ interface ProcessIdentity {
 interface RunRecord {
   readonly version: 1
   readonly bootId: string
-  /** Containers may share the folder. */
+  /** The network namespace, because containers may share the folder. */
   readonly network: string
   readonly guard: ProcessIdentity
   readonly groups: readonly ProcessIdentity[]
@@ -35,7 +35,7 @@ interface RunRecord {
 export interface Leftover {
   readonly cleanup: Cleanup & { readonly file: string }
   readonly groups: readonly number[]
-  /** The process id of its guard, if that still runs. */
+  /** The process id of the component's guard, if it is still running. */
   readonly guard: number | undefined
 }
 
@@ -70,7 +70,7 @@ export function identityOfProcess(pid: number): ProcessIdentity {
   return { pid, startTime: readProcess(pid)?.startTime }
 }
 
-/** The caller is the guard. */
+/** Writes the record atomically. Only the guard calls this. */
 export function writeRunRecord(file: string, cleanup: Cleanup, groups: readonly ProcessIdentity[]): void {
   const guard = identityOfProcess(process.pid)
   const record: RunRecord = { version: 1, bootId: BOOT_ID, network: NETWORK, guard, groups, cleanup }
@@ -101,7 +101,7 @@ function leftoverOf(
   if (bootId !== BOOT_ID) return void rmSync(file, { force: true })
   if (network !== NETWORK) return undefined
   const own = groups.filter(group => isSameGroup(group, cleanup.component)).map(({ pid }) => pid)
-  // It may have stopped since, unless a monitor can tell or its stop is known to fail.
+  // The component may have stopped since, unless a monitor can check it or its stop is known to fail.
   // rule: failed-stop-is-remembered
   const isKnown = cleanup.monitor !== undefined || cleanup.hasFailed === true
   const state = cleanup.state === 'starting' || isKnown ? cleanup.state : 'unknown'

@@ -1,5 +1,5 @@
-// What an administrator can do (spec: ais 9.3): lock and unlock, restart, declare repaired, let two units change roles.
-// In: an operation and a distinguished name. Out: changed states, or why not.
+// Administrative operations (spec: ais 9.3): lock, unlock, restart, repair, swap and adjust. In: an operation and a
+// distinguished name. Out: state changes, or a refusal.
 
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
@@ -19,10 +19,10 @@ export const AMF_OPERATIONS = [
 ] as const
 export type AmfOperation = (typeof AMF_OPERATIONS)[number]
 
-/** `no_op`: it is so already. */
+/** `no_op`: the entity is already in the requested state. */
 export type AmfRefusal = 'not_exist' | 'bad_operation' | 'no_op'
 
-/** Why an operation is not possible with something that there is. */
+/** For each operation, the reason given when it is refused for an existing entity. */
 export const OPERATION_OBSTACLES: Readonly<Record<AmfOperation, string>> = {
   unlock: 'it is locked for instantiation; give the order unlock-instantiation first',
   lock: 'it is locked for instantiation, or has no lock of its own',
@@ -37,7 +37,7 @@ export const OPERATION_OBSTACLES: Readonly<Record<AmfOperation, string>> = {
 
 type Locking = Exclude<AmfOperation, 'restart' | 'repaired' | 'swap' | 'adjust'>
 
-/** The next state. Without an entry, the operation is not possible. */
+/** The administrative state transitions. An operation without an entry is refused. */
 const NEXT: Readonly<Record<AdminState, Partial<Record<Locking, AdminState>>>> = {
   unlocked: { unlock: 'unlocked', lock: 'locked', shutdown: 'shutting_down' },
   shutting_down: { unlock: 'unlocked', lock: 'locked', shutdown: 'shutting_down' },
@@ -52,7 +52,7 @@ export class Administration {
     this.#scene = scene
   }
 
-  /** Undefined: it is done. */
+  /** Returns the refusal, or undefined on success. */
   perform(operation: AmfOperation, dn: string): AmfRefusal | undefined {
     const { catalog } = this.#scene
     if (!catalog.lockable.has(dn) && !catalog.components.has(dn)) return 'not_exist'
@@ -81,7 +81,7 @@ export class Administration {
     return undefined
   }
 
-  /** What has nothing to do any more is locked. */
+  /** Locks each entity that is shutting down once it has no work left. */
   finishShutdowns(): void {
     for (const [dn, state] of this.#scene.state.admin) {
       if (state !== 'shutting_down') continue
@@ -115,7 +115,7 @@ export class Administration {
     return this.#unitsOf(this.#scene.catalog, dn).flatMap(unit => unit.components)
   }
 
-  /** Whatever was wrong is mended. What may still run is cleaned up once more. */
+  /** Re-enables the entity. Components that may still be running are cleaned up again. */
   #repaired(dn: string): AmfRefusal | undefined {
     const units = this.#unitsOf(this.#scene.catalog, dn)
     const node = this.#scene.state.nodes.get(dn)
@@ -137,7 +137,7 @@ export class Administration {
     return undefined
   }
 
-  /** The unit that is ready for the work does it, and the other one is ready. */
+  /** Swaps the active unit of a service instance with its first standby. */
   #swap(dn: string): AmfRefusal | undefined {
     const instance = this.#scene.catalog.instances.get(dn)
     if (instance === undefined) return 'bad_operation'
@@ -160,7 +160,7 @@ export class Administration {
     return undefined
   }
 
-  /** Work goes where the ranks want it. */
+  /** Discards the group's plan, so that work is reassigned by rank. */
   #adjust(dn: string): AmfRefusal | undefined {
     const group = this.#scene.catalog.groups.get(dn)
     if (group === undefined) return 'bad_operation'

@@ -1,6 +1,6 @@
-// Which service unit does which work, for each redundancy model (spec: ais 9.6). In: a group, the units that can work,
-// and what they do now. Out: what they should do. What is right already stays as it is. Must not know: how work is
-// handed over, and in which order.
+// Assigns work to service units, for each redundancy model (spec: ais 9.6). In: a group, the units in service, and the
+// current assignments. Out: the planned assignments; valid ones are kept. Must not know: how and in which order work is
+// handed over.
 
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
 import { inRankOrder } from './catalog.js'
@@ -10,7 +10,7 @@ export interface InstanceAssignment {
   readonly instance: string
   readonly unit: string
   readonly role: HaRole
-  /** Of a standby: 1 is the first to take over. 0 for an active one. */
+  /** The standby rank, where 1 is the first to take over. 0 for an active assignment. */
   readonly standbyRank: number
 }
 
@@ -19,8 +19,7 @@ export interface PlannedAssignment extends InstanceAssignment {
 }
 
 /**
- * `instances`: the most important ones first. `inService`: names of units. `current`: also of units that are no longer
- * in service.
+ * `instances`: in priority order. `inService`: unit names. `current`: may include units that are no longer in service.
  */
 export function planAssignments(
   group: ServiceGroup,
@@ -37,7 +36,7 @@ export function planAssignments(
 class Plan {
   readonly group: ServiceGroup
   readonly instances: readonly ServiceInstance[]
-  /** In service, the preferred ones first. */
+  /** The loads of the units in service, in order of preference. */
   readonly loads: readonly UnitLoad[]
   readonly #current: readonly InstanceAssignment[]
 
@@ -53,12 +52,12 @@ class Plan {
     this.#current = current.filter(({ unit }) => inService.has(unit))
   }
 
-  /** What the unit does now. */
+  /** True if the unit currently has an assignment in that role. */
   does(load: UnitLoad, role: HaRole): boolean {
     return this.#current.some(each => each.unit === load.unit.name && each.role === role)
   }
 
-  /** Units that have it now in that role, in the order of their standby ranks. */
+  /** The units that currently have the instance in that role, ordered by standby rank. */
   holders({ name }: ServiceInstance, role: HaRole): readonly UnitLoad[] {
     return this.#current
       .filter(each => each.instance === name && each.role === role)
@@ -66,7 +65,7 @@ class Plan {
       .flatMap(({ unit }) => this.loads.find(load => load.unit.name === unit) ?? [])
   }
 
-  /** With the preferences of the instance, then those with the least to do. */
+  /** Sorts the units by the instance's preferences, then by lowest load. */
   bestFor(instance: ServiceInstance, role: HaRole, loads = this.loads): readonly UnitLoad[] {
     const rankOf = ({ unit }: UnitLoad) => instance.rankedUnits[unit.name] ?? Number.POSITIVE_INFINITY
     return loads.toSorted((a, b) => {
@@ -75,7 +74,7 @@ class Plan {
     })
   }
 
-  /** The first of them that can takes it. */
+  /** Assigns the instance to the first of these units that has capacity. */
   give(instance: ServiceInstance, role: HaRole, loads: readonly UnitLoad[]): boolean {
     const max = role === 'active' ? this.group.maxActive : this.group.maxStandby
     return loads.some(load => load[role].length < max && load.add(instance, role))
@@ -111,7 +110,7 @@ const MODELS: Readonly<Record<RedundancyModel, (plan: Plan) => void>> = {
   noredundancy: planSingles,
 }
 
-/** One unit does everything, another one is ready to. */
+/** 2N: one unit is active for all instances, and another is their standby. */
 function planPair(plan: Plan): void {
   const { loads, group, instances } = plan
   const active =
@@ -125,11 +124,11 @@ function planPair(plan: Plan): void {
   }
 }
 
-/** Some units do the work, others are ready for that of several. */
+/** N+M: some units are active, and the others are standbys for several of them. */
 function planNPlusM(plan: Plan): void {
   const { loads, instances } = plan
   const [activeCount, standbyCount] = countUnits(plan.group, instances.length, loads.length)
-  // A standby takes over what has no active unit, and gives up its other standby work for that.
+  // A standby takes over an instance without an active unit, and gives up its other standby assignments.
   const heirs = instances.flatMap(instance =>
     plan.holders(instance, 'active').length > 0 ? [] : plan.holders(instance, 'standby').slice(0, 1),
   )
@@ -143,7 +142,10 @@ function planNPlusM(plan: Plan): void {
   spread(plan, 'standby', inOrderOf(loads, standbys))
 }
 
-/** Of 6 levels: the fewer units there are, the fewer spares, then standbys, then active units. */
+/**
+ * Splits the units into active and standby. As units are lost, spares are dropped first, then standbys, then active
+ * units.
+ */
 function countUnits(group: ServiceGroup, instances: number, units: number): readonly [active: number, standby: number] {
   const { activeUnits, standbyUnits, maxActive, maxStandby } = group
   const leastActive = Math.min(activeUnits, Math.max(1, Math.ceil(instances / maxActive)))
@@ -155,7 +157,7 @@ function countUnits(group: ServiceGroup, instances: number, units: number): read
   return [units, 0]
 }
 
-/** Evenly, except for what stays where it is. */
+/** Distributes the instances evenly, but keeps existing assignments in place. */
 function spread(plan: Plan, role: HaRole, loads: readonly UnitLoad[]): void {
   const left: ServiceInstance[] = []
   for (const instance of plan.instances) {
@@ -194,7 +196,7 @@ function planNWayActive(plan: Plan): void {
   }
 }
 
-/** A unit has one instance at most. */
+/** No redundancy: each unit has at most one instance. */
 function planSingles(plan: Plan): void {
   const free = () => plan.loads.filter(load => load.size === 0)
   const waiting = plan.instances.filter(instance => {

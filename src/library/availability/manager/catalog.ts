@@ -1,4 +1,4 @@
-// The things of a model by their distinguished names, with what is around them. In: a model. Out: lists and lookups.
+// An index of a model's entities and their parents, by distinguished name. In: a model. Out: lists and lookups.
 
 import type {
   AmfApplication,
@@ -13,9 +13,9 @@ import type {
 export interface CatalogGroup {
   readonly dn: string
   readonly group: ServiceGroup
-  /** The preferred ones first. */
+  /** The group's units, in order of preference. */
   readonly units: readonly CatalogUnit[]
-  /** Those with the best ranks first, but none before what it needs. */
+  /** The group's instances in rank order, except that each follows its dependencies. */
   readonly instances: readonly CatalogInstance[]
 }
 
@@ -24,7 +24,7 @@ export interface CatalogUnit {
   readonly unit: ServiceUnit
   readonly groupDn: string
   readonly nodeDn: string
-  /** What it is in, from the cluster on, and itself. Locking one of them locks the unit. */
+  /** The unit's enclosing entities, from the cluster down, and the unit itself. Locking any of them locks the unit. */
   readonly around: readonly string[]
   readonly components: readonly CatalogComponent[]
 }
@@ -40,7 +40,7 @@ export interface CatalogInstance {
   readonly dn: string
   readonly instance: ServiceInstance
   readonly groupDn: string
-  /** What it depends on. */
+  /** The instances that this instance depends on. */
   readonly needed: readonly { readonly dn: string; readonly toleranceMs: number }[]
 }
 
@@ -51,7 +51,7 @@ export class Catalog {
   readonly units: ReadonlyMap<string, CatalogUnit>
   readonly components: ReadonlyMap<string, CatalogComponent>
   readonly instances: ReadonlyMap<string, CatalogInstance>
-  /** Everything that can be locked. */
+  /** The names of all entities that can be locked. */
   readonly lockable: ReadonlySet<string>
 
   constructor(model: AmfModel) {
@@ -120,17 +120,19 @@ function catalogUnit(around: readonly string[], groupDn: string, unit: ServiceUn
   return { dn, unit, groupDn, nodeDn, around: [...around, nodeDn, dn], components }
 }
 
-/** It runs without work. Others start when they get some, and end with it. */
+/**
+ * True if the component can run without work. Other components start when they get work, and stop when they lose it.
+ */
 export function isPreinstantiable({ category, capability }: Component): boolean {
   return category !== 'local' && capability !== 'non_preinstantiable'
 }
 
-/** 1 is the best. Ties stay in the order of the file. */
+/** Sorts by rank, with 1 first. Ties keep the order of the file. */
 export function inRankOrder<Ranked extends { readonly rank: number }>(all: readonly Ranked[]): readonly Ranked[] {
   return all.toSorted((a, b) => (a.rank === b.rank ? 0 : a.rank - b.rank))
 }
 
-/** In rank order, but for that. */
+/** Sorts by rank, except that each instance follows its dependencies. */
 function neededFirst(instances: readonly ServiceInstance[]): readonly ServiceInstance[] {
   const ordered = new Set<ServiceInstance>()
   const add = (instance: ServiceInstance) => {

@@ -5,14 +5,14 @@ import { type CatalogComponent, unitDnOf } from './catalog.js'
 import type { Scene } from './scene.js'
 import type { PartState } from './state.js'
 
-/** The part is active, and its component is neither starting nor stopping. */
+/** True if the part is active, and its component is neither starting nor stopping. */
 export function isServing(scene: Scene, { state, order, component }: PartState): boolean {
   if (state !== 'active' || order !== undefined) return false
   const running = scene.state.components.get(component)!
   return !scene.hasFailoverRules || (running.presence === 'instantiated' && running.order === undefined)
 }
 
-/** The parts of the same unit and instance that this one needs are served. */
+/** True if all parts that this one depends on, in the same unit and instance, are being served. */
 export function hasDependencies(scene: Scene, { unit, instance, part }: PartState): boolean {
   const needed = scene.catalog.instances.get(instance)!.instance.parts.find(({ name }) => name === part)?.dependencies
   const own = scene.partsOf({ unit, instance })
@@ -34,10 +34,10 @@ export function waitsForDependents(scene: Scene, dn: string): boolean {
   return [...allDependents(scene, dn)].some(waitsFor)
 }
 
-/** `dependency`: the component that would wait for it. */
+/** True if component `dn` has a pending action for which component `dependency` must wait. */
 function isBusy(scene: Scene, dn: string, dependency: string): boolean {
   const { order, presence } = scene.state.components.get(dn)!
-  // It may never answer.
+  // Do not wait for an unreachable node, which may never respond.
   if (!scene.isReachable(scene.catalog.units.get(unitDnOf(dn))!)) return false
   // A file system stays mounted below a server that could not be stopped.
   // rule: failed-stop-halts-the-stops

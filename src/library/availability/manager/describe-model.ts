@@ -1,5 +1,5 @@
-// A model as a program describes it: an object in which everything can be left out that has a default in amf.conf. In:
-// the description, perhaps of a program without types. Out: the whole model, or everything that is wrong.
+// Builds a model from an object in which every setting that has a default in amf.conf is optional. In: the description,
+// possibly from untyped code. Out: the complete model, or a list of all problems.
 
 import { DEFAULT_MONITOR } from '../../../engine/config/amf/component-types.js'
 import { DEFAULT_FENCE, DEFAULT_WATCHDOG } from '../../../engine/config/amf/fencing-keys.js'
@@ -30,7 +30,7 @@ type Needing<Thing, Needed extends keyof Thing> = Pick<Thing, Needed> & Partial<
 type Attributes = Readonly<Record<string, string | number | readonly (string | number)[]>>
 
 export interface ModelDescription extends Partial<Omit<AmfModel, 'nodes' | 'applications'>> {
-  /** Their names in the cluster, or more than that. */
+  /** The nodes, each as its cluster node name or as an object with further settings. */
   readonly nodes: readonly (string | Needing<NodeWithFencing, 'name'>)[]
   readonly applications: readonly ApplicationDescription[]
 }
@@ -57,7 +57,7 @@ export interface UnitDescription extends Needing<Omit<ServiceUnit, 'components'>
 
 export interface ComponentDescription
   extends Needing<Omit<Component, 'commands' | 'callbacks' | 'attempts' | 'monitor'>, 'name' | 'category'> {
-  /** Each as the path of a program and its arguments, or with the time that it may take. */
+  /** Each command is an array of the path and arguments, or an object that can also set a timeout. */
   readonly commands?: Readonly<Partial<Record<CommandName, readonly string[] | Needing<ComponentCommand, 'path'>>>>
   readonly monitor?: Needing<PeriodicMonitor, 'path'>
   readonly callbacks?: Readonly<Partial<Record<CallbackName, number>>>
@@ -65,7 +65,7 @@ export interface ComponentDescription
 }
 
 export interface InstanceDescription extends Needing<Omit<ServiceInstance, 'parts'>, 'name'> {
-  /** What components find in their work, if it has one part. */
+  /** The attributes passed to components with their work, if the instance has a single part. */
   readonly attributes?: Attributes
   readonly parts?: readonly PartDescription[]
 }
@@ -234,7 +234,7 @@ class Describer {
     const made = list.map(make)
     const names = made.map(({ name }) => name)
     const twice = names.find((name, i) => names.indexOf(name) < i)
-    // Placeholders for what is wrong share their names.
+    // Report duplicates only if there is no other problem, because placeholders for invalid entries share a name.
     if (twice !== undefined && this.#problems.length === 0)
       this.#report(`of the ${what}, two are called '${twice}'`, 'rename one of them')
     return made

@@ -11,7 +11,7 @@ type ParameterValues = Readonly<Record<string, string | number | boolean>>
 /** Services that run on one node at a time. The fields are the keys of the short form of `amf.conf`. */
 export interface ServicesDescription {
   readonly services: readonly ServiceDescription[]
-  /** Only for nodes with fencing, and for those that run no service. */
+  /** Needed only for nodes with fencing, and for nodes that run no service. */
   readonly nodes?: readonly FencedNodeDescription[]
   readonly acceptSplitBrain?: boolean
   readonly fenceDelayMs?: number
@@ -20,23 +20,26 @@ export interface ServicesDescription {
 
 export interface ServiceDescription {
   readonly name: string
-  /** In order of preference. */
+  /** The nodes that may run the service, in order of preference. */
   readonly nodes: readonly string[]
-  /** In start order. */
+  /** The service's components, in start order. */
   readonly components: readonly ServiceComponentDescription[]
   readonly restarts?: number
   readonly retryAfterMs?: number
 }
 
-/** It has one of `run`, `start` with `stop`, `ocf` and `systemd`. A command is an absolute path and its arguments. */
+/**
+ * A component has exactly one of `run`, `start` with `stop`, `ocf` and `systemd`. A command is an absolute path and its
+ * arguments.
+ */
 export interface ServiceComponentDescription {
   readonly name: string
   readonly run?: readonly string[]
   readonly start?: readonly string[]
   readonly stop?: readonly string[]
-  /** Such as `heartbeat:IPaddr2`. */
+  /** The OCF resource agent, such as `heartbeat:IPaddr2`. */
   readonly ocf?: string
-  /** For the resource agent. */
+  /** The parameters of the resource agent. */
   readonly parameters?: ParameterValues
   readonly systemd?: string
   readonly monitor?: readonly string[]
@@ -52,10 +55,10 @@ export interface FencedNodeDescription {
   readonly name: string
   /** The fence agent, such as `fence_ipmilan`. */
   readonly fence?: string
-  /** For the fence agent. */
+  /** The parameters of the fence agent. */
   readonly parameters?: ParameterValues
   readonly fenceTimeoutMs?: number
-  /** Such as `/dev/watchdog`. */
+  /** The watchdog device, such as `/dev/watchdog`. */
   readonly watchdog?: string
   readonly watchdogTimeoutMs?: number
 }
@@ -133,7 +136,7 @@ function wordsOf(value: unknown): readonly string[] {
   return isObject(value) ? Object.entries(value).map(([name, each]) => `${name}=${each}`) : [value].flat().map(String)
 }
 
-/** `start_timeout` for `startTimeoutMs`. */
+/** Converts a field name to its amf.conf key: `startTimeoutMs` becomes `start_timeout`. */
 function fileKeyOf(field: string): string {
   return field.replace(/Ms$/, '').replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
 }

@@ -1,5 +1,5 @@
-// The history of availability in words: one sentence an event, with the time that an interruption took. In: the
-// manager's state. Out: what happened, and when.
+// Formats the availability history as one sentence per event, including the duration of each outage. In: the manager's
+// state. Out: the events with their text.
 
 import { Catalog } from './catalog.js'
 import { AmfNames } from './names.js'
@@ -9,7 +9,7 @@ import { seconds } from './words.js'
 export interface AmfEventLine {
   readonly event: AmfEvent
   readonly text: string
-  /** Something has failed or is missing. */
+  /** True if the event reports a failure or an outage. */
   readonly isBad: boolean
 }
 
@@ -27,7 +27,7 @@ const BAD: readonly AmfEvent['what'][] = [
   'interrupted',
 ]
 
-/** In their order. */
+/** Returns one line per event, oldest first. */
 export function amfEventLines(state: AmfState): readonly AmfEventLine[] {
   const names = new AmfNames(new Catalog(state.model))
   const interrupted = new Map<string, number | undefined>()

@@ -1,5 +1,5 @@
-// Why something is as it is, what it waits for, and what an administrator can do about it. In: the manager's state, a
-// distinguished name. Out: lines for people, the answer first. All follows from the state.
+// Explains an entity's state, what it is waiting for, and what an administrator can do. In: the manager's state, a
+// distinguished name. Out: human-readable lines, with the summary first, derived from the state alone.
 
 import type { RedundancyModel } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
@@ -19,7 +19,7 @@ const REDUNDANCY: Readonly<Record<RedundancyModel, string>> = {
   noredundancy: 'each unit does one thing',
 }
 
-/** Undefined: there is nothing of that name. `timeText`: how lines tell a time, in ms since 1970. */
+/** Returns undefined if there is no entity with that name. `timeText` formats a time given in ms since 1970. */
 export function explainAmf(
   state: AmfState,
   dn: string,
@@ -30,7 +30,7 @@ export function explainAmf(
   return isKnown ? new Explainer(scene, timeText).explain(dn) : undefined
 }
 
-/** What pages show: explanations of all service instances, units and nodes by their distinguished names. */
+/** The explanations of all service instances, units and nodes, keyed by distinguished name, for the status pages. */
 export function explainAllAmf(state: AmfState): Readonly<Record<string, readonly string[]>> {
   const scene = new Scene(new Catalog(state.model), state)
   const explainer = new Explainer(scene, isoSecond)
@@ -40,7 +40,7 @@ export function explainAllAmf(state: AmfState): Readonly<Record<string, readonly
   )
 }
 
-/** `2026-12-22T03:07:17Z` */
+/** Formats a time like `2026-12-22T03:07:17Z`. */
 function isoSecond(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+/, '')
 }
@@ -55,7 +55,7 @@ class Explainer {
   }
 
   explain(dn: string): readonly string[] {
-    // Several units may have the same obstacle.
+    // Remove duplicates, because several units may be blocked for the same reason.
     return [...new Set(this.#linesOf(dn))].map(line => `${line[0]!.toUpperCase()}${line.slice(1)}`)
   }
 
@@ -76,7 +76,7 @@ class Explainer {
     return this.#obstacles.words(dn)
   }
 
-  /** `instance w`, `instances w, v`. */
+  /** Formats a list like `instance w` or `instances w, v`. */
   #instances(dns: readonly string[]): string {
     const names = dns.map(dn => this.#words(dn).replace(/^instance /, ''))
     return `instance${names.length > 1 ? 's' : ''} ${names.join(', ')}`
@@ -108,7 +108,7 @@ class Explainer {
     return state === 'none' ? `It is to get ${what}.` : `It is ${state} for ${what}.`
   }
 
-  /** The first line says where it is and what it does, or why it does not. */
+  /** Explains a unit. The first line gives its node and roles, or the reason why it is out of service. */
   #unit(unit: CatalogUnit): readonly string[] {
     const obstacle = this.#obstacles.ofUnit(unit)
     const own = this.#scene.partsOf({ unit: unit.dn })
@@ -127,7 +127,7 @@ class Explainer {
     return [`${where} and has nothing to do.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
   }
 
-  /** A plain program that is starting or stopping. */
+  /** Describes a plain program in the unit that is starting or stopping, if there is one. */
   #busyComponent({ components }: CatalogUnit): UnitObstacle | undefined {
     return components
       .map(each => (each.isPreinstantiable ? undefined : this.#obstacles.ofComponent(each)))
@@ -208,7 +208,7 @@ class Explainer {
     return obstacle === undefined ? [] : linesOf(obstacle)
   }
 
-  /** Of an instance without an active unit. */
+  /** Explains why an instance has no active unit. */
   #reasonsToWait(instance: CatalogInstance): readonly string[] {
     const { dn, groupDn, needed } = instance
     const { units } = this.#scene.catalog.groups.get(groupDn)!
@@ -258,7 +258,7 @@ class Explainer {
     ]
   }
 
-  /** An application, or the cluster. */
+  /** Explains an application or the whole cluster. */
   #whole(dn: string): readonly string[] {
     const { catalog, state } = this.#scene
     const isCluster = dn === catalog.clusterDn

@@ -1,4 +1,4 @@
-// Decides when the work of a node that cannot be asked, or cannot stop it, may go to another node
+// Decides when the work of a node that is unreachable, or cannot stop it, may move to another node
 // (docs/how-to/fencing.md). In: the scene; claims and results of agents that run a fence agent. Out: which nodes are in
 // doubt, and which to fence.
 //
@@ -15,28 +15,28 @@ const RESULT_MS = 5000
 const BACKOFF_MS = 1000
 const BACKOFF_MAX_MS = 30_000
 
-/** When this timer ends, the lease of the node has expired. */
+/** The name of the timer that fires when a lost node's lease has expired. */
 export function lostTimer(nodeDn: string): string {
   return `lost ${nodeDn}`
 }
 
-/** It runs while a fence is claimed, and during the backoff after a failed one. */
+/** The name of the timer that runs while a fence is claimed, and during the backoff after a failed one. */
 export function fenceTimer(nodeDn: string): string {
   return `fence ${nodeDn}`
 }
 
-/** The nodes may disagree while their files are edited. The most careful rule wins. */
+/** The most conservative quorum rule of any node. Nodes may disagree while their configuration files are edited. */
 export function quorumRuleOf({ state }: Scene): QuorumRule {
   const rules = [...state.nodes.values()].map(({ quorum }) => quorum)
   return rules.includes('split') ? 'split' : rules.includes('follow') ? 'follow' : 'majority'
 }
 
-/** A node that is absent may be quorate and active on the other side of a partition. */
+/** True if an absent node may be quorate and active on the other side of a partition. */
 export function mayBeSplit(scene: Scene): boolean {
   return quorumRuleOf(scene) === 'split' && scene.state.model.acceptSplitBrain !== true
 }
 
-/** The node has no agent, and may still run something. */
+/** True if the node has no agent, and may still be running components. */
 export function isLost(scene: Scene, nodeDn: string): boolean {
   const { owner, isUnconfirmed, lastNodeId, isConfirmed } = scene.state.nodes.get(nodeDn)!
   if (owner !== undefined) return false
@@ -58,7 +58,7 @@ function mayRunSomething(scene: Scene, nodeDn: string): boolean {
   return !scene.unitsOn(nodeDn).every(unit => scene.hasEnded(unit))
 }
 
-/** The expiry of its lease does not prove that a lost node has stopped its components. */
+/** True if the expiry of its lease does not prove that a lost node has stopped its components. */
 export function needsConfirmation(scene: Scene, nodeDn: string): boolean {
   if (!scene.hasFailoverRules) return false
   // rule: split-needs-confirmation
@@ -81,7 +81,7 @@ export function doubtfulUnit(scene: Scene, { units }: CatalogGroup): CatalogUnit
   )
 }
 
-/** A clause for the log and the history. */
+/** The reason for fencing the node, as a clause for the log and the history. */
 export function fenceCause(scene: Scene, nodeDn: string): string {
   if (!hasFailedCleanup(scene, nodeDn)) return 'it was lost'
   const isOwn = (dn: string): boolean => scene.unitsOn(nodeDn).some(unit => dn.endsWith(`,${unit.dn}`))
@@ -115,7 +115,7 @@ export function configuredDelayMs({ fenceDelayMs = FENCE_DELAY_MS }: AmfModel): 
   return fenceDelayMs
 }
 
-/** Returns why the claim is refused. */
+/** Claims the right to fence a node. Returns the reason if the claim is refused. */
 export function claimFence(scene: Scene, nodeDn: string, owner: AmfOwner): string | undefined {
   const { nodes, timers } = scene.state
   const target = nodes.get(nodeDn)
@@ -129,7 +129,7 @@ export function claimFence(scene: Scene, nodeDn: string, owner: AmfOwner): strin
   return undefined
 }
 
-/** The node whose open claim has that number, which is that of its timer. */
+/** Finds the node whose open claim has this number. A claim has the number of its timer. */
 export function claimedNode({ state }: Scene, number: number): string | undefined {
   const claims = [...state.nodes].filter(([, { fencer }]) => fencer !== undefined)
   return claims.find(([dn]) => state.timers.get(fenceTimer(dn))?.number === number)?.[0]
@@ -148,7 +148,7 @@ export function fenceFailed(scene: Scene, nodeDn: string, reason: string): void 
   scene.startTimer(fenceTimer(nodeDn), backoffMs(count))
 }
 
-/** The pause after that many earlier failures of a fence or a cleanup. */
+/** The backoff delay after `failures` earlier failures of a fence or a cleanup. */
 export function backoffMs(failures: number): number {
   return Math.min(BACKOFF_MS * 2 ** Math.min(failures, 10), BACKOFF_MAX_MS)
 }

@@ -1,5 +1,5 @@
-// Hands work over: who had it is told to stop, and only when that is certain, another unit becomes active. In: plans of
-// each group. Out: orders for parts of service instances.
+// Hands work over between units: the old unit is ordered to stop, and the new one becomes active only when that is
+// certain. In: the plan of each group. Out: orders for parts of service instances.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ServiceGroup } from '../../../engine/config/amf/model.js'
@@ -10,12 +10,12 @@ import { doubtfulUnit } from './fencing.js'
 import { partKey, type Scene } from './scene.js'
 import type { HaState, PartState } from './state.js'
 
-/** Work does not return by itself in a group with a unit that has failed more often. */
+/** Automatic failback is disabled in a group once one of its units has failed over more often than this. */
 const RETURNS_MAX = 3
 
 export class Handover {
   readonly #scene: Scene
-  /** What the plan of the present group wants of each part. */
+  /** The planned HA state of each part in the group being processed. */
   #wants: ReadonlyMap<PartState, HaState> = new Map()
 
   constructor(scene: Scene) {
@@ -29,7 +29,7 @@ export class Handover {
     const waiting = new Set(group.instances.filter(instance => !this.#hasWhatItNeeds(instance)))
     this.#wants = new Map(group.instances.flatMap(instance => this.#partsOf(group, instance, waiting.has(instance))))
     for (const [part, want] of this.#wants) this.#stepPart(part, want, 'active')
-    // A unit is ready for work only when another one does that, or cannot.
+    // Assign standbys only when no activation is in progress.
     const isActivating = [...this.#wants].some(
       ([{ state, mayBeActive, order }, want]) =>
         state !== 'active' && (mayBeActive || (want === 'active' && order !== undefined)),
@@ -37,7 +37,10 @@ export class Handover {
     if (!isActivating) for (const [part, want] of this.#wants) this.#stepPart(part, want, 'standby')
   }
 
-  /** While a unit is in doubt, the other side has to know which unit may restart the work, so that must not change. */
+  /**
+   * Records which unit may restart the work. It must not change while a unit is in doubt, because the other side of a
+   * partition relies on it.
+   */
   #notePrecedence(group: CatalogGroup): void {
     if (!this.#scene.hasFailoverRules || doubtfulUnit(this.#scene, group) !== undefined) return
     for (const { dn } of group.instances) {
@@ -66,20 +69,22 @@ export class Handover {
     const plan = this.#planFor(group, unlocked, names, before)
     const isNew = !isDeepStrictEqual(plan, before)
     this.#scene.state.plans.set(dn, plan)
-    // Other groups may need what this one does.
+    // Other groups may depend on this group's instances.
     if (isNew) this.#scene.isChanged = true
     if (!group.isAdjusted) return
     const timer = `adjust ${dn}`
     const isIdeal = isDeepStrictEqual(plan, this.#planFor(group, unlocked, names))
-    // The time begins with the last change.
+    // The failback delay restarts with every change of the plan.
     if (isIdeal || isNew) this.#scene.stopTimer(timer)
     if (isIdeal) return
-    // It would return and fail without end.
+    // Do not fail back to a unit that keeps failing, which would loop forever.
     if (units.some(unit => this.#scene.unit(unit).failovers > RETURNS_MAX)) this.#scene.stopTimer(timer)
     else this.#scene.startTimer(timer, group.adjustAfterMs)
   }
 
-  /** Without instances that need what nobody shall do: they would take the place of others. */
+  /**
+   * Plans the group without instances whose dependencies have no planned active unit, as they would displace others.
+   */
   #planFor(
     group: ServiceGroup,
     instances: readonly CatalogInstance[],
@@ -92,7 +97,9 @@ export class Handover {
     return possible.length === instances.length ? plan : this.#planFor(group, possible, inService, current)
   }
 
-  /** `plan`: of these instances, instead of the last one. */
+  /**
+   * True if instance `dn` has a planned active unit. For the group of `instances`, `plan` overrides the stored plan.
+   */
   #isPlanned(dn: string, instances: readonly CatalogInstance[], plan: readonly PlannedAssignment[]): boolean {
     const { instance, groupDn } = this.#scene.catalog.instances.get(dn)!
     const isOfGroup = instances[0]?.groupDn === groupDn
@@ -126,7 +133,10 @@ export class Handover {
     return !state.isSuspended
   }
 
-  /** Parts that somebody has, or should have. What waits for other instances keeps its place, and is not done. */
+  /**
+   * The current and planned parts of an instance, with their target states. An instance that waits for a dependency
+   * keeps its place in the plan, but is not assigned.
+   */
   #partsOf(
     group: CatalogGroup,
     { dn, instance }: CatalogInstance,
@@ -176,11 +186,11 @@ export class Handover {
     else if (phase === 'standby' && this.#mayStandBy(part)) this.#scene.orderPart(part, 'standby')
   }
 
-  /** Of a component that runs only while it is active: it is started and ended for that (lifecycle.ts). */
+  /** Advances a part whose component runs only while it is active; lifecycle.ts starts and stops the component. */
   #stepPassive(part: PartState, want: HaState, phase: 'active' | 'standby'): void {
     if (part.mayBeActive && this.#isCancelled(part, want)) Object.assign(part, { mayBeActive: false, state: 'none' })
     else if (part.mayBeActive) {
-      // It ends with its component, which has nothing else to do.
+      // Quiescing the part stops its component, which has no other work.
       if (part.state !== 'active' || !this.#mayStop(part)) return
       part.state = 'quiesced'
     } else if (want === 'active') {
@@ -191,7 +201,7 @@ export class Handover {
     this.#scene.isChanged = true
   }
 
-  /** Its component has not started, and now must not. */
+  /** True if the part's component has not started, and must no longer start. */
   #isCancelled(part: PartState, want: HaState): boolean {
     const { presence, order } = this.#scene.state.components.get(part.component)!
     const hasStopped = order === undefined && (presence === 'uninstantiated' || presence === 'restarting')
@@ -200,7 +210,7 @@ export class Handover {
 
   #drop(part: PartState): void {
     this.#scene.dropPart(part)
-    // Its component may end now.
+    // The part's component may be able to stop now.
     this.#scene.isChanged = true
   }
 
@@ -208,7 +218,7 @@ export class Handover {
     return this.#scene.adminOf(...this.#scene.catalog.units.get(unit)!.around, instance) === 'shutting_down'
   }
 
-  /** Parts of the same instance on the same unit that depend on this one have stopped. */
+  /** True if all parts that depend on this one, in the same instance and unit, have stopped. */
   #mayStop(part: PartState): boolean {
     return dependentParts(this.#scene, part).length === 0
   }
@@ -230,7 +240,10 @@ export class Handover {
     return !this.#mustGiveUpOthers(component)
   }
 
-  /** A component first stops other work that it loses. With one role at a time, it is not standby for it either. */
+  /**
+   * True if the component must first release other work: active work that it loses, or standby work if it can hold only
+   * one role at a time.
+   */
   #mustGiveUpOthers(component: string): boolean {
     const hasBothRoles = this.#hasBothRoles(component)
     const isStandby = ({ state, order }: PartState) => state !== 'none' || order !== undefined

@@ -1,6 +1,6 @@
-// What has happened to the things of a model, for people who ask why something is as it is: since when each is in its
-// state, and the latest changes. In: the scene after an event, and the time that a command tells. Out: facts and events
-// in the state, so that every node knows them. No decision follows from them.
+// Records the history of a model's entities for explanations: since when each has been in its state, and the latest
+// events. In: the scene after an event, and the command's timestamp. Out: facts and events in the replicated state. No
+// decision depends on them.
 
 import { type Catalog, type CatalogInstance, nodeDnOf } from './catalog.js'
 import { claimedNode, fenceCause, isLost, lostTimer } from './fencing.js'
@@ -10,7 +10,7 @@ import type { AmfEvent, AmfEventKind, AmfOwner, PartState } from './state.js'
 
 const EVENTS_MAX = 200
 
-/** Changes to these are events, by the kind of thing. Others only pass. */
+/** The states, by entity kind, whose entry is recorded as an event. Other states are transient. */
 const TOLD: Readonly<Record<string, AmfEventKind>> = {
   'node present': 'joined',
   'node lost': 'lost',
@@ -33,7 +33,7 @@ type ThingKind = 'node' | 'unit' | 'component' | 'instance' | 'assignment' | 'ad
 
 type AmfCause = Omit<AmfEvent, 'number' | 'at'>
 
-/** The key of what a unit does of an instance. */
+/** The key of the assignment of an instance to a unit. */
 export function assignmentKey(unitDn: string, instanceDn: string): string {
   return `${unitDn} ${instanceDn}`
 }
@@ -42,7 +42,7 @@ export function adminKey(dn: string): string {
   return `admin ${dn}`
 }
 
-/** The events that the command is, if it succeeds. To be called before it is applied. */
+/** The events to record if the command succeeds. Call this before applying the command. */
 export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner): readonly AmfCause[] {
   if (command.do === 'join' && scene.hasFailoverRules) {
     const known = (command.failed ?? []).filter(({ component }) => scene.catalog.components.has(component))
@@ -61,7 +61,7 @@ export function causesOf(scene: Scene, command: AmfCommand, { nodeId }: AmfOwner
 function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
   if (command.do === 'error') {
     const component = scene.state.components.get(command.component)
-    // One that ends already does not fail.
+    // A component that is already stopping does not count as failed.
     if (component?.presence !== 'instantiated' || component.order !== undefined) return undefined
     return { what: 'failed', name: command.component, reason: command.reason }
   }
@@ -75,7 +75,10 @@ function causeOf(scene: Scene, command: AmfCommand): AmfCause | undefined {
   return name === undefined || isRetry ? undefined : { what: 'refused', name, reason: command.reason }
 }
 
-/** `at`: ms since 1970; undefined until the next command that knows. True: something waits for that. */
+/**
+ * `at`: ms since 1970; if undefined, the next command with a timestamp supplies it. Returns true if a new fact needs
+ * one.
+ */
 export function recordHistory(scene: Scene, at: number | undefined, causes: readonly AmfCause[] = []): boolean {
   const { facts, events } = scene.state
   if (at !== undefined) {
@@ -83,7 +86,7 @@ export function recordHistory(scene: Scene, at: number | undefined, causes: read
     for (const event of events) event.at ??= at
   }
   const tell = (event: AmfCause) => events.push({ number: ++scene.state.lastNumber, at, ...event })
-  // At first, everything is as it is without having come to it.
+  // The initial states are not recorded as events.
   const isNew = facts.size === 0
   for (const cause of causes) tell(cause)
   const seen = new Set<string>()
@@ -96,7 +99,7 @@ export function recordHistory(scene: Scene, at: number | undefined, causes: read
     isUndated ||= at === undefined
     const what = TOLD[`${kind} ${state}`]
     if (isNew || what === undefined || (kind === 'component' && isQuiet(scene, key, before?.state))) continue
-    // An administrator's lock was told as that.
+    // A direct lock was already recorded as an administrative command.
     if (kind === 'admin' && before?.state !== 'shutting_down') continue
     const [name, instance] = kind === 'assignment' ? key.split(' saf') : [key.replace(/^admin /, '')]
     tell({ what, name: name!, ...(instance === undefined ? {} : { instance: `saf${instance}` }) })
@@ -106,7 +109,7 @@ export function recordHistory(scene: Scene, at: number | undefined, causes: read
   return isUndated
 }
 
-/** That a component has ended needs no word if its whole node has. */
+/** True if a component's stop needs no event, for example because its whole node is gone. */
 function isQuiet({ catalog, state }: Scene, dn: string, before: string | undefined): boolean {
   const unit = catalog.units.get(catalog.components.get(dn)!.unitDn)!
   const isGone = state.nodes.get(unit.nodeDn)!.owner === undefined
@@ -127,15 +130,15 @@ function* factsOf(scene: Scene): Generator<readonly [kind: ThingKind, key: strin
   yield* assignmentsOf(catalog, [...state.parts.values()])
 }
 
-/** What a lost node or a failed component had to do is not done. */
+/** True if the part is really being served, which excludes parts of a lost node or a failed component. */
 export function isDoneNow({ catalog, state }: Scene, part: PartState): boolean {
   if (state.nodes.get(catalog.units.get(part.unit)!.nodeDn)!.owner === undefined) return false
   if (state.components.get(part.component)!.presence === 'instantiated') return true
-  // One that runs only while it is active is ready without.
+  // A component that runs only while it is active is a standby without running.
   return part.state === 'standby' && !catalog.components.get(part.component)!.isPreinstantiable
 }
 
-/** It is interrupted if it was active, and should be. */
+/** An instance is `interrupted` if it was active and still should be, but is not. */
 function instanceState(scene: Scene, { dn, groupDn }: CatalogInstance): string {
   const isServed = scene.partsOf({ instance: dn }).some(part => part.state === 'active' && isDoneNow(scene, part))
   if (isServed && scene.isActive(dn)) return 'active'

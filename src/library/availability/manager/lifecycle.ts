@@ -1,5 +1,5 @@
-// Starts the components that should run, and ends the others. In: the scene after an event; answers to orders. Out:
-// orders to instantiate, terminate and clean up.
+// Starts the components that should run, and stops the others. In: the scene after an event; order results. Out: orders
+// to instantiate, terminate and clean up.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import { backoffMs } from './fencing.js'
@@ -59,12 +59,12 @@ export class Lifecycle {
     }
   }
 
-  /** Of a component that runs only while it is active. */
+  /** True if a component that runs only while it is active has work, and so should run. */
   #hasWork({ dn }: CatalogComponent): boolean {
     return this.#scene.partsOf({ component: dn }).some(part => part.mayBeActive && part.state !== 'quiesced')
   }
 
-  /** Components of these levels, but for those that run only while they are active. */
+  /** True if all of the unit's preinstantiable components at the selected levels have that presence state. */
   #othersAre(unit: CatalogUnit, presence: 'instantiated' | 'uninstantiated', isLevel: (level: number) => boolean) {
     return unit.components.every(each => {
       if (!isLevel(each.component.level) || !each.isPreinstantiable) return true
@@ -94,13 +94,13 @@ export class Lifecycle {
     }
   }
 
-  /** The backoff after a failed cleanup is over. */
+  /** Retries a failed cleanup when its backoff has elapsed. */
   retryCleanup(component: CatalogComponent): void {
     const { presence, order } = this.#scene.component(component)
     if (presence === 'termination_failed' && order === undefined) this.#scene.orderComponent(component, 'cleanup')
   }
 
-  // Answers.
+  // Applies the result of the component's pending order.
 
   answered(component: CatalogComponent, isDone: boolean): void {
     const state = this.#scene.component(component)
@@ -114,7 +114,7 @@ export class Lifecycle {
         if (part.mayBeActive && part.state === 'none') part.state = 'active'
     } else if (kind === 'cleanup') this.#cleanedUp(component, isDone)
     else if (isDone) this.#ended(component)
-    // It neither runs nor has ended for certain.
+    // The start or stop has failed, so the component's state is unknown.
     else this.#scene.orderComponent(component, 'cleanup')
   }
 
@@ -132,7 +132,7 @@ export class Lifecycle {
     const isRetry = state.presence === 'termination_failed'
     if (!isDone) {
       if (this.#scene.hasFailoverRules) state.attempts = isRetry ? state.attempts + 1 : 0
-      // It may still be doing its work, so no other unit takes over.
+      // The component may still be doing its work, so no other unit takes over.
       state.presence = 'termination_failed'
       if (!isRetry) this.#disable(unit, 'rebootsOnTerminationFailure')
       // rule: no-takeover-after-failed-stop
@@ -154,14 +154,14 @@ export class Lifecycle {
     if (state.presence === 'instantiating') state.presence = 'uninstantiated'
   }
 
-  /** After its last failed cleanup has succeeded. */
+  /** Called when a retried cleanup succeeds. Schedules automatic repair of the unit if it has no other failure. */
   #reenable(unit: CatalogUnit): void {
     const { isRepaired } = this.#scene.catalog.groups.get(unit.groupDn)!.group
     const hasFailure = unit.components.some(each => this.#scene.component(each).presence.endsWith('_failed'))
     this.#scene.unit(unit).isRepairing = isRepaired && !hasFailure
   }
 
-  /** Until it is repaired. */
+  /** Disables the unit until it is repaired. */
   #disable(unit: CatalogUnit, option: 'rebootsOnInstantiationFailure' | 'rebootsOnTerminationFailure'): void {
     Object.assign(this.#scene.unit(unit), { isEnabled: false, isRepairing: false })
     if (this.#scene.catalog.nodes.get(unit.nodeDn)![option]) this.#giveUpNode(unit.nodeDn)

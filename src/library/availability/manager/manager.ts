@@ -1,6 +1,6 @@
-// The availability manager as a state machine: which components run where, and who does which work (spec: ais 9). All
-// nodes follow it, and each does what is ordered of its own components. In: commands in their order, programs that have
-// left. Out: orders, timers. Must not know: processes, clocks.
+// The availability manager as a replicated state machine: it decides which components run where, and which units do
+// which work (spec: ais 9). Each node's agent executes the orders for its own components. In: ordered commands, process
+// departures. Out: orders, timers. Must not know: processes, clocks.
 
 import { isDeepStrictEqual } from 'node:util'
 import { checkAmfModel } from '../../../engine/config/amf/check-model.js'
@@ -32,26 +32,26 @@ import {
 } from './state.js'
 
 export type AmfCommand =
-  /** The first one counts. */
+  /** Loads the initial model. The first model wins. */
   | { readonly do: 'load'; readonly model: AmfModel }
-  /** Another one for the present one. What is the same in both goes on. */
+  /** Replaces the model. Service groups that are the same in both keep running. */
   | { readonly do: 'replace'; readonly model: AmfModel }
   /** The sender becomes the agent of that node. */
   | ({ readonly do: 'join' } & JoinRequest)
   /** The heartbeat of an agent. `isBusy`: its node has active work, so its side should win a merge. */
   | ({ readonly do: 'alive'; readonly isBusy?: boolean } & AgentFacts)
-  /** The sender wants to run the fence agent for that node. The answer has the number of its claim. */
+  /** Claims the right to run the fence agent for that node. The result has the claim's number. */
   | { readonly do: 'fence'; readonly node: string }
   | { readonly do: 'fenced'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
-  /** An administrator has made sure that a lost node runs nothing. */
+  /** An administrator confirms that a lost node runs nothing. */
   | { readonly do: 'confirm-down'; readonly node: string }
-  /** The program will end: others take over what its nodes do, and then their components end. */
+  /** The sender is shutting down: other nodes take over its work, and then its components stop. */
   | { readonly do: 'withdraw' }
-  /** The program takes no orders any more, and nothing runs on its nodes. */
+  /** The sender accepts no more orders, and nothing runs on its nodes. */
   | { readonly do: 'leave' }
-  /** An order was carried out, or cannot be. */
+  /** Reports that an order has succeeded or failed. */
   | { readonly do: 'answer'; readonly number: number; readonly isDone: boolean; readonly reason?: string }
-  /** `reason`: in words, for people. */
+  /** Reports a component failure. `reason` is human-readable text. */
   | {
       readonly do: 'error'
       readonly component: string
@@ -59,7 +59,7 @@ export type AmfCommand =
       readonly reason?: string
     }
   | { readonly do: 'administer'; readonly operation: AmfOperation; readonly name: string }
-  /** The time of a timer has passed. */
+  /** Reports that a timer has expired. */
   | { readonly do: 'time'; readonly number: number }
 
 type DatedCommand = AmfCommand & { readonly at?: number | undefined }
@@ -67,21 +67,21 @@ type DatedCommand = AmfCommand & { readonly at?: number | undefined }
 export interface AmfAnswer {
   readonly isDone: boolean
   readonly reason?: string
-  /** Of an administrator's operation. */
+  /** Why an administrative operation was refused. */
   readonly refusal?: AmfRefusal
   /** The number of an accepted claim to fence a node. */
   readonly claim?: number
 }
 
-/** What a node has to do with one of its components. */
+/** An action that a node must perform on one of its components. */
 export type AmfOrder =
   | {
       readonly number: number
       readonly component: string
       readonly kind: ComponentOrderKind
-      /** What a component is started for that runs only while it is active. */
+      /** The work for which the component is started, if it runs only while it is active. */
       readonly work: readonly AmfWork[]
-      /** A failed cleanup is repeated, and no administrator has said that the component has stopped. */
+      /** True for an automatic retry of a failed cleanup, as opposed to one after an administrator's `repair`. */
       readonly isRetry?: true
     }
   | {
@@ -90,9 +90,9 @@ export type AmfOrder =
       readonly kind: 'assign'
       readonly instance: string
       readonly part: string
-      /** `none`: the work is taken away. */
+      /** The target HA state; `none` removes the assignment. */
       readonly to: HaState
-      /** It may finish what it has begun. */
+      /** True if the component may finish its current work first. */
       readonly isGraceful: boolean
     }
 
@@ -104,9 +104,9 @@ export interface AmfWork {
 const DONE: AmfAnswer = { isDone: true }
 const RETRY = { isRetry: true } as const
 const STARTUP = 'startup'
-/** Asks for the time. */
+/** A timer whose only purpose is to trigger a command with a timestamp for the history. */
 const CLOCK = 'clock'
-/** Far more than any event needs. */
+/** The limit on decision rounds per event, which is far more than any event needs. */
 const ROUNDS_MAX = 10_000
 const BOOKKEEPING: readonly AmfCommand['do'][] = ['load', 'join', 'withdraw', 'leave', 'time', 'fence']
 const FAILOVER_COMMANDS: readonly AmfCommand['do'][] = ['fence', 'fenced', 'confirm-down']
@@ -138,20 +138,20 @@ export class AmfManager {
     return manager.#scene
   }
 
-  /** Everything that the model names. */
+  /** The index of the model's entities. */
   get catalog(): Catalog | undefined {
     return this.#scene?.catalog
   }
 
-  /** Throws for what is no command. All nodes do, so nothing changes. */
+  /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: AmfOwner): AmfAnswer {
     const command = parseCommand(bytes)
     this.#lastCommand = command.do
-    // An older replica throws, too.
+    // Reject these commands as a replica of an older release would.
     if (!this.#hasFailoverRules && FAILOVER_COMMANDS.includes(command.do)) throw unknownCommand(command)
     const causes = this.#scene === undefined ? [] : causesOf(this.#scene, command, owner)
     const answer = this.#perform(command, owner)
-    // Nothing follows from it, and it comes often.
+    // Heartbeats are frequent and change no decision, so skip the decision step.
     if (command.do !== 'alive') {
       this.#decide()
       if (this.#scene !== undefined) recordHistory(this.#scene, command.at, answer.isDone ? causes : [])
@@ -172,7 +172,7 @@ export class AmfManager {
     if (this.#scene !== undefined) this.#scene.hasFailoverRules = this.#hasFailoverRules
   }
 
-  /** These processes have left. */
+  /** Called when these processes have left the group. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
     this.#lastCommand = undefined
@@ -268,7 +268,7 @@ export class AmfManager {
     return DONE
   }
 
-  /** True if the next model has taken the place of the present one: nothing runs that it does not have. */
+  /** Switches to the next model once all changed groups have stopped. Returns true if it has switched. */
   #switchModel(): boolean {
     const scene = this.#scene
     const next = scene?.state.next
@@ -343,7 +343,7 @@ export class AmfManager {
     return new Lifecycle(scene, nodeDn => new ErrorHandling(scene).giveUpNode(nodeDn))
   }
 
-  /** Until nothing follows from what is known. */
+  /** Makes decisions until the state no longer changes. */
   #decide(): void {
     do this.#decideOnce()
     while (this.#switchModel())
@@ -371,18 +371,18 @@ export class AmfManager {
     throw new Error('the decisions go round in a circle')
   }
 
-  /** All components that should run do, or cannot. */
+  /** True if every component that should run is running or has failed to start. */
   #isSettled({ catalog, state }: Scene): boolean {
     if (![...state.nodes.values()].every(node => node.owner !== undefined)) return false
     return [...catalog.components.values()].every(component => {
       const { presence, order } = state.components.get(component.dn)!
-      // Proxies begin with their first work.
+      // Proxied components start only after their proxy has received its first work.
       const isLater = !component.isPreinstantiable || component.component.category === 'proxied'
       return order === undefined && (presence !== 'uninstantiated' || isLater)
     })
   }
 
-  /** Of all nodes that this program joined for. */
+  /** The pending orders for all nodes of which `owner` is the agent. */
   ordersOf(owner: AmfOwner): readonly AmfOrder[] {
     const scene = this.#scene
     if (scene === undefined) return []
@@ -408,12 +408,12 @@ export class AmfManager {
     ]
   }
 
-  /** That program takes orders for a node. */
+  /** True if `owner` is the agent of a node. */
   hasJoined(owner: AmfOwner): boolean {
     return [...(this.#scene?.state.nodes.values() ?? [])].some(node => isSameOwner(owner, node.owner))
   }
 
-  /** Nothing runs on the nodes that this program joined for. */
+  /** True if nothing runs on the nodes of which `owner` is the agent. */
   hasEnded(owner: AmfOwner): boolean {
     const units = [...(this.#scene?.catalog.units.values() ?? [])]
     return units.every(unit => !isSameOwner(owner, this.#scene!.node(unit).owner) || this.#scene!.hasEnded(unit))
@@ -423,7 +423,7 @@ export class AmfManager {
     return this.#scene?.catalog.components.get(dn)?.component
   }
 
-  /** Of all these parts together. */
+  /** The merged attributes of the given parts. */
   attributesOf(work: readonly AmfWork[]): ComponentServiceInstance['attributes'] {
     const parts = work.flatMap(({ instance, part }) => {
       const known = this.#scene?.catalog.instances.get(instance)?.instance.parts
@@ -440,14 +440,14 @@ export class AmfManager {
     return new TextEncoder().encode(this.#scene === undefined ? '' : writeAmfState(this.#scene.state))
   }
 
-  /** Replaces everything. */
+  /** Replaces the whole state with the snapshot. */
   restore(snapshot: Uint8Array): void {
     const state = snapshot.length === 0 ? undefined : readAmfState(new TextDecoder().decode(snapshot))
     this.#scene = state === undefined ? undefined : new Scene(new Catalog(state.model), state, this.#hasFailoverRules)
   }
 }
 
-/** `at`: the time of day, in ms since 1970. People read it; nothing follows from it. */
+/** Encodes a command. `at`: the wall-clock time in ms since 1970, which is used only for the history. */
 export function amfCommand(command: AmfCommand, at?: number): Uint8Array {
   return new TextEncoder().encode(writePlainText({ ...command, at } satisfies DatedCommand))
 }

@@ -1,5 +1,5 @@
-// Names as people type them, for the things of a model: `web` or `safSu=a,safSg=web` in place of the whole
-// distinguished name. In: a catalog. Out: distinguished names, and the shortest name of each thing.
+// Resolves abbreviated names, such as `web` or `safSu=a,safSg=web`, to the distinguished names of a model. In: a
+// catalog. Out: distinguished names, and the shortest unambiguous name of each entity.
 
 import type { Catalog } from './catalog.js'
 
@@ -10,7 +10,7 @@ interface Part {
 
 export class AmfNames {
   readonly #parts: ReadonlyMap<string, readonly Part[]>
-  /** Distinguished names by the name of the thing itself. */
+  /** The distinguished names, keyed by the entity's own name. */
   readonly #called = new Map<string, string[]>()
   readonly #short = new Map<string, string>()
 
@@ -24,8 +24,8 @@ export class AmfNames {
   }
 
   /**
-   * Distinguished names of everything that the text may mean. It begins with the thing itself, and parts of what is
-   * around it may be missing: `c,web` is the component c of something in web.
+   * Returns all distinguished names that match the text. The text starts with the entity's own name, and may omit
+   * enclosing entities: `c,web` is a component c anywhere in web.
    */
   match(text: string): readonly string[] {
     if (this.#parts.has(text)) return [text]
@@ -39,7 +39,7 @@ export class AmfNames {
     })
   }
 
-  /** The shortest text that means only this. */
+  /** The shortest unambiguous name of the entity. */
   shortOf(dn: string): string {
     const short = this.#short.get(dn) ?? this.#shorten(dn)
     this.#short.set(dn, short)
@@ -55,7 +55,7 @@ export class AmfNames {
     return texts.find(text => this.match(text).length === 1) ?? dn
   }
 
-  /** For sentences: `unit u1`, `component c of u1`. */
+  /** Names the entity for use in a sentence: `unit u1`, `component c of u1`. */
   wordsOf(dn: string): string {
     const kind = KINDS[dn.slice(0, dn.indexOf('='))]
     const names = partsOf(this.shortOf(dn)).map(({ name }) => name)
@@ -63,7 +63,7 @@ export class AmfNames {
   }
 }
 
-/** Kinds of things, by the class in their distinguished names. */
+/** The word for each kind of entity, keyed by the class in its distinguished name. */
 const KINDS: Readonly<Record<string, string>> = {
   safAmfCluster: 'cluster',
   safAmfNode: 'node',
@@ -74,7 +74,7 @@ const KINDS: Readonly<Record<string, string>> = {
   safSi: 'instance',
 }
 
-/** Names have no commas; those of classes begin with `saf`. */
+/** Splits a name into its parts. Entity names contain no commas, and class names begin with `saf`. */
 function partsOf(text: string): readonly Part[] {
   return text.split(',').map(part => {
     const [, objectClass, name] = /^\s*(saf\w+)\s*=\s*(.*?)\s*$/i.exec(part) ?? []

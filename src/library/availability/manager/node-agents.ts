@@ -9,14 +9,14 @@ import { type AmfNodeState, type AmfOwner, isSameOwner, type QuorumRule } from '
 /** The facts that an agent reports when it joins, and with each heartbeat. */
 export interface AgentFacts {
   /**
-   * Whatever happens to the agent, its components have stopped this long after its last heartbeat. Without it, the
-   * agent sends no heartbeats.
+   * The time after the agent's last heartbeat by which its components have stopped, even if it crashes or hangs. An
+   * agent that omits this sends no heartbeats.
    */
   readonly endsWithinMs?: number
   readonly quorum?: QuorumRule
   /** A watchdog resets the node within `endsWithinMs` if a cleanup fails. */
   readonly hasWatchdog?: boolean
-  /** Changes when the host reboots. */
+  /** The host's boot id, which changes when it reboots. */
   readonly bootId?: string
 }
 
@@ -24,7 +24,10 @@ export interface JoinRequest extends AgentFacts {
   readonly node: string
   /** Components of an earlier agent may still be running. */
   readonly isUnsure?: boolean
-  /** It stops the components if the agent cannot. Later agents on the same host can ask whether it has. */
+  /**
+   * The name of the guard, which stops the components if the agent cannot. Later agents on the host check if it has
+   * exited.
+   */
   readonly guard?: string
   /** Components whose cleanup has failed. All others have stopped. */
   readonly failed?: readonly { readonly component: string; readonly reason: string }[]
@@ -41,7 +44,7 @@ export class NodeAgents {
     return [...this.#scene.state.nodes].filter(([, node]) => isSameOwner(owner, node.owner))
   }
 
-  /** Returns why it is refused. */
+  /** Makes the sender the agent of a node. Returns the reason if that is refused. */
   join(request: JoinRequest, owner: AmfOwner): string | undefined {
     const scene = this.#scene
     const nodeDn = nodeDnOf(request.node)
@@ -115,7 +118,7 @@ export class NodeAgents {
     for (const [nodeDn] of this.#nodesOf(owner)) this.stopped(nodeDn)
   }
 
-  /** These processes have left the group, or their nodes the ring. */
+  /** Called when these processes have left the group, or their nodes have left the ring. */
   left(owners: readonly AmfOwner[]): void {
     const scene = this.#scene
     for (const [nodeDn, node] of scene.state.nodes) {
@@ -125,7 +128,7 @@ export class NodeAgents {
       // A node that could continue alone may have renewed its lease where this side has not seen it.
       // rule: follower-counts-from-departure
       if (quorumRuleOf(scene) !== 'majority') scene.stopTimer(lostTimer(nodeDn))
-      // Otherwise the timer runs since its last heartbeat.
+      // If the timer is already running, it keeps counting from the node's last heartbeat.
       // rule: wait-for-lost-node
       scene.startTimer(lostTimer(nodeDn), node.endsWithinMs)
     }
@@ -147,7 +150,7 @@ export class NodeAgents {
     if (node.lastNodeId === undefined) node.isConfirmed = true
   }
 
-  /** Nothing runs on it, except perhaps the `failed` components. */
+  /** Releases the work of a node on which nothing runs, except perhaps the `failed` components. */
   #release(nodeDn: string, failed: readonly string[] = [], keepsPrecedence = false): void {
     const scene = this.#scene
     const node = scene.state.nodes.get(nodeDn)!

@@ -1,5 +1,5 @@
-// What keeps a service unit from work: its node, a lock, a failure, a component that does not start. In: the scene.
-// Out: a cause in words, and what to do about it.
+// Finds the reason why a service unit is blocked: its node, a lock, a failure, or a component that does not start. In:
+// the scene. Out: the cause as text, and the suggested action.
 
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
 import { configuredDelayMs, isLost, lostTimer, mayBeSplit, needsConfirmation, needsFence } from './fencing.js'
@@ -13,7 +13,7 @@ import { counted, seconds } from './words.js'
 export interface UnitObstacle {
   /** A clause that begins with its subject: `unit a is locked`. */
   readonly cause: string
-  /** A sentence. Undefined: it passes without anybody. */
+  /** The suggested action, as a sentence. Undefined if the condition clears by itself. */
   readonly step?: string | undefined
 }
 
@@ -28,24 +28,24 @@ export class Obstacles {
     this.#timeText = timeText
   }
 
-  /** ` (since ...)`, or nothing. */
+  /** Returns ` (since ...)`, or an empty string if the time is unknown. */
   since(key: string): string {
     const since = this.#scene.state.facts.get(key)?.since
     return since === undefined ? '' : ` (since ${this.#timeText(since)})`
   }
 
-  /** `unit u1`. */
+  /** Names the entity for use in a sentence, such as `unit u1`. */
   words(dn: string): string {
     return this.#names.wordsOf(dn)
   }
 
-  /** A command to type. */
+  /** Formats a corosync-amf command line for the entity. */
   command(operation: string, dn: string): string {
     const name = this.#names.shortOf(dn)
     return `corosync-amf ${operation} ${/^[\w.,=@:+-]+$/.test(name) ? name : `'${name}'`}`
   }
 
-  /** The first one that would have to go. Undefined: the unit can work. */
+  /** The first reason why the unit is blocked, or undefined if it can take work. */
   ofUnit(unit: CatalogUnit): UnitObstacle | undefined {
     return (
       this.ofNode(unit.nodeDn) ??
@@ -56,7 +56,7 @@ export class Obstacles {
     )
   }
 
-  /** Of an agent that is missing, or failures. */
+  /** The reason why a node is blocked: its agent is missing or shutting down, or it was disabled after failures. */
   ofNode(nodeDn: string): UnitObstacle | undefined {
     const { owner, isEnabled, isRepairing, isLeaving } = this.#scene.state.nodes.get(nodeDn)!
     const node = this.words(nodeDn)
@@ -98,7 +98,7 @@ export class Obstacles {
     return { cause: `${lost}, and may ${risk}${this.#fencingOf(nodeDn)}`, step: confirm }
   }
 
-  /** A sentence to append, without its full stop. */
+  /** The node's fencing status, as a sentence to append, without the final period. */
   #fencingOf(nodeDn: string): string {
     const { fencer, fenceFailure } = this.#scene.state.nodes.get(nodeDn)!
     if (fenceFailure !== undefined) {
@@ -112,7 +112,7 @@ export class Obstacles {
     return needsFence(this.#scene, nodeDn) ? `. It will be fenced${delay}` : ''
   }
 
-  /** `around`: distinguished names, the outermost first. */
+  /** The strictest administrative lock on any entity in `around`, which lists the outermost first. */
   ofLocks(around: readonly string[]): UnitObstacle | undefined {
     const strictest = this.#scene.adminOf(...around)
     const dn = around.find(each => this.#scene.adminOf(each) === strictest)!
@@ -176,7 +176,7 @@ export class Obstacles {
     return { cause, step: `${retry}: ${repair}` }
   }
 
-  /** What was last said to be wrong with one of them. */
+  /** The last reported error of any of the components, in parentheses. */
   #errorOf(...components: readonly CatalogComponent[]): string {
     const event = this.#scene.state.events.findLast(({ name, reason, what }) => {
       const isOne = components.some(({ dn }) => dn === name)
@@ -197,7 +197,7 @@ export class Obstacles {
     return late && this.ofComponent(late)
   }
 
-  /** While it starts or ends. */
+  /** The reason why a component is not ready while it is starting or stopping. */
   ofComponent(component: CatalogComponent): UnitObstacle | undefined {
     const { presence, order, attempts, isDelayed } = this.#scene.component(component)
     if (!component.isPreinstantiable && order === undefined && !isDelayed) return undefined

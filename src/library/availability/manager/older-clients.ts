@@ -4,7 +4,7 @@
 import type { AmfCommand } from './manager.js'
 import { type AmfEventKind, type AmfState, writeAmfState } from './state.js'
 
-/** They have no text for these. */
+/** The event kinds that older clients cannot display. */
 const NEW_EVENTS: readonly AmfEventKind[] = ['fenced', 'fence_failed', 'unconfirmed']
 const OF_AGENTS: readonly (AmfCommand['do'] | undefined)[] = ['join', 'withdraw', 'leave', 'time', 'answer', 'error']
 

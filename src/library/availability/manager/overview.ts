@@ -1,5 +1,5 @@
-// Everything that the availability manager knows, as a tree for people and programs: applications, who does what, and
-// the states of the SA Forum under their names (spec: ais 9.3). In: the manager's state. Out: plain data.
+// The availability manager's state as a tree: applications, assignments, and the SA Forum states under their standard
+// names (spec: ais 9.3). In: the manager's state. Out: plain data.
 
 import type { RedundancyModel, ServiceGroup, ServiceInstance } from '../../../engine/config/amf/model.js'
 import { Catalog, type CatalogComponent, type CatalogGroup, type CatalogInstance, type CatalogUnit } from './catalog.js'
@@ -14,7 +14,7 @@ export type ReadinessState = 'out_of_service' | 'in_service' | 'stopping'
 export type AmfHaState = 'active' | 'standby' | 'quiesced' | 'quiescing'
 export type InstanceAssignmentState = 'unassigned' | 'partially_assigned' | 'fully_assigned'
 
-/** `dn` is the distinguished name. Times are by the clocks of the nodes that told them. */
+/** `dn` is the distinguished name. Timestamps come from the clocks of the nodes that reported them. */
 interface NamedThing {
   readonly name: string
   readonly dn: string
@@ -22,22 +22,22 @@ interface NamedThing {
 
 export interface AmfOverview extends NamedThing {
   readonly administrative: AdminState
-  /** False: units may still start, and get no work yet. */
+  /** False during startup, while units may still be starting and no work is assigned. */
   readonly isStarted: boolean
   readonly nodes: readonly AmfNodeInfo[]
   readonly applications: readonly AmfApplicationInfo[]
-  /** The latest ones, in their order. */
+  /** The most recent events, oldest first. */
   readonly events: readonly AmfEventInfo[]
 }
 
 export interface AmfNodeInfo extends NamedThing {
   readonly administrative: AdminState
   readonly operational: OperationalState
-  /** The program that starts and ends components there. */
+  /** The process that starts and stops the node's components. */
   readonly agent: AmfOwner | undefined
-  /** Present while it has no agent, and may still run components. */
+  /** Set while the node has no agent, and may still be running components. */
   readonly isLost?: true
-  /** Present while its agent shuts down. */
+  /** Set while the node's agent is shutting down. */
   readonly isLeaving?: true
   readonly since: Date | undefined
 }
@@ -75,7 +75,7 @@ export interface ComponentInfo extends NamedThing {
   readonly readiness: ReadinessState
   readonly presence: Presence
   readonly since: Date | undefined
-  /** `part`: the component service instance. */
+  /** The component's assignments. `part` is the component service instance. */
   readonly assignments: readonly { readonly instance: string; readonly part: string; readonly ha: AmfHaState }[]
 }
 
@@ -83,25 +83,25 @@ export interface ServiceInstanceInfo extends NamedThing {
   readonly group: string
   readonly administrative: AdminState
   readonly assignment: InstanceAssignmentState
-  /** It has been active, or has had no active unit. */
+  /** Since when the instance has been active, or has had no active unit. */
   readonly since: Date | undefined
-  /** Names of units. */
+  /** The names of the instance's active units; `standby` lists its standby units. */
   readonly active: readonly string[]
   readonly standby: readonly string[]
 }
 
 export interface AmfEventInfo {
-  /** Higher than that of all earlier events. */
+  /** The event's sequence number, which is higher than that of all earlier events. */
   readonly number: number
   readonly at: Date | undefined
   readonly what: AmfEventKind
-  /** Distinguished names. */
+  /** The distinguished name of the entity. `instance` is a distinguished name too. */
   readonly name: string
   readonly instance?: string
   readonly reason?: string | undefined
-  /** In words. */
+  /** A human-readable description of the event. */
   readonly text: string
-  /** Something has failed or is missing. */
+  /** True if the event reports a failure or an outage. */
   readonly isBad: boolean
 }
 
@@ -241,7 +241,7 @@ class Overview {
   }
 }
 
-/** Units that do it now. */
+/** The units that currently serve the instance in that HA state. */
 export function unitsWith(scene: Scene, instanceDn: string, ha: AmfHaState): readonly CatalogUnit[] {
   const parts = scene.partsOf({ instance: instanceDn }).filter(part => isDoneNow(scene, part))
   const units = [...new Set(parts.map(({ unit }) => unit))]
@@ -264,7 +264,7 @@ function wholeStateOf({ catalog }: Scene, parts: readonly PartState[]): AmfHaSta
     : ha
 }
 
-/** Of what one unit or component has of an instance. Undefined: nothing that was answered. */
+/** The combined HA state of the parts of one instance on a unit or component. Undefined if none is confirmed. */
 function haStateOf(parts: readonly PartState[]): AmfHaState | undefined {
   if (parts.some(({ order }) => order?.to === 'quiesced' && order.isGraceful)) return 'quiescing'
   const [{ state }] = parts as [PartState]
@@ -294,7 +294,7 @@ function presenceOf(scene: Scene, components: readonly CatalogComponent[]): Pres
   return isOff ? 'uninstantiated' : 'instantiated'
 }
 
-/** `a` of `safSu=a,safSg=g`. */
+/** Returns the entity's own name: `a` for `safSu=a,safSg=g`. */
 export function nameInDn(dn: string): string {
   return /=([^,]*)/.exec(dn)?.[1] ?? dn
 }

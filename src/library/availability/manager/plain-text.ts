@@ -1,5 +1,5 @@
-// Models and states as JSON, which has neither maps nor numbers without end. In: plain data with these. Out: text, and
-// back.
+// Serializes models and states as JSON, with encodings for Map and Infinity, which JSON lacks. In: plain data. Out:
+// text, and back.
 
 const ENDLESS = { all: true }
 

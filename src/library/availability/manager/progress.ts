@@ -1,11 +1,11 @@
-// Whether everything that was decided has been carried out. In: the manager's state, a distinguished name. Out: yes or
-// no, for the service groups that the name is about.
+// Checks whether all decided actions have completed. In: the manager's state, a distinguished name. Out: the result for
+// the service groups that the name refers to.
 
 import { Catalog, type CatalogGroup } from './catalog.js'
 import { Scene } from './scene.js'
 import type { AmfState } from './state.js'
 
-/** Nothing of it starts, ends or changes hands. */
+/** True if nothing in the entity's service groups is starting, stopping or being handed over. */
 export function isAmfSettled(state: AmfState, dn: string): boolean {
   const scene = new Scene(new Catalog(state.model), state)
   return [...scene.catalog.groups.values()].every(group => !isAbout(scene.catalog, group, dn) || isAtRest(scene, group))

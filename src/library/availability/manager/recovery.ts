@@ -1,6 +1,6 @@
-// What happens when a component fails (spec: ais 9.9): it is restarted, or its unit is, or another unit takes over. Too
-// many failures within a time lead to the next stronger action. In: errors. Out: orders to clean up, units and nodes
-// that are disabled.
+// Recovery from component failures (spec: ais 9.9): restart the component, restart its unit, or fail over to another
+// unit. Too many failures within a period escalate to the next action. In: errors. Out: cleanup orders, and disabled
+// units and nodes.
 
 import type { ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { CatalogComponent, CatalogUnit } from './catalog.js'
@@ -13,10 +13,10 @@ export class ErrorHandling {
     this.#scene = scene
   }
 
-  /** `recommended`: by whoever has noticed the error. */
+  /** `recommended`: the recovery action suggested by the reporter of the error. */
   failed(component: CatalogComponent, recommended: ErrorRecovery): void {
     const { presence, order } = this.#scene.component(component)
-    // It ends already, or has never run.
+    // Ignore errors of a component that is already stopping or has not started.
     if (presence !== 'instantiated' || order !== undefined) return
     const unit = this.#scene.catalog.units.get(component.unitDn)!
     switch (this.#choose(component, recommended)) {
@@ -67,13 +67,13 @@ export class ErrorHandling {
     this.#restartUnits([unit], unit, component)
   }
 
-  /** Several units may be restarted because of one. */
+  /** Restarts `units` because of a failure in `failed`, or fails that unit over if it has restarted too often. */
   #restartUnits(units: readonly CatalogUnit[], failed: CatalogUnit, component: CatalogComponent): void {
     if (this.#mayRestart(failed)) for (const unit of units) this.restartUnit(unit)
     else this.failOver(failed, component)
   }
 
-  /** False if it was restarted too often, alone or with all that is around it: it would not end. */
+  /** Counts a restart of the unit. Returns false beyond the limit, which prevents an endless restart loop. */
   #mayRestart(unit: CatalogUnit): boolean {
     const state = this.#scene.unit(unit)
     const { unitRestarts } = this.#scene.catalog.groups.get(unit.groupDn)!.group
@@ -83,12 +83,12 @@ export class ErrorHandling {
     return state.unitRestarts <= unitRestarts.max
   }
 
-  /** Until somebody repairs it. */
+  /** Disables the unit until an administrator repairs it. */
   #disable(unit: CatalogUnit): void {
     Object.assign(this.#scene.unit(unit), { isEnabled: false, isRepairing: false })
   }
 
-  /** Its other units hand over what they do before they end. */
+  /** Node switchover: the node's other units hand over their work before they stop. */
   #leaveNode(unit: CatalogUnit, component: CatalogComponent): void {
     if (!this.#mayRestart(unit)) this.#disable(unit)
     this.#disableNode(unit.nodeDn)
@@ -104,18 +104,19 @@ export class ErrorHandling {
     return presence === 'instantiated' || order?.kind === 'instantiate' || order?.kind === 'terminate'
   }
 
-  /** Others do its work. `component`: the one that has failed. */
+  /** Moves the unit's work to other units. `component`: the component that has failed. */
   failOver(unit: CatalogUnit, component?: CatalogComponent): void {
     const state = this.#scene.unit(unit)
     const node = this.#scene.node(unit)
     const { group } = this.#scene.catalog.groups.get(unit.groupDn)!
     const { unitFailovers } = this.#scene.catalog.nodes.get(unit.nodeDn)!
-    // One of its components has not started in all its attempts, say. That waits for somebody.
+    // A unit that already needs a manual repair, for example after repeated start failures, is not repaired
+    // automatically.
     const isGivenUp = !state.isEnabled && !state.isRepairing
     Object.assign(state, { isEnabled: false, componentRestarts: 0, unitRestarts: 0, isRestartedWhole: false })
     state.isRepairing = group.isRepaired && !isGivenUp
     for (const each of unit.components) {
-      // The others are asked to end.
+      // Clean up the failed component, or all if the unit fails as a whole. The others stop gracefully.
       if (this.#runs(each) && (each === component || unit.unit.failsWhole)) this.#scene.stop(each, 'terminating')
     }
     // rule: count-unit-failovers
@@ -124,12 +125,12 @@ export class ErrorHandling {
     node.unitFailovers++
     this.#scene.startTimer(`unit failovers ${unit.nodeDn}`, unitFailovers.withinMs)
     if (node.unitFailovers <= unitFailovers.max) return
-    // Whatever is wrong with this unit, it would not end.
+    // Do not repair the unit automatically, because it would keep failing.
     state.isRepairing = false
     this.giveUpNode(unit.nodeDn)
   }
 
-  /** Everything on it ends at once. */
+  /** Disables the node, and cleans up all its components immediately. */
   giveUpNode(nodeDn: string): void {
     this.#disableNode(nodeDn)
     for (const unit of this.#scene.catalog.units.values()) {
@@ -138,7 +139,7 @@ export class ErrorHandling {
     }
   }
 
-  /** Its components end, and then it may be enabled again. */
+  /** Disables the node. If automatic repair is on, it is enabled again when its components have stopped. */
   #disableNode(nodeDn: string): void {
     const { isRepaired } = this.#scene.catalog.nodes.get(nodeDn)!
     Object.assign(this.#scene.state.nodes.get(nodeDn)!, { isEnabled: false, isRepairing: isRepaired })

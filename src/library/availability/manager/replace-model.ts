@@ -1,20 +1,20 @@
-// Another model for a cluster that runs one. Service groups that are the same in both go on. The others first end, and
-// begin again as the new model wants them. In: the old and the new model, the state. Out: which groups have to end; the
-// state under the new model.
+// Replaces the model of a running cluster. Unchanged service groups keep running; the others are stopped, and restarted
+// under the new model. In: the old and the new model, the state. Out: the groups to stop; the state under the new
+// model.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import { Catalog } from './catalog.js'
 import { type AmfState, createAmfState } from './state.js'
 
-/** Distinguished names of groups that the new model has not, or has with something else in them. */
+/** The distinguished names of the groups that the new model removes or changes. */
 export function endingGroups(model: AmfModel, next: AmfModel): ReadonlySet<string> {
   const kept = contentsOf(next)
   const old = [...contentsOf(model)]
   return new Set(old.filter(([dn, content]) => !isDeepStrictEqual(content, kept.get(dn))).map(([dn]) => dn))
 }
 
-/** Of each group: its units, its work, and where the units run. */
+/** For each group, the content to compare: its units, its instances, and the units' hosts. */
 function contentsOf({ applications, nodes }: AmfModel): ReadonlyMap<string, unknown> {
   return new Map(
     applications.flatMap(({ name, groups, instances }) =>
@@ -27,13 +27,13 @@ function contentsOf({ applications, nodes }: AmfModel): ReadonlyMap<string, unkn
   )
 }
 
-/** Nothing of the ending groups runs any more. */
+/** Builds the state for the new model. All removed or changed groups must have stopped. */
 export function underNextModel(state: AmfState, next: AmfModel): AmfState {
   const catalog = new Catalog(next)
   const fresh = createAmfState(next, catalog)
   const ended = endingGroups(state.model, next)
   const names = new Set([...catalog.lockable, ...catalog.components.keys()])
-  /** The group may be the thing itself. */
+  /** `dn` may name a stopped group itself, or an entity inside it. */
   const goesOn = (dn: string) => names.has(dn) && ![...ended].some(group => dn === group || dn.endsWith(`,${group}`))
   const keep = <Value>(to: Map<string, Value>, from: ReadonlyMap<string, Value>, isKept = goesOn) => {
     for (const [key, value] of from) if (isKept(key)) to.set(key, value)

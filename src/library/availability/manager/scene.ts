@@ -1,5 +1,5 @@
-// Questions about the state of everything that is managed, and the small changes that all decisions consist of: orders
-// and timers. Must not know: why something is ordered.
+// Queries on the manager's state, and the primitive changes that all decisions use: orders and timers. Must not know:
+// why an order is issued.
 
 import type { Catalog, CatalogComponent, CatalogUnit } from './catalog.js'
 import { dependentParts, isServing } from './dependencies.js'
@@ -23,13 +23,13 @@ const NONE: readonly PartState[] = []
 export class Scene {
   readonly catalog: Catalog
   readonly state: AmfState
-  /** Groups that end, because the next model does not have them as they are. */
+  /** The groups that are being stopped, because the next model removes or changes them. */
   readonly ending: ReadonlySet<string>
-  /** Something was ordered or decided since this was last set to false. */
+  /** True if an order or decision was made since this flag was last cleared. */
   isChanged = false
-  /** The feature level is FAILOVER_LEVEL or higher. */
+  /** True if the feature level is FAILOVER_LEVEL or higher. */
   hasFailoverRules: boolean
-  /** Parts of each unit, component and instance. Distinguished names say which of these they name. */
+  /** The parts of each unit, component and instance, keyed by distinguished name. */
   readonly #owned = new Map<string, PartState[]>()
 
   constructor(catalog: Catalog, state: AmfState, hasFailoverRules = true) {
@@ -56,18 +56,18 @@ export class Scene {
     return [...this.catalog.units.values()].filter(unit => unit.nodeDn === nodeDn)
   }
 
-  /** Its node has an agent. */
+  /** True if the unit's node has an agent. */
   isReachable(unit: CatalogUnit): boolean {
     return this.node(unit).owner !== undefined
   }
 
-  /** The most restrictive of all. */
+  /** The most restrictive administrative state of the named entities. */
   adminOf(...names: readonly string[]): AdminState {
     const states = names.map(name => ADMIN_STATES.indexOf(this.state.admin.get(name) ?? 'unlocked'))
     return ADMIN_STATES[Math.max(...states)]!
   }
 
-  /** Its components should run, if it is one of the preferred ones of its group. */
+  /** True if the unit is eligible to run. It runs if it is also among the preferred units of its group. */
   isFit(unit: CatalogUnit): boolean {
     const node = this.node(unit)
     const { isEnabled } = this.unit(unit)
@@ -123,13 +123,13 @@ export class Scene {
   dropPart(part: PartState): void {
     this.state.parts.delete(partKey(part))
     for (const name of [part.unit, part.component, part.instance]) {
-      // Another list: somebody may be going through this one.
+      // Build a new list, because a caller may be iterating over the old one.
       const left = this.#owned.get(name)?.filter(each => each !== part) ?? []
       this.#owned.set(name, left)
     }
   }
 
-  /** All parts of the instance are active on one unit. */
+  /** True if all parts of the instance are active on one unit. */
   isActive(instance: string): boolean {
     const { instance: configured } = this.catalog.instances.get(instance)!
     const parts = this.partsOf({ instance })
@@ -164,7 +164,7 @@ export class Scene {
       // rule: dependents-stop-too
       if (current === 'instantiated' && order === undefined) this.stop(dependent, presence, 'terminate')
       else if (order?.kind === 'instantiate') {
-        // The failure is not its own.
+        // The dependent did not cause the failure, so reset its count of start attempts.
         this.component(dependent).attempts = 0
         this.stop(dependent, presence)
       }
@@ -177,12 +177,12 @@ export class Scene {
     this.isChanged = true
   }
 
-  /** Nothing of it runs any more. */
+  /** Drops the assignments of a component that has stopped. */
   forget(component: CatalogComponent): void {
     for (const part of this.partsOf({ component: component.dn })) this.dropPart(part)
   }
 
-  /** The time begins now, unless it has begun before. */
+  /** Starts the timer unless it is already running. */
   startTimer(purpose: string, ms: number): void {
     if (!this.state.timers.has(purpose)) this.state.timers.set(purpose, { number: ++this.state.lastNumber, ms })
   }

@@ -1,12 +1,12 @@
-// What the availability manager knows of everything that it manages. Equal on all nodes, as it follows from the order
-// of events alone. In: a catalog for a new state, or text that came from another node. Out: plain data.
+// The replicated state of the availability manager. It is the same on all nodes, because it depends only on the order
+// of events. In: a catalog for a new state, or a snapshot from another node. Out: plain data.
 
 import type { AmfModel } from '../../../engine/config/amf/model.js'
 import type { PlannedAssignment } from './assignment.js'
 import type { Catalog } from './catalog.js'
 import { readPlainText, writePlainText } from './plain-text.js'
 
-/** What locks more comes later. */
+/** The administrative states, from least to most restrictive. */
 export const ADMIN_STATES = ['unlocked', 'shutting_down', 'locked', 'locked_instantiation'] as const
 export type AdminState = (typeof ADMIN_STATES)[number]
 
@@ -19,7 +19,7 @@ export type Presence =
   | 'instantiation_failed'
   | 'termination_failed'
 
-/** A program that takes orders for a node. */
+/** Identifies the process that is the agent of a node. */
 export interface AmfOwner {
   readonly nodeId: number
   readonly pid: number
@@ -33,61 +33,63 @@ export function isSameOwner(owner: AmfOwner, other: AmfOwner | undefined): boole
 export const FAILOVER_LEVEL = 4
 
 /**
- * What lets a side of a partition commit. `follow`: the cluster's quorum, which only one side has. `split`: the
- * cluster's quorum, which both sides can have.
+ * The rule under which a side of a partition may commit. `follow`: the cluster's quorum, which only one side has.
+ * `split`: the cluster's quorum, which both sides can have.
  */
 export type QuorumRule = 'majority' | 'follow' | 'split'
 
 export interface AmfNodeState {
-  /** The program that does what is ordered there. */
+  /** The node's agent, if it has one. */
   owner: AmfOwner | undefined
-  /** The node of the cluster where the last one has run. */
+  /** The id of the cluster node on which the most recent agent ran. */
   lastNodeId: number | undefined
-  /** The guard of the last one, which has gone when everything has ended. */
+  /** The name of the most recent agent's guard, which exits when all its components have stopped. */
   lastGuard: string | undefined
-  /** Everything that it runs has ended so long after its last sign of life. */
+  /** The time after the last heartbeat by which all of the node's components have stopped. */
   endsWithinMs: number
   isEnabled: boolean
-  /** Its program will end: others take over first, and then its components end. */
+  /** True while the agent is shutting down: other nodes take over first, and then its components stop. */
   isLeaving: boolean
-  /** It is enabled again when all its components have ended. */
+  /** True if the node will be enabled again when all its components have stopped. */
   isRepairing: boolean
   unitFailovers: number
-  /** As its agent has reported them. */
+  /** The quorum rule, watchdog status and boot id, as reported by the node's agent. */
   quorum?: QuorumRule
   hasWatchdog?: boolean
   bootId?: string
-  /** Its lease has expired, and its work waits for a fence, for its return, or for an administrator. */
+  /** Set if the lease has expired, and takeover waits for a fence, the node's return, or an administrator. */
   isUnconfirmed?: true
-  /** It has never joined, and is known to be down. */
+  /** Set if the node has never joined, and is known to be down. */
   isConfirmed?: true
-  /** The agent that is fencing it. */
+  /** The agent that is fencing this node. */
   fencer?: AmfOwner
-  /** The failed attempts to fence it, and the reason of the last one. */
+  /** The number of failed attempts to fence this node, and the reason of the last one. */
   fenceFailure?: { readonly count: number; readonly reason: string }
 }
 
 export interface UnitState {
   isEnabled: boolean
-  /** It is enabled again when all its components have ended. */
+  /** True if the unit will be enabled again when all its components have stopped. */
   isRepairing: boolean
   componentRestarts: number
   unitRestarts: number
-  /** Too many of its components were restarted one by one. */
+  /** True if too many component restarts have escalated to restarts of the whole unit. */
   isRestartedWhole: boolean
-  /** How often others had to take over since its node joined, or since an administrator has trusted it again. */
+  /** The number of failovers since the unit's node joined, or since the last `repair` or `adjust`. */
   failovers: number
 }
 
 export interface ComponentState {
   presence: Presence
-  /** What its node has to do, and has not answered yet. */
+  /** The pending order, which the node's agent has not acknowledged yet. */
   order: { readonly number: number; readonly kind: ComponentOrderKind } | undefined
-  /** How often it was started since it last ran, or how often a failed cleanup was repeated. */
+  /** The number of start attempts since the component last ran, or of retries of a failed cleanup. */
   attempts: number
-  /** It waits for the next attempt. */
+  /** True while the component waits for its next start attempt. */
   isDelayed: boolean
-  /** Its node has joined with a failed cleanup, and the state does not say which work it may still be doing. */
+  /**
+   * Set if the node has joined with a failed cleanup, and it is unknown which work the component may still be doing.
+   */
   isStray?: true
 }
 
@@ -103,14 +105,14 @@ export interface PartState {
   readonly part: string
   state: HaState
   order: { readonly number: number; readonly to: HaState; readonly isGraceful: boolean } | undefined
-  /** From the order to become active until it is certain that it is not. */
+  /** True from the order to become active until the part is known to have stopped. */
   mayBeActive: boolean
 }
 
 export interface InstanceState {
-  /** What it depends on has been missing for too long. */
+  /** True if a dependency of the instance has been missing for longer than its tolerance. */
   isSuspended: boolean
-  /** It was last active on this unit, and no other unit can have taken over since. */
+  /** The unit on which the instance was last active, if no other unit can have taken over since. */
   lastUnit?: string
 }
 
@@ -119,15 +121,15 @@ export interface TimerState {
   readonly ms: number
 }
 
-/** Something that can be seen from outside. */
+/** The externally visible state of an entity, and when it began. */
 export interface AmfFact {
   readonly state: string
-  /** ms since 1970, by the clock of a node; undefined for the moment until one tells the time. */
+  /** In ms since 1970, by a node's clock. Undefined until a command supplies a timestamp. */
   since: number | undefined
 }
 
 export type AmfEventKind =
-  // Of a node.
+  // Node events.
   | 'joined'
   | 'lost'
   | 'stopped'
@@ -135,69 +137,69 @@ export type AmfEventKind =
   | 'unconfirmed'
   | 'fenced'
   | 'fence_failed'
-  // Of a unit.
+  // Unit events.
   | 'failed_over'
   | 'repaired'
-  // Of a component. Refused: it has not done what it was told.
+  // Component events. `refused`: the component failed to execute an order.
   | 'failed'
   | 'refused'
   | 'instantiated'
   | 'terminated'
   | 'instantiation_failed'
   | 'termination_failed'
-  // Of a service instance, and of a unit with one.
+  // Events of a service instance, and of its assignment to a unit.
   | 'interrupted'
   | 'active'
   | 'standby'
-  // Of anything that an administrator has named. Locked: what was being shut down.
+  // Administrative events. `locked`: a shutdown has completed.
   | 'administered'
   | 'locked'
 
 export interface AmfEvent {
-  /** Higher than that of all earlier events. */
+  /** The event's sequence number, which is higher than that of all earlier events. */
   readonly number: number
-  /** As in AmfFact. */
+  /** In ms since 1970, by a node's clock. Undefined until a command supplies a timestamp. */
   at: number | undefined
   readonly what: AmfEventKind
-  /** Distinguished name. */
+  /** The distinguished name of the entity. */
   readonly name: string
   readonly instance?: string
-  /** Of an error, or the administrator's operation. */
+  /** The error text, or the name of the administrative operation. */
   readonly reason?: string | undefined
 }
 
 export interface AmfState {
   readonly model: AmfModel
-  /** It takes the place of the present one when everything has ended that it does not have. */
+  /** The model that replaces the current one once all removed or changed groups have stopped. */
   next: AmfModel | undefined
-  /** Work is assigned. Before, all units have some time to start. */
+  /** True once work is being assigned. Before that, units have the startup timeout in which to start. */
   isStarted: boolean
   /**
    * Set by a stop of all nodes: the next model that is loaded replaces the stored one, so that an edited file counts.
    */
   awaitsModel?: true
-  /** Of orders, timers and events. */
+  /** The last number given to an order, a timer or an event. */
   lastNumber: number
-  /** By distinguished name; without an entry, it is unlocked. */
+  /** The administrative states, keyed by distinguished name. An entity without an entry is unlocked. */
   readonly admin: Map<string, AdminState>
   readonly nodes: Map<string, AmfNodeState>
   readonly units: Map<string, UnitState>
   readonly components: Map<string, ComponentState>
   readonly instances: Map<string, InstanceState>
-  /** By unit, instance and name. */
+  /** The assigned parts, keyed by unit, instance and part name. */
   readonly parts: Map<string, PartState>
-  /** By group: who should do what. */
+  /** The planned assignments of each group. */
   readonly plans: Map<string, readonly PlannedAssignment[]>
-  /** By what they are for. */
+  /** The running timers, keyed by purpose. */
   readonly timers: Map<string, TimerState>
-  /** By what they are about (history.ts). */
+  /** The facts for the history, keyed by their subject (history.ts). */
   readonly facts: Map<string, AmfFact>
-  /** The latest ones, in their order. */
+  /** The most recent events, oldest first. */
   readonly events: AmfEvent[]
 }
 
 const VERSION = 1
-/** Of programs that do not say it. */
+/** The default for agents that do not report `endsWithinMs`. */
 const ENDS_WITHIN_MS = 5000
 
 export function createAmfState(model: AmfModel, catalog: Catalog): AmfState {

@@ -3,7 +3,7 @@
 import type { Catalog } from './catalog.js'
 
 /**
- * An agent that is closed lets others take over for this long plus `stopTimeOf`, and then cleans up what still runs.
+ * A closing agent waits this long, plus `stopTimeOf`, for other nodes to take over. Then it cleans up what still runs.
  */
 export const AGENT_CLOSE_MS = 60_000
 

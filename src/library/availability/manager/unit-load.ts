@@ -1,4 +1,4 @@
-// What a service unit has to do, and whether it can do more. In: service instances with a role. Out: which component
+// Tracks the load and remaining capacity of a service unit. In: service instances with a role. Out: which component
 // takes which part of them. A unit takes an instance only as a whole.
 
 import type { Component, ServiceInstance, ServiceUnit } from '../../../engine/config/amf/model.js'
@@ -38,12 +38,12 @@ export class UnitLoad {
     return this.#parts.has(name)
   }
 
-  /** Who does what of an instance that it has. */
+  /** Which component has which part of an instance that is assigned to this unit. */
   partsOf({ name }: ServiceInstance): readonly PartAssignment[] {
     return this.#parts.get(name) ?? []
   }
 
-  /** False, and nothing has changed, if one of its parts fits nowhere. */
+  /** Assigns the instance to the unit. Returns false, and changes nothing, if a part fits no component. */
   add(instance: ServiceInstance, role: HaRole): boolean {
     if (this.has(instance)) return false
     const taken: { readonly load: ComponentLoad; readonly part: string }[] = []
@@ -67,7 +67,7 @@ export class UnitLoad {
 
 function hasRoom({ component, active, standby }: ComponentLoad, role: HaRole): boolean {
   const { maxActive, maxStandby } = component
-  // What runs only while it is active does one thing at a time.
+  // A component that runs only while it is active takes one assignment at a time.
   switch (isPreinstantiable(component) ? component.capability : 'one_active_or_one_standby') {
     case 'x_active_and_y_standby':
       return role === 'active' ? active < maxActive : standby < maxStandby

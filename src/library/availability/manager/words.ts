@@ -1,4 +1,4 @@
-// Numbers in sentences. In: a number. Out: `1.5 s`, `20 ms`, `2 units`.
+// Formats numbers for messages, such as `1.5 s`, `20 ms` and `2 units`.
 
 export function seconds(ms: number): string {
   return ms < 100 ? `${ms} ms` : `${Math.round(ms / 100) / 10} s`
