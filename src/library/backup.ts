@@ -16,7 +16,7 @@ import { runningServices, SERVICE_NAMES, serviceReplica } from './services.js'
 
 export interface BackupInfo {
   readonly takenAt: Date
-  /** The size of the file. */
+  /** The size of the backup file, in bytes. */
   readonly bytes: number
   /** The names of the services in the file. */
   readonly services: readonly string[]
@@ -42,7 +42,10 @@ async function snapshotsOf(cluster: ClusterHandle): Promise<readonly ServiceSnap
   return snapshotsOfUsed(cluster, all)
 }
 
-/** Clients of daemons without a coordination server hold only the services that they use. Others could not start. */
+/**
+ * Without a coordination server, clients of a daemon hold replicas only of the services that they use. Unused services
+ * could not start, so the backup covers only those that are running.
+ */
 async function snapshotsOfUsed(cluster: ClusterHandle, all: readonly string[]): Promise<readonly ServiceSnapshot[]> {
   let wanted = await runningServices(cluster)
   if (wanted.length === 0) {

@@ -42,29 +42,32 @@ export class Cluster extends ClusterHandle {
   }
 
   /**
-   * Acquires the lock of that name. Rejects with WaitTimeoutError if other clients hold it for longer than `waitMs`,
-   * and like `submit` of a replica if there is no majority.
+   * Acquires the distributed lock with this name. Rejects with WaitTimeoutError if other clients hold it for longer
+   * than `waitMs`. Without a majority, it rejects with the same errors as `Replica.submit`.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
     return lockServiceOf(this).lock(name, options)
   }
 
-  /** All locks that are held, with their waiters. */
+  /** Lists all locks that are held, with their waiters. */
   locks(): Promise<readonly LockInfo[]> {
     return lockServiceOf(this).list()
   }
 
-  /** Resolves when this process is the leader of the election of that name. There is one leader at a time. */
+  /**
+   * Joins the leader election with this name, and resolves when this process is the leader. There is one leader at a
+   * time.
+   */
   elect(name: string, options?: ElectionOptions): Promise<Lead> {
     return lockServiceOf(this).elect(name, options)
   }
 
-  /** The current leader of the election of that name. */
+  /** Returns the current leader of the election with this name, or undefined if there is none. */
   leader(name: string): Promise<Leader | undefined> {
     return lockServiceOf(this).leader(name)
   }
 
-  /** The current leader, and then every change. */
+  /** Watches an election: yields the current leader, and then every change of leader. */
   followLeader(name: string): Promise<Tracking<LeaderEvent>> {
     return lockServiceOf(this).followLeader(name)
   }
@@ -91,8 +94,8 @@ export class Cluster extends ClusterHandle {
   }
 
   /**
-   * Access to the availability manager. With `node`, this process starts and stops the components of that node of the
-   * model, and the call waits until the nodes of the cluster have joined.
+   * Opens the availability manager. With the option `node`, this process starts and stops the components of that node
+   * of the model, and the call waits until the nodes of the cluster have joined.
    */
   async availability(options: AvailabilityOptions = {}): Promise<Availability> {
     const { Availability } = await import('./availability/api.js')
@@ -116,7 +119,8 @@ export class Cluster extends ClusterHandle {
   /**
    * Writes the state of all coordination services to one file, while they keep running. The file has every write that
    * was acknowledged before the call, and is consistent across services. Rejects with BackupError if the file cannot be
-   * written, and like a read if there is no majority; an earlier file then stays. `restoreBackup` reads it.
+   * written, and with the same errors as a read if there is no majority; an existing file is then left unchanged. Use
+   * `restoreBackup` to restore it.
    */
   async backup(path: string): Promise<BackupInfo> {
     const { takeBackup } = await import('./backup.js')

@@ -1,5 +1,6 @@
-// The cluster handle of a component. It connects to the daemon of this host, or to the embedded node that has started
-// the component. That node offers only the coordination services. In: the environment. Out: a cluster handle.
+// The cluster handle of a managed component. It connects to the daemon of this host, or to the embedded node that
+// started the component. An embedded node offers only the coordination services. In: the environment. Out: a cluster
+// handle.
 
 import { CsError } from '../base/cs-errors.js'
 import { NODE_VARIABLE } from './availability/agent/coordination-socket.js'

@@ -1,5 +1,6 @@
-// A program as a component of the availability manager: it is told what to do, and answers when it does that. In:
-// handlers. Out: answers to the agent that has started this program, health checks, errors.
+// Runs this process as a component of the availability manager. The manager assigns work, and the component confirms
+// each assignment. In: the application's handlers. Out: responses, health checks and error reports for the agent that
+// started this process.
 
 import { CsError } from '../base/cs-errors.js'
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../engine/config/amf/model.js'
@@ -18,31 +19,33 @@ import { ClusterError, ConnectionLostError } from './core/errors.js'
 
 /** A component service instance: one component's part of a service instance. */
 export interface ManagedWork extends Omit<ComponentWork, 'attributes'> {
-  /** As configured. Several values of one attribute are on lines of their own. */
+  /** The configured attributes. Multiple values of one attribute are separated by newlines. */
   readonly attributes: Readonly<Record<string, string>>
 }
 
 export interface QuiescedWork extends ManagedWork {
-  /** An administrator shuts it down: the component may finish what it has begun, and takes nothing new. */
+  /**
+   * True for a graceful administrative shutdown: the component may finish work in progress, but accepts no new work.
+   */
   readonly mayFinish: boolean
 }
 
 /**
- * What the manager wants. The component has done it when the handler has returned, or when the promise of the handler
- * resolves. If a handler throws or takes too long, the component has failed. Without a handler, there is nothing to do.
+ * Handlers for the requests of the availability manager. A request is complete when its handler returns or its promise
+ * resolves. If a handler throws or times out, the component has failed. A request without a handler succeeds at once.
  */
 export interface ComponentHandlers {
-  /** Do this work. No other component does it now, unless the redundancy model wants several. */
+  /** Start serving this work. No other component is active for it, unless the redundancy model allows several. */
   active: (work: ManagedWork) => unknown
   /** Be ready to take this work over at any time. */
   standby: (work: ManagedWork) => unknown
-  /** Stop this work. Another component begins when this one has stopped. */
+  /** Stop serving this work. Another component takes it over only after this one has stopped. */
   quiesce: (work: QuiescedWork) => unknown
-  /** Forget this work. */
+  /** The assignment of this work is removed. Discard its state. */
   remove: (work: ManagedWork) => unknown
-  /** Clean up: the process ends afterwards. SIGTERM means the same. */
+  /** Clean up before the process exits. Also called on SIGTERM. */
   terminate: () => unknown
-  /** Throw if something is wrong. Without a handler, it is enough that the event loop runs. */
+  /** Throw if the component is unhealthy. Without a handler, the check passes as long as the event loop runs. */
   healthcheck: () => unknown
 }
 
@@ -54,7 +57,7 @@ const EVENTS: readonly (keyof ComponentHandlers)[] = [
   'terminate',
   'healthcheck',
 ]
-/** The guard of the agent kills it at once. This is for the case that the guard has gone, too. */
+/** The component kills itself this long after its agent exits. Normally the agent's guard process kills it first. */
 const ORPHAN_MS = 500
 
 export class ManagedComponent {
@@ -71,23 +74,23 @@ export class ManagedComponent {
   }
 
   /**
-   * Aborts when the agent of this node has ended. Others may do the work of this component soon, so it must stop at
-   * once. The process is killed within a second.
+   * Aborted when the agent of this node has exited. Other components may soon take over this component's work, so it
+   * must stop immediately. The process is killed within a second.
    */
   get signal(): AbortSignal {
     return this.#lost.signal
   }
 
   /**
-   * Resolves with the cluster, in which this component shares maps, locks, elections and queues with others. If the
-   * node is a daemon, it has the rest, too.
+   * Resolves with a cluster handle for maps, locks, elections and queues. If the node is a daemon, the rest of the
+   * cluster API is available too.
    */
   cluster(): Promise<Cluster> {
     this.#cluster ??= clusterOfComponent()
     return this.#cluster
   }
 
-  /** One handler for each event. */
+  /** Sets the handler for an event, replacing any earlier one. */
   on<Event extends keyof ComponentHandlers>(event: Event, handler: ComponentHandlers[Event]): this {
     checkWord('event', event, EVENTS)
     checkFunction('handler', handler)
@@ -95,15 +98,15 @@ export class ManagedComponent {
     return this
   }
 
-  /** Resolves when the manager knows that this component is there. From then on it gets work, and is checked. */
+  /** Registers this component with the manager. From then on it receives assignments and health checks. */
   async ready(): Promise<void> {
     this.#link ??= this.#register()
     await this.#link
   }
 
   /**
-   * Tells the manager that something is wrong, in words for the administrator. It restarts this component, or does what
-   * is recommended.
+   * Reports a failure to the manager, with a `reason` for the administrator. The manager restarts this component, or
+   * performs the recommended `recovery`.
    */
   async fail(reason: string, recovery: ErrorRecovery = 'no_recommendation'): Promise<void> {
     checkText('reason', reason)
@@ -119,7 +122,7 @@ export class ManagedComponent {
       lost: () => this.#orphaned(),
     })
     process.on('SIGTERM', () => {
-      // A program with a handler of its own decides by itself.
+      // If the application has its own SIGTERM handler, that handler decides when to exit.
       if (process.listenerCount('SIGTERM') === 1) this.#end()
     })
     await link.request({ ask: 'register', component: this.name })
@@ -137,7 +140,7 @@ export class ManagedComponent {
     process.exit()
   }
 
-  /** Resolves with what has gone wrong, if something has. */
+  /** Runs the handler for a call. Resolves with the error text if the handler fails. */
   async #perform(call: ComponentCall): Promise<string | undefined> {
     try {
       await this.#callHandler(call)
@@ -163,7 +166,7 @@ export class ManagedComponent {
     } else throw new ClusterError(CsError.NOT_SUPPORTED, 'proxies use corosync-ts/sa')
   }
 
-  /** SIGTERM. */
+  /** Handles SIGTERM: runs the `terminate` handler and exits. */
   async #end(): Promise<void> {
     if (!this.#isEnding) process.exit((await this.#perform({ call: 'terminate' })) === undefined ? 0 : 1)
   }
@@ -182,8 +185,8 @@ function managedWork({ attributes, ...work }: ComponentWork): ManagedWork {
 let present: ManagedComponent | undefined
 
 /**
- * This program as a component: further calls give the same object. Throws if the availability manager has not started
- * it.
+ * Returns the component that represents this process; every call returns the same object. Throws if the process was not
+ * started by the availability manager.
  */
 export function managedComponent(): ManagedComponent {
   const { [COMPONENT_VARIABLE]: name, [AGENT_VARIABLE]: path } = process.env

@@ -16,7 +16,7 @@ const POLL_MS = 25
 /** How long the coordination server may take to report its status. */
 const REPLY_MS = 2000
 
-/** Undefined if this host has no coordination server. */
+/** Queries the status from the coordination server. Undefined if this host has none. */
 export async function statusOnServer(cluster: ClusterHandle): Promise<readonly ServiceStatus[] | 'older' | undefined> {
   const { departure, serverSocket } = cluster.context
   if (departure.isClosed) throw new ClosedError('the cluster')
@@ -29,7 +29,7 @@ export async function statusOnServer(cluster: ClusterHandle): Promise<readonly S
   }
 }
 
-/** Without a coordination server: the services that this process runs. */
+/** Returns the status from the coordination server or, without one, of the services that this process runs. */
 export async function serviceStatus(cluster: ClusterHandle): Promise<readonly ServiceStatus[]> {
   const status = await statusOnServer(cluster)
   if (typeof status === 'object') return status
@@ -52,7 +52,7 @@ export async function ready(cluster: ClusterHandle, options: WaitOptions = {}): 
   return untilReady(async () => whatIsMissing(await completeStatus(cluster)), options, cluster.context.timers)
 }
 
-/** Undefined if all services are ready. */
+/** Describes why services are not ready. Undefined if all of them are ready. */
 export function whatIsMissing(services: readonly ServiceStatus[]): string | undefined {
   const waiting = services.filter(({ isReady }) => !isReady)
   if (waiting.length === 0) return undefined

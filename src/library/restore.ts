@@ -21,7 +21,7 @@ export async function restoreBackup(path: string, options: StartOptions): Promis
   const refused = (reason: string): BackupError => new BackupError(CsError.INVALID_PARAM, `cannot restore: ${reason}`)
   if (stateDir === undefined) throw refused(`node ${nodeId} has no state directory; set stateDir, without memoryOnly`)
   if (!isVoter(configuration)) throw refused(`node ${nodeId} is not a voter (shared_state: no); restore on a voter`)
-  // The state machines of all services, which few applications need.
+  // Imported lazily: it loads the state machines of all services, which few applications need.
   const { restoreNode } = await import('./backup/restore.js')
   return restoreNode(path, nodeDirectoryPath(stateDir, clusterName, nodeId), nodeId)
 }

@@ -46,7 +46,9 @@ const SERVICES = new Map<string, LoadService>([
 
 export const SERVICE_NAMES: readonly string[] = [...SERVICES.keys()]
 
-/** Loads the code of all services while the node is still starting. An error shows again when a service starts. */
+/**
+ * Loads the code of all services while the node is starting. A load error is reported later, when the service starts.
+ */
 export function preloadServices(): void {
   for (const load of Object.values(MODULES)) load().catch(() => {})
 }
@@ -70,7 +72,7 @@ export async function runningServices(cluster: ClusterHandle): Promise<readonly 
   return SERVICE_NAMES.filter(name => isOwn(name) || groups.includes(`${SHARED_GROUP_PREFIX}${name}`))
 }
 
-/** Holds those of the services that the configuration provides for. Resolves when they have joined their groups. */
+/** Starts replicas of the named services, if they are configured. Resolves when they have joined their groups. */
 export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
   const joins: Promise<void>[] = []
   const hold = async (name: string): Promise<void> => {
@@ -90,7 +92,7 @@ export function holdServices(cluster: ClusterHandle, names = SERVICE_NAMES): Pro
   )
 }
 
-/** Like `holdServices`, but only on a voter. A node that gets a vote later holds them from then on. */
+/** Like `holdServices`, but only on a voter. A node that becomes a voter later starts the replicas then. */
 export async function holdServicesOnVoter(cluster: ClusterHandle, names = SERVICE_NAMES): Promise<void> {
   let joined: Promise<void> | undefined
   const configured = await ConfiguredNodes.of(cluster)
@@ -100,7 +102,7 @@ export async function holdServicesOnVoter(cluster: ClusterHandle, names = SERVIC
   await joined
 }
 
-/** Resolves when every service that is to be held has a status. */
+/** Resolves when every service that `holdServices` was asked for has been loaded and has a status. */
 export function servicesLoaded(cluster: ClusterHandle): Promise<void> {
   return loadingOf(cluster).done
 }

@@ -1,5 +1,6 @@
-// Starts a node inside this program. In: a configuration as a file, a text or a description. Out: a cluster handle once
-// the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise node:dgram.
+// Starts an embedded node in this process. In: a configuration file or a description of the cluster. Out: a cluster
+// handle once the node is on a ring. Chooses the engine: a worker thread with the native loop if available, otherwise
+// node:dgram.
 
 import { resolve as resolvePath } from 'node:path'
 import { CsError } from '../base/cs-errors.js'
@@ -48,8 +49,9 @@ export interface StartOptions {
   /** The path of a corosync.conf, or a description of the cluster. */
   readonly config: string | NodeDescription
   /**
-   * Encrypts and authenticates all traffic with a key, which must be the same on every node. It needs a description
-   * and the native engine. Without encryption, a node on a non-loopback address warns; `false` suppresses the warning.
+   * Encrypts and authenticates all traffic with a key, which must be the same on every node. Requires the native
+   * engine, and a description as `config`. Without encryption, a node on a non-loopback address warns; `false`
+   * suppresses the warning.
    */
   readonly encryption?: EncryptionOptions | false
   /**
@@ -59,25 +61,25 @@ export interface StartOptions {
    */
   readonly engine?: 'auto' | 'native' | 'dgram'
   /**
-   * A directory for the ring id and for the state of maps, queues and the other built-in services. Nodes may share it,
-   * and it must exist. The default with a file is its state directory. The default with a
-   * description is none: state is then kept in memory only, and ring ids are derived from the time of day.
+   * A directory for the ring id and for the state of maps, queues and the other built-in services. It must exist, and
+   * several nodes may share it. If `config` is a file, the default is the state directory of that configuration. If it
+   * is a description, there is no default: state is kept in memory only, and ring ids are derived from the time of day.
    */
   readonly stateDir?: string
   /** Keeps the state of the built-in services in memory only, without a warning. */
   readonly memoryOnly?: boolean
-  /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (8000 ms). */
+  /** How long `close` and SIGTERM may take to hand replicated state over to other nodes (default: 8000 ms). */
   readonly handOverMs?: number
   /** Receives the engine's log lines. Without it nothing is logged. */
   readonly log?: (record: LogRecord) => void
-  /** The least severe level that is passed to `log` (info). */
+  /** The least severe level that is passed to `log` (default: info). */
   readonly logLevel?: LogLevel
   /**
    * A file to which every packet and configuration of the ring is written, for `corosync-sim check`. Each start of the
    * node appends to it. If writing fails, the recording stops with a log line and the ring continues.
    */
   readonly record?: string
-  /** Maximum size of a group's unread events. Beyond it, the membership is ended (64 MiB). */
+  /** Maximum size of a group's unread events (default: 64 MiB). Beyond it, the process is removed from the group. */
   readonly maxQueuedBytes?: number
   /** Unknown options and values that JSON would change throw a TypeError, instead of causing a process warning. */
   readonly strict?: boolean
@@ -157,7 +159,10 @@ function stateDirOf(configuration: Configuration, { config, stateDir }: StartOpt
   return stateDir ?? (typeof config === 'string' ? configuration.stateDir : undefined)
 }
 
-/** The engine reports only the file that it could not write, and its thread passes on only the message. */
+/**
+ * Adds advice to an error about the state directory. It matches the message, because the engine's thread sends nothing
+ * else.
+ */
 function withStateDirAdvice(error: unknown, configuration: Configuration, options: StartOptions): unknown {
   if (!(error instanceof EngineError) || !error.message.includes('Unable to store new ring id')) return error
   const setting = typeof options.stateDir === 'string' ? 'stateDir' : 'the default of stateDir (system.state_dir)'
@@ -270,7 +275,7 @@ export function checkStart(options: StartOptions): void {
 
 function warnOfClearText(configuration: Configuration, options: StartOptions, log: (record: LogRecord) => void): void {
   const file = typeof options.config === 'string' ? options.config : undefined
-  // The configuration's own warning, which a log or the user of a description has received already.
+  // Loading the configuration has already reported this warning, unless `config` is a file and there is no log.
   const mistake = whyClearText(name => configuration.map.getString(`totem.${name}`))
   if (mistake !== undefined) {
     if (file !== undefined && typeof options.log !== 'function') process.emitWarning(mistake)
@@ -286,7 +291,7 @@ function alert(options: StartOptions, log: (record: LogRecord) => void, message:
   else process.emitWarning(printable(message))
 }
 
-/** A program has no reason to write anything but on or off, so that another word is a mistake. */
+/** Rejects a `secauth` value that asks for encryption but is not 'on'. In a description, that is always a mistake. */
 function checkSecurity({ map, origins }: Configuration): void {
   const key = 'totem.secauth'
   const secauth = map.getString(key) ?? 'off'
@@ -364,7 +369,7 @@ export async function startConfiguration(
   return result.configuration
 }
 
-/** Unknown keys have had a process warning. */
+/** Removes the warnings about unknown keys, which have already been emitted as process warnings. */
 function withoutUnknownKeys(warnings: readonly string[], config: NodeDescription): readonly string[] {
   const paths = (['totem', 'quorum'] as const).flatMap(name =>
     Object.keys(config[name] ?? {}).map(key => `${name}.${key}`),
@@ -373,7 +378,10 @@ function withoutUnknownKeys(warnings: readonly string[], config: NodeDescription
   return warnings.filter(message => !reported.includes(message))
 }
 
-/** A name such as `keyFile` cannot be written to a file, so its right spelling is reported here. */
+/**
+ * Renders a description as corosync.conf text. If a key such as `keyFile` is invalid there, the error gives its correct
+ * name.
+ */
 function describedText(config: NodeDescription): string {
   try {
     return configurationText(config)
@@ -387,7 +395,10 @@ function inFile(file: string, problems: MisplacedEncryption['problems']): Config
   return problems.map(problem => ({ stage: 'validation', file, line: 0, column: 0, ...problem }))
 }
 
-/** The host for a description: it is the node with that id, regardless of its other addresses. */
+/**
+ * Builds the host information for a description, so that this host matches node `nodeId` regardless of its other
+ * addresses.
+ */
 async function hostOf({ nodeId, nodes }: NodeDescription): Promise<HostInfo> {
   const own = nodes.find(node => node.nodeId === nodeId)
   if (own === undefined)
@@ -406,10 +417,10 @@ async function hostOf({ nodeId, nodes }: NodeDescription): Promise<HostInfo> {
   }
 }
 
-/** Why the native engine cannot run in this program; undefined if nothing speaks against it. */
+/** Why the native engine cannot run in this process; undefined if no problem is known. */
 function nativeProblem(): string | undefined {
   if (process.platform !== 'linux') return 'it needs Linux'
-  // Its worker threads cannot take messages while they run.
+  // Deno's worker threads cannot receive messages while they are running.
   if (process.versions.deno !== undefined) return 'it needs Node.js, and this is Deno'
   try {
     native()

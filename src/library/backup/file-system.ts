@@ -1,4 +1,4 @@
-// What backup and restore share: their error, the check of a path, and helpers for the file system.
+// Code shared by backup and restore: their error class, path validation, and file system helpers.
 
 import { open } from 'node:fs/promises'
 import { csErrorOfErrno } from '../../base/cs-errors.js'
@@ -13,7 +13,7 @@ export function checkBackupPath(path: unknown): void {
   if (path === '' || path.includes('\0')) throw wrongArgument('path', 'the path of a file', path)
 }
 
-/** `what` starts the message for a failed system call. Other errors pass unchanged. */
+/** Converts a failed system call into a BackupError whose message starts with `what`. Other errors pass unchanged. */
 export async function withFileErrors<Value>(what: string, work: () => Promise<Value>): Promise<Value> {
   try {
     return await work()

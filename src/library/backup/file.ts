@@ -18,7 +18,7 @@ const MAGIC = Buffer.from('CSBACKUP')
 const VERSION = 1
 const HEADER_BYTES = 24
 const CHECKSUM_BYTES = 32
-/** For the checksum, so that a large file does not block the event loop. */
+/** The file is hashed in chunks of this size, so that a large file does not block the event loop. */
 const CHUNK_BYTES = 1 << 20
 
 const INDEX = recordOf({
@@ -27,14 +27,14 @@ const INDEX = recordOf({
 })
 
 export interface BackupContent {
-  /** Microseconds since 1970. */
+  /** When the backup was taken, in microseconds since 1970. */
   readonly takenAt: number
   readonly snapshots: readonly ServiceSnapshot[]
 }
 
 /**
- * Calls `take` when the new file has been created, so that a wrong path costs the cluster nothing. Resolves when the
- * file is on disk. After any error, an earlier file at `path` is unchanged.
+ * Writes a backup, and resolves when it is on disk. The file is created before `take` is called, so a wrong path fails
+ * without taking any snapshots. After any error, an earlier file at `path` is unchanged.
  */
 export function writeBackupFile(
   path: string,

@@ -22,10 +22,11 @@ export interface RestoreInfo {
   readonly directory: string
 }
 
-/** Rejects with BackupError, and then has restored nothing. */
+/** Restores the backup at `path` into `directory`. On failure it rejects with BackupError and has restored nothing. */
 export async function restoreNode(path: string, directory: string, nodeId: number): Promise<RestoreInfo> {
   const content = await readBackupFile(path)
-  // The new cluster id, which is also the floor of all counters. The clock may be behind that of the source.
+  // This timestamp is the new cluster id and the lower bound of all counters. The local clock may be behind that of the
+  // node that took the backup.
   // rule: restore-floor
   const restoredAt = Math.max(clock(), content.takenAt, ...content.snapshots.map(each => each.restoredAt)) + 1
   await withFileErrors(`cannot restore into ${directory}`, async () => {

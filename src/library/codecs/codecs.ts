@@ -127,7 +127,7 @@ export function recordOf<Fields extends Shape>(shape: Fields): FieldCodec<Record
 }
 
 export interface VariantCodec<Rows extends VariantRows> extends FieldCodec<VariantOf<Rows>> {
-  /** Returns a test whether an encoded value is of one of these kinds. It reads only the tag. */
+  /** Returns a predicate that checks whether an encoded value is of one of these kinds. It reads only the tag. */
   hasKind(...kinds: readonly (keyof Rows)[]): (bytes: Uint8Array) => boolean
 }
 
@@ -166,7 +166,7 @@ export function variantOf<Rows extends VariantRows>(
   }
 }
 
-/** A `describeUnknown` for a variant of commands. */
+/** The error message for an unknown command tag. Pass this function to `variantOf` as `describeUnknown`. */
 export function unknownCommand(tag: number): string {
   return `unknown command: ${tag}`
 }

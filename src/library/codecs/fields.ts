@@ -28,7 +28,7 @@ export class FieldWriter {
     this.#putU32(at, value)
   }
 
-  /** An integer of up to 53 bits, as a double. */
+  /** Writes an integer of up to 53 bits as a double. */
   u53(value: number): void {
     const at = this.#grow(8)
     DOUBLE.setFloat64(0, value, true)
@@ -41,25 +41,25 @@ export class FieldWriter {
     this.u32(second)
   }
 
-  /** The count, then the elements. */
+  /** Writes the number of elements, followed by the elements. */
   list<T>(items: readonly T[], write: (item: T) => void): void {
     this.u32(items.length)
     for (const item of items) write(item)
   }
 
-  /** Bytes without a length prefix, for the end of a message. */
+  /** Writes bytes without a length prefix, for the end of a message. */
   raw(bytes: Uint8Array): void {
     const at = this.#grow(bytes.length)
     this.#bytes.set(bytes, at)
   }
 
-  /** The length, then the bytes. */
+  /** Writes length-prefixed bytes. */
   bytes(bytes: Uint8Array): void {
     this.u32(bytes.length)
     this.raw(bytes)
   }
 
-  /** The length of what `write` appends, then those bytes. */
+  /** Prefixes the bytes that `write` appends with their length. */
   sized(write: () => void): void {
     const at = this.#grow(4)
     write()

@@ -5,7 +5,7 @@
 const BLOCK_BYTES = 64 * 1024
 /** Larger arrays are allocated separately. */
 const PIECE_BYTES_MAX = 4 * 1024
-/** About the headers of a message. A copy would cost more than to retain them. */
+/** The approximate size of a message's headers. Retaining this much extra memory is cheaper than a copy. */
 const HEADER_BYTES = 64
 
 let block = new ArrayBuffer(BLOCK_BYTES)
@@ -16,7 +16,7 @@ export function keptBytes(part: Uint8Array): Uint8Array {
   return 2 * part.length + HEADER_BYTES >= part.buffer.byteLength ? part : part.slice()
 }
 
-/** A zero-filled array. */
+/** Allocates a zero-filled array, from the pool if it is small. */
 export function pooledBytes(length: number): Uint8Array {
   if (length > PIECE_BYTES_MAX) return new Uint8Array(length)
   if (used + length > BLOCK_BYTES) {

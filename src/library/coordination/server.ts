@@ -1,6 +1,7 @@
 // The coordination server: one replica of each service for all clients on this host. In: requests on a Unix socket.
-// Out: a snapshot of a service, then every command in order, and replies. The state outlives the clients. A client that
-// disconnects loses what it held, at one position in the order. ../services.ts lists the services.
+// Out: a snapshot of a service, then every command in order, and replies. The state outlives the clients. When a client
+// disconnects, its locks and other resources are released at a single position in the command order. ../services.ts
+// lists the services.
 
 import { randomInt } from 'node:crypto'
 import { chmodSync, chownSync, existsSync, rmSync, statSync } from 'node:fs'
@@ -23,9 +24,9 @@ import type { ServerStatus } from './backend/server-requests.js'
 import type { AnyServiceReplica } from './backend/service-replica.js'
 import { FIRST_CONNECTION } from './state/connections.js'
 
-/** The first connection number is in the lower half of the range, which leaves room to count. */
+/** The first connection number is chosen from the lower half of the range, so that the counter has room to grow. */
 const CONNECTION_STARTS = 2 ** 30
-/** How often a client that waits for the state gets the reason. */
+/** The interval at which a client that waits for the state is sent the reason for the delay. */
 const BLOCKED_MS = 250
 /** With this many commands or bytes in flight, the server stops reading from that client. */
 const COMMANDS_AHEAD = 4096
@@ -44,7 +45,7 @@ export interface CoordinationServerOptions {
   readonly authorize?: (socket: Socket, service: string) => Promise<void>
   readonly replicaOf: OpenService
   readonly status?: () => Promise<ServerStatus>
-  /** A client with more unread bytes is skipped until it has read them. */
+  /** The server sends no updates to a client with more unread bytes than this, until the client has read them. */
   readonly unreadBytesMax?: number
   readonly log: (line: string) => void
 }
@@ -53,7 +54,7 @@ export class CoordinationServer {
   readonly #options: CoordinationServerOptions
   readonly #server: Server
   readonly #clients = new Set<ServedClient>()
-  /** Random, because clients of two servers on one host must not be the same owners. */
+  /** Starts at a random number, so that the clients of two servers on one host get different owner ids. */
   #lastConnection = randomInt(FIRST_CONNECTION, FIRST_CONNECTION + CONNECTION_STARTS)
 
   constructor(options: CoordinationServerOptions) {
@@ -64,7 +65,7 @@ export class CoordinationServer {
   /** Resolves when clients can connect. Rejects if another server listens on the socket. */
   async listen(): Promise<void> {
     const { path, mode, gid } = this.#options
-    // `listen` would report EACCES.
+    // For a missing directory, `listen` would report a misleading EACCES.
     if (!existsSync(dirname(path))) throw new Error(`there is no folder ${dirname(path)}`)
     // A server that was killed leaves its socket behind.
     if (existsSync(path) && !(await isServed(path))) rmSync(path)
@@ -93,7 +94,10 @@ export class CoordinationServer {
   }
 }
 
-/** Also true for a file that is not a socket and for a busy server, so that neither is removed. */
+/**
+ * True if a server listens on `path`. Also true for a busy server and for a file that is not a socket, so that neither
+ * is removed.
+ */
 export function isServed(path: string): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connect(path, () => {
@@ -106,7 +110,7 @@ export function isServed(path: string): Promise<boolean> {
   })
 }
 
-/** One client's connection, which is for one service. */
+/** The connection of one client. Each connection serves one service. */
 class ServedClient {
   readonly #socket: Socket
   readonly #connection: number
@@ -174,7 +178,7 @@ class ServedClient {
     this.#socket.end()
   }
 
-  /** The service may have no state yet, so this cannot wait for `open`. */
+  /** Handles a request for forced recovery. The service may have no state yet, so this cannot wait for `open`. */
   async #begin({ service }: ClientFrame & { kind: 'begin' }): Promise<void> {
     try {
       const replica = await this.#serviceOf(service)
@@ -185,7 +189,9 @@ class ServedClient {
     this.#socket.end()
   }
 
-  /** Every request reaches its replica through here. */
+  /**
+   * Authorizes the client and returns the replica of a service. Every request for a replica goes through this method.
+   */
   async #serviceOf(name: string): Promise<AnyServiceReplica> {
     await this.#options.authorize?.(this.#socket, name)
     const replica = await this.#options.replicaOf(name)

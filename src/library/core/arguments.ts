@@ -1,20 +1,19 @@
-// Checks of what programs pass to the library. In: a value, and the name that the documentation gives it. Out: the
-// value in the form that the library uses, or a TypeError that names the argument, what came and what is wanted. Checks
-// run before anything is queued or sent. They cover types; the rules of each service (lengths, ranges of keys) are
-// checked where the service is.
+// Validates the arguments of library calls. In: a value and its documented name. Out: the value in its internal form,
+// or a TypeError that names the argument, the expected value and the actual one. These type checks run before anything
+// is queued or sent. Each service checks its own rules, such as lengths and key ranges.
 
 import { isAnyArrayBuffer } from 'node:util/types'
 import { CsError } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
 
-/** Bytes as programs have them: text as UTF-8, any view (typed array, Buffer, DataView), or a whole ArrayBuffer. */
+/** Accepted forms of binary data: a string (as UTF-8), a typed array, a Buffer, a DataView, or an ArrayBuffer. */
 export type Bytes = string | ArrayBufferView | ArrayBufferLike
 
 export const U32_MAX = 0xffffffff
-/** Longest part of a text that an error repeats. */
+/** Error messages quote at most this many characters of a string. */
 const SHOWN_CHARACTERS = 40
 
-/** A mistake in a call. It has the code of corosync's error for that, too. */
+/** An invalid argument. It is a TypeError that also carries corosync's error code CS_ERR_INVALID_PARAM. */
 export class ArgumentError extends TypeError {
   readonly code = 'CS_ERR_INVALID_PARAM'
   readonly number = CsError.INVALID_PARAM
@@ -24,7 +23,7 @@ export function wrongArgument(name: string, wanted: string, value: unknown): Typ
   return new ArgumentError(`${name} must be ${wanted}, not ${describeValue(value)}`)
 }
 
-/** The bytes themselves, not a copy. A Uint8Array is returned as it is. */
+/** Converts `value` to a Uint8Array without copying binary data. A Uint8Array is returned unchanged. */
 export function bytesOf(name: string, value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value
   if (typeof value === 'string') return new TextEncoder().encode(value)
@@ -33,7 +32,7 @@ export function bytesOf(name: string, value: unknown): Uint8Array {
   throw wrongArgument(name, 'text, an ArrayBuffer or a view of one', value)
 }
 
-/** Also promises of other libraries. */
+/** True for any thenable, including the promises of other libraries. */
 export function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as { readonly then?: unknown } | null | undefined)?.then === 'function'
 }
@@ -66,7 +65,7 @@ export function checkFunction(name: string, value: unknown): void {
   if (typeof value !== 'function') throw wrongArgument(name, 'a function', value)
 }
 
-/** A time or a size. Infinity means no limit. */
+/** Validates a duration or a size. Infinity means no limit. */
 export function checkAmount(name: string, value: unknown): void {
   if (typeof value !== 'number' || !(value >= 0)) throw wrongArgument(name, 'a number of 0 or more', value)
 }

@@ -1,11 +1,11 @@
-// Messages that arrive in pieces (spec: services 2.10), put together per sender: a first piece discards what is
-// unfinished, a piece without a beginning is ignored, the last one completes. Memory grows with the bytes that have
-// arrived, never with the length that a piece claims.
+// Reassembles fragmented messages per sender (spec: services 2.10). A first fragment discards any incomplete message, a
+// fragment without a first one is ignored, and the last fragment completes the message. Memory grows with the bytes
+// received, never with the length that a fragment declares.
 //
-// Where others have the beginning, they get the message. Example: node 1 has handed three pieces to its ring when node
-// 2 joins. The join may get its place between them, and then node 2 sees the last piece only.
+// A member can miss a message that other members receive. Example: node 1 has queued three fragments when node 2 joins.
+// If the join is ordered between them, node 2 may see only the last fragment.
 
-/** Longest message that is sent or put together. */
+/** The maximum size of a message that is sent or reassembled. */
 export const MAX_GROUP_MESSAGE_BYTES = 256 << 20
 
 interface Unfinished {
@@ -21,14 +21,14 @@ function key(nodeId: number, pid: number): string {
 export class Assembly {
   readonly #unfinished = new Map<string, Unfinished>()
 
-  /** Takes a piece, which it keeps. */
+  /** Starts a message with its first fragment. The fragment is retained, not copied. */
   first(nodeId: number, pid: number, total: number, piece: Uint8Array): void {
     this.#unfinished.delete(key(nodeId, pid))
     if (total > MAX_GROUP_MESSAGE_BYTES || piece.length > total) return
     this.#unfinished.set(key(nodeId, pid), { total, pieces: [piece], bytes: piece.length })
   }
 
-  /** Takes a further piece; the whole message when it was the last one, or `missed` if it lacks a beginning. */
+  /** Adds a later fragment. For the last one, returns the whole message, or `missed` if its start was not received. */
   next(nodeId: number, pid: number, piece: Uint8Array, last: boolean): Uint8Array | 'missed' | undefined {
     const unfinished = this.#unfinished.get(key(nodeId, pid))
     if (unfinished === undefined) return last ? 'missed' : undefined
@@ -50,7 +50,7 @@ export class Assembly {
     return whole
   }
 
-  /** The sender has gone. */
+  /** Discards the incomplete message of a sender, for example when the sender has left. */
   drop(nodeId: number, pid: number): void {
     this.#unfinished.delete(key(nodeId, pid))
   }

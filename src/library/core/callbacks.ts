@@ -1,5 +1,5 @@
-// Calls of application callbacks, such as `onEvent`. An exception there is reported like any other uncaught one, and
-// the library continues.
+// Invokes application callbacks, such as `onEvent`. An exception in a callback is reported as an uncaught exception,
+// and the library continues.
 
 export function invokeCallback(call: () => void): void {
   try {

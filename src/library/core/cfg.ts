@@ -1,5 +1,5 @@
-// The configuration service for programs: state of links and nodes, reload, killing nodes, shutdown of the daemon
-// (spec: services 6). In: calls. Out: promises; questions whether the daemon may shut down.
+// The client of the configuration service (cfg): link and node status, reload, killing nodes, and daemon shutdown
+// (spec: services 6). In: calls. Out: promises, and shutdown requests that the client can veto.
 
 import { CsError } from '../../base/cs-errors.js'
 import {
@@ -26,12 +26,12 @@ import { EventStream, type Tracking } from './event-stream.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 
 /**
- * `request`: programs that follow shutdowns may refuse. `regardless`: they are asked, but cannot refuse. `immediate`:
+ * `request`: clients that track shutdowns can veto it. `regardless`: they are asked, but cannot veto it. `immediate`:
  * they are not asked.
  */
 export type ShutdownKind = keyof typeof ShutdownFlag
 
-/** A request to shut down this host's daemon. A program that does not reply in time (5 s by default) refuses. */
+/** A request to shut down this host's daemon. No reply within the timeout (5 s by default) counts as a veto. */
 export interface ShutdownQuestion {
   readonly kind: ShutdownKind
   /** Rejects with ACCESS if the request has already been decided. */
@@ -42,7 +42,7 @@ export class ClusterConfiguration {
   readonly #client: ServiceClient
   #questions: EventStream<ShutdownQuestion> | undefined
 
-  /** Made by `connect`. */
+  /** Created by `connect`. */
   constructor(access: ServiceAccess) {
     this.#client = new ServiceClient('cfg', access, {
       event: (buf, off, len) => this.#asked(buf, off, len),
@@ -60,7 +60,7 @@ export class ClusterConfiguration {
     return sound(readCfgWord(answer, 0, answer.length), 'asking for the node id')
   }
 
-  /** The links of this node: number, address and a text about their state; with knet, the state per node. */
+  /** Returns the number, address and status text of each link of this node. With knet, the status is per peer. */
   async ringStatus(): Promise<readonly RingStatusText[]> {
     const what = 'asking for the state of the links'
     return sound(readRingStatus(await this.#bare(CfgRequest.ringStatusGet, what)), what)
@@ -89,8 +89,8 @@ export class ClusterConfiguration {
   }
 
   /**
-   * Redundant rings of the wire generations 1.4 and 2.4: all nodes use all rings again. A ring that is still broken
-   * becomes FAULTY again. Rejects with NOT_SUPPORTED if the cluster has links, which recover by themselves.
+   * Re-enables all redundant rings on all nodes (wire protocols 1.4 and 2.4). A ring that is still broken becomes
+   * FAULTY again. Rejects with NOT_SUPPORTED if the cluster uses links, which recover automatically.
    */
   async reenableRings(): Promise<void> {
     await this.#bare(CfgRequest.ringReenable, 're-enabling the rings')
@@ -115,7 +115,7 @@ export class ClusterConfiguration {
   }
 
   /**
-   * Shuts down the daemon of this host. Rejects with BUSY if a program refuses, with EXIST if another shutdown request
+   * Shuts down the daemon of this host. Rejects with BUSY if a client vetoes it, with EXIST if another shutdown request
    * is pending, and with ConnectionLostError if the daemon stops before it replies.
    */
   async tryShutdown(kind: ShutdownKind = 'request'): Promise<void> {
@@ -124,8 +124,8 @@ export class ClusterConfiguration {
   }
 
   /**
-   * From now on this program is asked before the daemon shuts down, except for its own requests. One tracking at a
-   * time.
+   * Subscribes to shutdown requests: the daemon asks this client before it shuts down, unless this client made the
+   * request. Only one subscription can be active at a time.
    */
   async trackShutdown(): Promise<Tracking<ShutdownQuestion>> {
     if (this.#questions !== undefined) throw callError(CsError.EXIST, 'following shutdowns')

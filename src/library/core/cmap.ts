@@ -1,5 +1,5 @@
-// The daemon's maps for programs: the configuration map and the stats map, with typed values (spec: services 7). In:
-// calls. Out: promises of values, iterators, changes.
+// The client of the cmap service: the configuration map and the statistics map, with typed values (spec: services 7).
+// In: calls. Out: promises of values, iterators, and change events.
 
 import { CsError } from '../../base/cs-errors.js'
 import {
@@ -45,13 +45,13 @@ import { callOn, type ServiceAccess, ServiceClient } from './service-client.js'
 export interface MapChange {
   readonly key: string
   readonly event: 'add' | 'modify' | 'delete'
-  /** Undefined for a new key, and in the stats map, which does not report old values. */
+  /** The old value. Undefined for a new key, and in the stats map, which does not report old values. */
   readonly before: MapValue | undefined
-  /** Undefined for a deleted key. */
+  /** The new value. Undefined for a deleted key. */
   readonly after: MapValue | undefined
 }
 
-/** A value to be written: as it is read, but binary values may come as any bytes. */
+/** A value to write. It has the form that `get` returns, except that a binary value may be any `Bytes`. */
 export type MapInput = MapValue | { readonly type: 'bin'; readonly value: Bytes }
 
 export interface TrackOptions {
@@ -68,11 +68,11 @@ const EVENTS = Object.keys(EVENT_BITS) as MapChange['event'][]
 const ROOM = 512
 const INSTANCE_BYTES = 8
 const MAP_TYPES = Object.keys(CmapType).filter(type => type !== 'none')
-/** Limits of a daemon, which its answers do not name. */
+/** Descriptions of the daemon's limits, for error messages. The daemon's responses contain only an error code. */
 const KEYS_LIMIT = { [CsError.NO_MEMORY]: `the map has ${PROGRAM_KEYS_MAX} keys, its limit` }
 const TRACKERS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} trackers, its limit` }
 const ITERATORS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${CMAP_HANDLES_MAX} iterators, its limit` }
-/** Steps are signed, of 32 bits. */
+/** The step of `adjust` is a signed 32-bit integer. */
 const STEP_MAX = 0x7fffffff
 
 export class ConfigurationMap {
@@ -113,11 +113,11 @@ export class ConfigurationMap {
         if (answer === undefined) throw callError(CsError.MESSAGE_ERROR, `get ${key}`)
         if (room > 0) return received(key, answer)
         room = answer.length
-        // It may have grown since, or shrunk to nothing.
+        // The value may have changed size since the first request. If it is now empty, no further request is needed.
         if (room === 0) return received(key, answer)
       } catch (error) {
         if (isCode(error, CsError.NOT_EXIST)) return undefined
-        // Too little room: its length is asked for.
+        // INVALID_PARAM means that the buffer was too small. A request with size 0 returns the length of the value.
         if (!isCode(error, CsError.INVALID_PARAM) || room === 0) throw error
         room = 0
       }
@@ -125,7 +125,7 @@ export class ConfigurationMap {
   }
 
   /**
-   * Writes a value; the type of an existing key may change. Rejects with ACCESS if programs may not write the key,
+   * Writes a value; the type of an existing key may change. Rejects with ACCESS if the key is read-only for clients,
    * NAME_TOO_LONG for an invalid key, INVALID_PARAM for a value that does not match its type.
    */
   async set(key: string, value: MapInput): Promise<void> {
@@ -135,7 +135,7 @@ export class ConfigurationMap {
     await this.#client.call(`set ${key}`, cmapSetRequest(key, typeNumber(stored), storable(stored)), KEYS_LIMIT)
   }
 
-  /** Deletes a key. Rejects with NOT_EXIST if it does not exist, ACCESS if programs may not delete it. */
+  /** Deletes a key. Rejects with NOT_EXIST if it does not exist, ACCESS if clients may not delete it. */
   async delete(key: string): Promise<void> {
     checkKey(key)
     await this.#client.call(`delete ${key}`, cmapDeleteRequest(key))
@@ -162,7 +162,7 @@ export class ConfigurationMap {
     for await (const { key } of this.#iterate(prefix)) yield key
   }
 
-  /** Keys and values. */
+  /** Like `keys`, but yields each key with its value. */
   async *entries(prefix = ''): AsyncGenerator<readonly [string, MapValue], void, undefined> {
     for await (const { key } of this.#iterate(prefix)) {
       const value = await this.get(key)
@@ -267,7 +267,7 @@ function keyLimit(key: string): string {
     : 'names of keys consist of letters, digits and . _ - / :'
 }
 
-/** Why a value that suits its type is refused. */
+/** Explains why a value of the right type is rejected. */
 function valueLimit(value: MapValue): string {
   const { type } = value
   if (type !== 'str' && type !== 'bin') return `${value.value} is out of range for the type '${type}'`
@@ -277,7 +277,7 @@ function valueLimit(value: MapValue): string {
     : 'texts must not contain NUL'
 }
 
-/** The value, if what it holds suits its type; binary values may come as any bytes. Ranges are checked elsewhere. */
+/** Checks that a value matches its declared type, and converts binary values. Ranges are checked elsewhere. */
 function typedValue(value: MapInput): MapValue {
   checkObject('value', value)
   checkWord('value.type', value.type, MAP_TYPES)
@@ -301,7 +301,7 @@ function storable(value: MapValue): Uint8Array {
   return value.type === 'str' ? bytes.subarray(0, -1) : bytes
 }
 
-/** Type 0 is that of keys without a value. */
+/** Decodes a value from the daemon. Type 0 means that the key has no value. */
 function received(key: string, { type, bytes }: CmapRawValue): MapValue {
   if (type === CmapType.none) return { type: 'bin', value: new Uint8Array(0) }
   const value = typed({ type, bytes })

@@ -6,12 +6,12 @@ import type { ClusterHandle } from './handle.js'
 import { readMemberIds, SEEN_NODES } from './member-list.js'
 import { NODE_LIST, type NodeKeys, readNodeKeys } from './node-keys.js'
 
-/** Lists stay the same objects until they change. */
+/** A new object is created only when the lists change, so callers can compare by identity. */
 export interface NodeLists {
   readonly nodes: readonly number[]
   /** The nodes that vote on coordination services. */
   readonly voters: readonly number[]
-  /** Some ids are guesses (member-list.ts), so a voter that the lists lack may still be configured. */
+  /** Set if some ids are guesses (member-list.ts). A voter that is not in the lists may then still be configured. */
   readonly isPartial?: true
 }
 
@@ -28,17 +28,17 @@ export class ConfiguredNodes {
     this.#cluster = cluster
   }
 
-  /** One instance for each cluster handle. Never rejects. */
+  /** Returns the single instance for this cluster handle. Never rejects. */
   static of(cluster: ClusterHandle): Promise<ConfiguredNodes> {
     return cluster.context.feature('configured nodes', () => new ConfiguredNodes(cluster).#start())
   }
 
-  /** Undefined as long as the map could not be read. */
+  /** The current lists. Undefined until the configuration map has been read. */
   get lists(): NodeLists | undefined {
     return this.#lists
   }
 
-  /** How the file lists the nodes. Undefined if the map cannot be read, or if a node has no id. */
+  /** How the configuration file lists the nodes. Undefined if the map cannot be read, or if a node has no id. */
   async source(): Promise<SharedStateSetup['list'] | undefined> {
     if (this.#source === undefined) await this.#load()
     return this.#source
@@ -69,7 +69,7 @@ export class ConfiguredNodes {
     follow().catch(() => {})
   }
 
-  /** Never rejects: after an error, the last lists remain. */
+  /** Reloads the lists. Never rejects: after an error, the previous lists stay in effect. */
   #load(): Promise<void> {
     this.#isStale = true
     this.#loading ??= this.#readWhileStale()
@@ -84,7 +84,7 @@ export class ConfiguredNodes {
     this.#loading = undefined
   }
 
-  /** A reload may come between two keys, so two reads must return the same. */
+  /** A reload may happen between two keys, so this repeats until two consecutive reads are equal. */
   async #read(): Promise<void> {
     let before: string | undefined = ''
     for (;;) {
@@ -120,7 +120,7 @@ export class ConfiguredNodes {
       this.#source = 'members'
       return { nodes: ids, voters: ids, ...(isPartial ? { isPartial } : {}) }
     }
-    // Unicast always has a list. Daemons of older releases do not publish that of an old file.
+    // A unicast cluster always has a member list, but older daemons do not publish the list of an old-format file.
     const transport = (await this.#cluster.cmap.get('totem.transport'))?.value ?? 'udp'
     if (transport === 'udp') this.#source = 'none'
     return undefined

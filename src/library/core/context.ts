@@ -12,7 +12,7 @@ export class ClusterContext {
   logger: ((record: LogRecord) => void) | undefined
   /** The `strict` option of `startNode` or `connect`. */
   isStrict = false
-  /** The user has chosen to keep the built-in services in memory only, so that is no reason for a warning. */
+  /** True if the user chose to keep the built-in services in memory only. This suppresses the warning about it. */
   isMemoryOnly = false
   /** False for a client of a daemon without a nodelist, which knows only its own node. */
   hasNodelist = true
@@ -21,11 +21,11 @@ export class ClusterContext {
    * if this process is the server, and after the cluster has closed.
    */
   serverSocket: string | undefined
-  /** Controls whether the connections to a daemon keep the process running, as they do at first. */
+  /** Controls whether the connections to a daemon keep the process alive. Initially they do. */
   loopHold: { hold(isHeld: boolean): void } | undefined
-  /** Groups that listings leave out: those of built-in services that an embedded node runs, and no node uses. */
+  /** The groups to hide from listings: those of built-in services that an embedded node runs but no node uses. */
   unlistedGroups: () => readonly string[] = () => []
-  /** A test cluster replaces them before any feature starts. */
+  /** A test cluster replaces these timers before any feature starts. */
   timers: Timers = SYSTEM_TIMERS
   readonly departure = new ReplicaDeparture()
   readonly #features = new Map<string, unknown>()
@@ -35,7 +35,7 @@ export class ClusterContext {
     logger?.({ timeMs: this.timers.timeOfDay(), level, subsystem: 'CPG', message: escapeControls(message) })
   }
 
-  /** For messages that must not go unnoticed: without a log, they become warnings of the process. */
+  /** Logs an important message. If there is no logger, it emits a process warning instead. */
   alert(level: LogLevel, message: string): void {
     if (this.logger === undefined) process.emitWarning(escapeControls(message))
     else this.log(level, message)

@@ -1,57 +1,61 @@
-// The orderly end of the replicas of one cluster handle, at `close` or at a signal. Each replica first hands over what
-// the others lack. In: the replicas, and a time limit. Out: calls of the replicas. It knows no replication algorithm.
+// Graceful shutdown of the replicas of one cluster handle, on `close` or on a signal. Each replica first transfers its
+// state to the replicas that lack it. In: the replicas and a time limit. Out: calls to the replicas. This module is
+// independent of the replication algorithm.
 
 import { checkWhole } from './arguments.js'
 import type { Timers } from './timers.js'
 
-/** Below the 10 s after which Docker kills a container. */
+/** The default time limit of a handover. It is below the 10 s after which Docker kills a container. */
 export const HAND_OVER_MS = 8000
 
 /**
- * A node is alone on its first ring when `startNode` resolves. The last replica of a state in memory waits this long
- * for such a node to appear.
+ * The last replica of an in-memory state waits this long for a restarted node to appear, because a node is still alone
+ * on its first ring when `startNode` resolves.
  */
 const ABSENT_MS = 1000
 
-/** At a signal, this part of the time is reserved for the states that hand over last. They are small. */
+/** On a signal, this fraction of the time limit is reserved for the exclusive states, which are small and go last. */
 const EXCLUSIVE_SHARE = 1 / 16
 
-/** At most this part of the time is spent on withdrawing requests. */
+/** At most this fraction of the time limit is spent on withdrawing pending requests. */
 const WITHDRAWAL_SHARE = 1 / 4
 
-/** Up to the longest timer of Node.js. */
+/** Validates `handOverMs`. The maximum is the longest delay of a Node.js timer. */
 export function checkHandOver(name: string, value: unknown): void {
   checkWhole(name, value, 0, 2 ** 31 - 1)
 }
 
 export interface Leaver {
-  /** The process groups that it needs until it has handed over. */
+  /** The process groups that the replica needs until its handover is complete. */
   readonly groupNames: readonly string[]
   /** The application relies on exclusive ownership in this state, such as a lock, for as long as it runs. */
   readonly isExclusive?: boolean
-  /** The application has closed the cluster: its calls fail from now on. */
+  /** Makes the application's further calls fail, because it has closed the cluster. */
   refuse(): void
-  /** Never rejects. `absentMs`: how long the last holder of the state waits for voters that are absent. */
+  /** Transfers the state, and never rejects. The last replica with the state waits `absentMs` for absent voters. */
   handOver(timeoutMs: number, absentMs: number): Promise<void>
-  /** Closes its files. May be called more than once. */
+  /** Closes the replica's files. May be called more than once. */
   release(): Promise<void>
 }
 
-/** A service whose open requests would do harm if they simply ended with the process. */
+/** A service whose pending requests must be cancelled explicitly before the process exits. */
 export interface Requester {
-  /** Cancels them in the replicated state, and makes no new ones. Undefined if there is nothing to wait for. */
+  /**
+   * Cancels the pending requests in the replicated state, and makes no new ones. Returns undefined if there is nothing
+   * to wait for.
+   */
   withdraw(): Promise<unknown> | undefined
 }
 
 export class ReplicaDeparture {
-  /** With 0, replicas leave at once. */
+  /** The time limit of the handover. With 0, replicas leave immediately. */
   handOverMs = 0
   absentMs = ABSENT_MS
   /** The application has closed the cluster, or its node has stopped. */
   isClosed = false
   readonly requesters = new Set<Requester>()
   readonly #leavers = new Set<Leaver>()
-  /** Resolves with the time that it took. */
+  /** The withdrawal of pending requests. Resolves with its duration in milliseconds. */
   #withdrawal: Promise<number> | undefined
   #handingOver: Promise<void> | undefined
 
@@ -68,7 +72,7 @@ export class ReplicaDeparture {
     return this.handOverMs === 0 ? [] : [...this.#leavers].flatMap(leaver => leaver.groupNames)
   }
 
-  /** The first step, before `refuse`. Returns true if the handover has to wait for it. */
+  /** Withdraws pending requests; call it before `refuse`. Returns true if the handover must wait for the withdrawal. */
   withdraw(timers: Timers): boolean {
     const calls = this.handOverMs === 0 ? [] : [...this.requesters].flatMap(requester => requester.withdraw() ?? [])
     this.requesters.clear()
@@ -91,7 +95,7 @@ export class ReplicaDeparture {
     return this.#handingOver
   }
 
-  /** For a process that ends while the application still runs. Its locks stay valid until the last moment. */
+  /** Hands over while the application is still running. Locks are handed over last, so they stay valid until exit. */
   async handOverAtSignal(timers: Timers): Promise<void> {
     const leavers = [...this.#leavers]
     this.withdraw(timers)
@@ -115,7 +119,9 @@ export class ReplicaDeparture {
   }
 }
 
-/** Polls, because a virtual clock skips only pauses by itself. */
+/**
+ * Returns how long the calls took to settle. It polls, because a virtual clock advances automatically only in `pause`.
+ */
 async function timeToSettle(calls: readonly Promise<unknown>[], timers: Timers, limitMs: number): Promise<number> {
   const start = timers.now()
   let isSettled = false

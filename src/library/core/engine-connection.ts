@@ -26,8 +26,8 @@ export interface EngineConnection {
   /** Opens connections to the node's services. */
   readonly services: ServiceAccess
   /**
-   * Opens the connection for a new group membership. `rung` is called later, whenever the node has completed its
-   * requests, queued its events or freed its space.
+   * Opens the connection for a new group membership. `rung` is called asynchronously whenever the node has completed
+   * requests, queued events or freed buffer space for this connection.
    */
   open(rung: () => void): MemberConnection
   /** Closes the connection. An embedded node leaves the ring cleanly and stops. */

@@ -1,5 +1,5 @@
-// The errors of the library: one small class per failure that a caller can handle. `code` is the stable name and
-// `number` the number of corosync's cs_error_t.
+// The errors of the library: one small class per failure that a caller can handle. `code` is the stable name of the
+// error, and `number` is its value in corosync's cs_error_t.
 
 import { CsError, type CsErrorCode, csErrorOfErrno } from '../../base/cs-errors.js'
 import { escapeControls } from '../../base/printable.js'
@@ -11,15 +11,15 @@ const NAMES: ReadonlyMap<number, ClusterErrorCode> = new Map(
   Object.entries(CsError).map(([name, number]) => [number, `CS_ERR_${name as keyof typeof CsError}`]),
 )
 
-/** Whether a replicated command was applied. `unknown`: once, or not at all. */
+/** Whether a replicated command was applied. `unknown` means that it was applied at most once. */
 export type CommandFate = 'no' | 'yes' | 'unknown'
 
 export class ClusterError extends Error {
   readonly code: ClusterErrorCode
   readonly number: CsErrorCode
-  /** Of errors of `submit`: what became of the command. */
+  /** Whether the command was applied. Set on errors of `submit`. */
   applied?: CommandFate
-  /** Which limit was met, in words; undefined for other errors. */
+  /** A description of the limit that was exceeded. Undefined for other errors. */
   limit?: string
 
   constructor(number: CsErrorCode, message: string, options?: { readonly cause?: unknown }) {
@@ -30,7 +30,7 @@ export class ClusterError extends Error {
   }
 }
 
-/** The cluster, group or replica was closed by this program. */
+/** The application has closed the cluster, group or replica. */
 export class ClosedError extends ClusterError {
   constructor(what: string) {
     super(CsError.BAD_HANDLE, `${what} is closed`)
@@ -44,11 +44,11 @@ export class NotJoinedError extends ClusterError {
   }
 }
 
-/** This process is already a member of the group, or another one of this node with the same process id is. */
+/** This process, or another process with the same process id on this node, is already a member of the group. */
 export class AlreadyJoinedError extends ClusterError {
   readonly pid: number | undefined
 
-  /** `pid`: of the member that the node knows, which may be in another container. */
+  /** `pid` is the process id of the existing member, which may run in another container. */
   constructor(group: string, pid?: number) {
     super(
       CsError.EXIST,
@@ -62,8 +62,8 @@ export class AlreadyJoinedError extends ClusterError {
 }
 
 /**
- * The program read its events too slowly, so the node ended its membership. Otherwise the unread events would delay
- * other members or fill the memory.
+ * The client read its events too slowly, so the node removed it from the group. Otherwise the unread events would delay
+ * other members or exhaust the memory.
  */
 export class SlowConsumerError extends ClusterError {
   constructor(group: string) {
@@ -99,7 +99,7 @@ export class ConnectionError extends ClusterError {
   }
 }
 
-/** The daemon has stopped, or has closed the connection. Pending requests may have been performed or not. */
+/** The daemon has stopped or closed the connection. Pending requests may or may not have been executed. */
 export class ConnectionLostError extends ClusterError {
   constructor(message: string, options?: { readonly cause?: unknown }) {
     super(CsError.LIBRARY, message, options)
@@ -107,11 +107,11 @@ export class ConnectionLostError extends ClusterError {
 }
 
 /**
- * The ring ended before every node was known to have the message, which was delivered here. It may have reached the
- * others or not.
+ * The ring broke before all nodes had confirmed the message. It was delivered on this node, and may or may not have
+ * reached the others.
  */
 export class DeliveryUnknownError extends ClusterError {
-  /** Ids of the nodes that may lack it. */
+  /** The ids of the nodes that may not have received the message. */
   readonly nodes: readonly number[]
 
   constructor(nodes: readonly number[]) {
@@ -130,20 +130,22 @@ const NOT_APPLIED = '; the command was not applied'
 export class NoQuorumError extends ClusterError {
   override readonly applied = 'no'
 
-  /** `reason`: what is missing, where more is known than a number of nodes. */
+  /** `reason` describes what is missing. By default it gives the number of nodes that are present. */
   constructor(present: number, quorum: number, reason = `${present} of ${quorum} nodes are present`) {
     super(CsError.TRY_AGAIN, `${NO_QUORUM}${reason}${NOT_APPLIED}`)
   }
 
-  /** What is missing. Read off the message, which is all that a program gets from the host of shared services. */
+  /**
+   * Why there is no quorum. Parsed from the message, because the coordination server sends no separate field for it.
+   */
   get reason(): string {
     return this.message.slice(NO_QUORUM.length, -NOT_APPLIED.length)
   }
 }
 
 /**
- * A membership change or a missing quorum interrupted the command, and its result is unknown. `applied` says whether it
- * was applied; if that is `unknown`, too, it was applied once at most.
+ * A membership change or a loss of quorum interrupted the command, and its result is unknown. `applied` is `yes` if the
+ * command was applied, and `unknown` if it was applied at most once.
  */
 export class ResultUnknownError extends ClusterError {
   override readonly applied: CommandFate
@@ -159,8 +161,8 @@ export class ResultUnknownError extends ClusterError {
 }
 
 /**
- * The node was cut off after it had sent the command, and the other replicas have declared this one gone. What the
- * command wants may be out of date, such as a lock, so it was not applied. Submit it again if it is still wanted.
+ * The node was partitioned after it sent the command, and the other replicas removed this replica. The command was not
+ * applied, because it may be stale (for example, an old lock request). Submit it again if it is still needed.
  */
 export class CommandOutdatedError extends ClusterError {
   override readonly applied = 'no'
@@ -173,14 +175,14 @@ export class CommandOutdatedError extends ClusterError {
   }
 }
 
-/** What the program waited for did not come in the time that it gave. */
+/** A wait, such as for a lock or a job, exceeded the caller's timeout. */
 export class WaitTimeoutError extends ClusterError {
   constructor(message: string) {
     super(CsError.TIMEOUT, escapeControls(message))
   }
 }
 
-/** A lock, a lead or a job is no longer this program's. The message says why. */
+/** This client has lost a lock, its leadership or a job. The message gives the reason. */
 export class OwnershipLostError extends ClusterError {
   constructor(message: string) {
     super(CsError.INTERRUPT, escapeControls(message))
@@ -188,14 +190,12 @@ export class OwnershipLostError extends ClusterError {
 }
 
 /**
- * A replica cannot use its directory: another one has it, a file is damaged, or it belongs to something else. The
- * message names the file, and says what to do.
+ * A replica cannot use its directory: another replica is using it, a file is damaged, or the data belongs to something
+ * else. The message names the file and the remedy.
  */
 export class ReplicaFilesError extends ClusterError {}
 
-/**
- * The error for an error code in the response of a service. `limit` says which limit the code stands for, if it does.
- */
+/** Creates the error for an error code from a service. `limit` describes the exceeded limit, if there is one. */
 export function callError(number: number, what: string, limit?: string): ClusterError {
   const known = NAMES.has(number) ? (number as CsErrorCode) : CsError.LIBRARY
   const name = NAMES.get(number) ?? `error ${number}`
@@ -205,7 +205,7 @@ export function callError(number: number, what: string, limit?: string): Cluster
   return error
 }
 
-/** The error for a code that the service returned. */
+/** Creates the error for a code that the process group service returned. */
 export function serviceError(number: CsErrorCode, what: string, group: string): ClusterError {
   if (number === CsError.EXIST) return new AlreadyJoinedError(group, process.pid)
   if (number === CsError.NO_RESOURCES) return new SlowConsumerError(group)

@@ -7,7 +7,7 @@ import { UnreadEvents } from './unread-events.js'
 
 /** Maximum number of unread events. */
 export const STREAM_EVENTS_MAX = 65_536
-/** What they may take up, without the largest one. */
+/** Maximum total size of the unread events, not counting the largest one. */
 const STREAM_BYTES_MAX = 64 << 20
 
 interface Unread {
@@ -24,7 +24,7 @@ export interface Tracking<Event> extends AsyncIterable<Event> {
 export class EventStream<Event> implements Tracking<Event> {
   readonly #what: string
   readonly #onStop: () => Promise<void>
-  /** Untyped, so that a stream of texts is also one of unknown events. */
+  /** Untyped, so that an EventStream<string> is assignable to EventStream<unknown>. */
   readonly #events = new UnreadEvents<Unread>(({ bytes }) => bytes)
   #first: Iterator<Event> | undefined
   #over: { readonly error: Error | undefined } | undefined
@@ -32,13 +32,13 @@ export class EventStream<Event> implements Tracking<Event> {
   #wake: (() => void) | undefined
   #stopping: Promise<void> | undefined
 
-  /** `onStop` informs the daemon. It is called once, also if the consumer is too slow. */
+  /** `onStop` notifies the daemon. It is called once, even when the stream ends because the consumer is too slow. */
   constructor(what: string, onStop: () => Promise<void>) {
     this.#what = what
     this.#onStop = onStop
   }
 
-  /** `bytes`: how much memory it takes up, if that is worth counting. */
+  /** Queues an event. `bytes` is its size in memory, and can be omitted for small events. */
   push(event: Event, bytes = 0): void {
     if (this.#over !== undefined) return
     this.#events.push({ event, bytes })
@@ -49,24 +49,24 @@ export class EventStream<Event> implements Tracking<Event> {
     this.#wake?.()
   }
 
-  /** These come before all others, each when the program is ready for it: they do not count as unread. */
+  /** Sets initial events, which precede all others. They are produced on demand, and do not count as unread. */
   beginWith(events: Iterable<Event>): void {
     this.#first = events[Symbol.iterator]()
   }
 
-  /** Ends the stream; with an error if the program did not stop it. */
+  /** Ends the stream. `error` is the reason, unless the application stopped it. */
   end(error: Error | undefined): void {
     this.#over ??= { error: error instanceof ClosedError ? undefined : error }
     this.#wake?.()
   }
 
   stop(): Promise<void> {
-    // What the daemon tells before it knows still comes.
+    // Events that the daemon sends before it processes the stop request are still delivered.
     this.#stopping ??= this.#onStop().finally(() => this.end(undefined))
     return this.#stopping
   }
 
-  /** Events in order. One iterator at a time; leaving the loop does not stop the tracking. */
+  /** Yields the events in order. Only one iterator may be active; leaving the loop does not stop the tracking. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Event, void, undefined> {
     if (this.#iterating) throw new ClusterError(CsError.BUSY, `the events of ${this.#what} are already being read`)
     this.#iterating = true

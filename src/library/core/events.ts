@@ -1,4 +1,4 @@
-// What a program sees of a group and of the ring: plain objects.
+// The group and ring events that applications receive, as plain objects.
 
 import { CpgReason } from '../../engine/services/cpg/types.js'
 
@@ -14,8 +14,8 @@ export interface GroupMember extends Member {
 }
 
 /**
- * Why a member came or went: it asked to (`join`, `leave`), its process ended without leaving (`procdown`), its node
- * was lost (`nodedown`), or a partition that it was in was merged with this one (`nodeup`).
+ * Why a member joined or left: at its own request (`join`, `leave`), because its process exited without leaving
+ * (`procdown`), because its node was lost (`nodedown`), or because its partition merged with this one (`nodeup`).
  */
 export type MemberReason = 'join' | 'leave' | 'procdown' | 'nodedown' | 'nodeup' | 'undefined'
 
@@ -27,34 +27,37 @@ export interface MessageEvent {
   readonly type: 'message'
   readonly nodeId: number
   readonly pid: number
-  /** The program's own copy. */
+  /** The payload. It is a copy, which the application may keep or modify. */
   readonly data: Uint8Array
 }
 
 export interface MembershipEvent {
   readonly type: 'membership'
-  /** Everyone after the change, sorted by node id, then pid. */
+  /** All members after the change, sorted by node id, then pid. */
   readonly members: readonly Member[]
   readonly left: readonly MemberChange[]
   readonly joined: readonly MemberChange[]
 }
 
-/** The nodes that can reach each other have changed. Comes after the membership changes that follow from it. */
+/** The set of nodes that can reach each other has changed. This event follows the resulting membership events. */
 export interface RingEvent {
   readonly type: 'ring'
   readonly ring: { readonly nodeId: number; readonly seq: number }
-  /** Node ids, ascending. */
+  /** The node ids of the ring, in ascending order. */
   readonly members: readonly number[]
 }
 
 export type GroupEvent = MessageEvent | MembershipEvent | RingEvent
 
-/** Of groups with safe delivery: the ring has ended. Other nodes may lack what follows, up to the next ring event. */
+/**
+ * The ring has broken, so other nodes may not receive the events between this one and the next ring event. Only groups
+ * with safe delivery get this event.
+ */
 export interface UncertainEvent {
   readonly type: 'uncertain'
-  /** Nodes that come along to the next ring. They get what follows as this one does, unless they fail. */
+  /** The nodes that move to the next ring with this one. They receive the same events, unless they fail. */
   readonly nodes: readonly number[]
-  /** Earlier messages may be missing from here on. */
+  /** True if the following events may have gaps: some messages that were ordered before them may be missing. */
   readonly torn: boolean
 }
 
@@ -72,7 +75,7 @@ export function toMember(address: Member): Member {
   return { nodeId: address.nodeId, pid: address.pid }
 }
 
-/** `reason` as the service numbers it. */
+/** Converts the service's numeric `reason` to its name. */
 export function toMemberChange(address: Member & { readonly reason: number }): MemberChange {
   return { nodeId: address.nodeId, pid: address.pid, reason: REASONS[address.reason] ?? 'undefined' }
 }

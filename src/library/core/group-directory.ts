@@ -1,5 +1,5 @@
-// Who is in which group, cluster-wide, as the daemon of this host knows it (spec: services 2.4, 2.9). In: questions.
-// Out: names and members, as of one moment.
+// Lists the process groups of the cluster and their members, as known to the local node (spec: services 2.4, 2.9). In:
+// queries. Out: a snapshot of group names or members.
 
 import { CsError } from '../../base/cs-errors.js'
 import {
@@ -20,7 +20,7 @@ import type { GroupMember, Member } from './events.js'
 import { toMember } from './events.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 
-/** What an iteration goes over. */
+/** The iteration types of the CPG service: group names only, or all members. */
 const Iteration = { NAMES: 1, ALL: 3 } as const
 
 const ITERATIONS_LIMIT = { [CsError.NO_RESOURCES]: `this program has ${ITERATIONS_MAX} iterations, its limit` }
@@ -32,7 +32,7 @@ export class GroupDirectory {
     this.#client = new ServiceClient('cpg', access)
   }
 
-  /** Connects now, and not at the first call. Rejects with ConnectionError. */
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
   connect(): Promise<void> {
     return this.#client.open()
   }

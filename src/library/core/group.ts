@@ -33,11 +33,11 @@ import { checkOptions } from './options.js'
 interface EventOptions<Event> {
   /** Called with every event, in order, after `join` has resolved. The group then has no iterator. */
   readonly onEvent?: (event: Event) => void
-  /** With `onEvent`: called at the end; with an error if the membership did not end by `leave` or `close`. */
+  /** Used with `onEvent`. Called when the membership ends, with an error unless `leave` or `close` ended it. */
   readonly onEnd?: (error: Error | undefined) => void
   /**
-   * This process missed a large message of that member, because it joined while the message was in flight.
-   * Called between the events before and after the message.
+   * Called when this process missed a large message from `from`, because it joined while the message was in flight. The
+   * call takes the place of the message in the order of events.
    */
   readonly onMissed?: (from: Member) => void
 }
@@ -66,7 +66,7 @@ export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 const SAFE_LIMIT = 'this daemon, of C corosync or an older corosync-ts, does not tell what every node has'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
 
-/** Number of events passed to a callback in a row before other work of the thread gets a turn. */
+/** After this many consecutive callbacks, the group yields to the event loop. */
 const EVENTS_PER_TURN = 512
 
 export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIterable<Event> {
@@ -91,7 +91,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   #cut = false
   #iterating = false
   #scheduled = false
-  /** Messages whose senders wait until every node has them. */
+  /** The number of safe sends that are waiting for confirmation from all nodes. */
   #safeSends = 0
   /** The application has called `leave`. */
   #left = false
@@ -181,7 +181,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     if (!this.#iterating && this.#options.onEvent === undefined) this.#finish(undefined)
   }
 
-  /** Events in order. One iterator at a time; leaving the loop does not leave the group. */
+  /** Yields the events in order. Only one iterator may be active; leaving the loop does not leave the group. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Event, void, undefined> {
     if (this.#iterating || this.#options.onEvent !== undefined) {
       throw new ClusterError(CsError.BUSY, `the events of the group '${this.name}' are already being read`)
@@ -201,7 +201,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
   }
 
   /**
-   * Resolves when the message is accepted, or never will be. See `mcast` of MemberConnection for the arguments.
+   * Sends a message, and resolves when it is accepted or has failed. See `MemberConnection.mcast` for the arguments.
    * @internal
    * @deprecated Use `send`.
    */
@@ -348,7 +348,7 @@ export class Group<Event extends SafeGroupEvent = GroupEvent> implements AsyncIt
     this.#finish(isExpelled ? callError(CsError.NO_RESOURCES, `the end of '${this.name}'`, MEMBERS_LIMIT) : undefined)
   }
 
-  /** The next event of the connection. */
+  /** Reads the next event from the connection, and skips a duplicate of the first ring event. */
   #read(): SafeGroupEvent | undefined {
     const event = this.#next()
     const early = this.#earlyRing

@@ -21,12 +21,12 @@ import { VoteQuorum } from './votequorum.js'
 /** Opens the connection to the node, with the handle as its listener. */
 export type AttachEngine = (listener: EngineListener) => EngineConnection
 
-/** The default of Node.js, and one for each built-in service and its connection. */
+/** Node.js's default limit of listeners, plus one for each built-in service and its connection. */
 const LISTENERS_MAX = 32
 
 /** Acknowledged writes of a built-in service are lost, or may be. */
 export interface StateLostEvent {
-  /** Such as `maps` or `queues`. */
+  /** The name of the service, such as `maps` or `queues`. */
   readonly service: string
   readonly message: string
 }
@@ -36,7 +36,7 @@ export interface ClusterEvents {
   ring: [event: RingEvent]
   /** The node has stopped. The argument is the reason, unless the application called `close`. */
   end: [error: Error | undefined]
-  /** For example, all nodes that held a state in memory only have restarted. */
+  /** Acknowledged writes are lost, or may be. Example: all nodes that held an in-memory state have restarted. */
   stateLost: [event: StateLostEvent]
 }
 
@@ -72,7 +72,7 @@ export class ClusterHandle extends EventEmitter<ClusterEvents> {
   readonly #directory: GroupDirectory
   readonly #engine: EngineConnection
   readonly #groups = new Set<Group<SafeGroupEvent>>()
-  /** The latest group of each name. Earlier ones are released, and may still have unread events. */
+  /** The most recent group object for each name. Earlier ones have left, but may still have unread events. */
   readonly #named = new Map<string, Group<SafeGroupEvent>>()
   #ring: RingEvent = { type: 'ring', ring: { nodeId: 0, seq: 0 }, members: [] }
   #end: { readonly error: Error | undefined } | undefined

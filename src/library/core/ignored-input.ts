@@ -4,18 +4,18 @@
 import { escapeControls } from '../../base/printable.js'
 import { ArgumentError } from './arguments.js'
 
-/** The `strict` option of `startNode` and `connect`. The context of a cluster is one of these. */
+/** The `strict` option of `startNode` and `connect`. ClusterContext implements this interface. */
 export interface Strictness {
   readonly isStrict: boolean
 }
 
-/** For calls that belong to no cluster. */
+/** Warns instead of throwing. Used for calls that belong to no cluster. */
 export const LENIENT: Strictness = { isStrict: false }
 
-/** For mistakes that are always a TypeError. */
+/** Always throws a TypeError, regardless of the `strict` option. */
 export const STRICT: Strictness = { isStrict: true }
 
-/** Distinct warnings of each code. Field names may come from data, so their number has no other bound. */
+/** The maximum number of distinct warnings per code. Field names may come from data, so nothing else limits them. */
 export const INPUT_WARNINGS_MAX = 256
 
 const reported = {

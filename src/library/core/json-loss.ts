@@ -5,11 +5,11 @@ import { isAnyArrayBuffer, isDate, isMap, isNativeError, isRegExp, isSet, isWeak
 import { isPromise } from './arguments.js'
 
 export interface JsonLoss {
-  /** From the value to the part, such as `.scores[2]`. Empty for the value itself. */
+  /** The path to the affected part, such as `.scores[2]`. Empty for the value itself. */
   readonly path: string
-  /** Such as `NaN` or `a Map`. */
+  /** A description of the affected part, such as `NaN` or `a Map`. */
   readonly found: string
-  /** The result of storing it, and the alternative. */
+  /** How JSON would store the part, and what to use instead. */
   readonly effect: string
 }
 

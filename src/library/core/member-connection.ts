@@ -35,8 +35,8 @@ export interface MemberConnection {
    */
   mcast(bytes: Uint8Array, isQuiet?: boolean, placed?: () => void): Promise<CsErrorCode>
   /**
-   * Like `mcast`, but resolves with OK only when every node has the message. Node ids mean that it was delivered here,
-   * and that the ring broke before these nodes confirmed it. It resolves even if no events are read.
+   * Like `mcast`, but resolves with OK only when every node has the message. A list of node ids means that the message
+   * was delivered locally, but the ring broke before those nodes confirmed it. Resolves even if no events are read.
    */
   mcastSafely(bytes: Uint8Array): Promise<SendAnswer>
   /** Calls `act`, and may pass its requests to the node as one batch. */

@@ -1,5 +1,6 @@
-// The node ids of an old file's member list. The list has only addresses, and each node may set an id in its own file,
-// so an id is certain only after that node has been in the ring. In: the configuration map. Out: the ids.
+// Finds the node ids for the member list of an old-format configuration file. The list has only addresses, and each
+// node may set an id in its own file, so an id is certain only after that node has been in the ring. In: the
+// configuration map. Out: the ids.
 
 import { MEMBER_LIST } from '../../engine/config/shared-state.js'
 import { U32_MAX } from './arguments.js'
@@ -10,7 +11,7 @@ import { readKeyGroups } from './node-keys.js'
 export const SEEN_NODES = 'runtime.members.'
 
 export interface MemberIds {
-  /** Ascending; empty if the file has no member list. */
+  /** The node ids in ascending order; empty if the file has no member list. */
   readonly ids: readonly number[]
   /** Some ids are guesses: generated from the address, or placeholders just below 2^32. */
   readonly isPartial: boolean
@@ -24,7 +25,7 @@ export async function readMemberIds(cluster: ClusterHandle): Promise<MemberIds> 
     const expected = member.get('nodeid') as number | undefined
     if (expected === cluster.nodeId) return expected
     const all = seen.filter(([, keys]) => String(keys.get('ip')).startsWith(`r(0) ip(${member.get('addr')})`))
-    // An address has had several ids if the file of its node was changed.
+    // An address can have several ids if the configuration file of its node was changed.
     const [match, rival] = all.length > 1 ? all.filter(([, keys]) => keys.get('status') === 'joined') : all
     if (match !== undefined && rival === undefined) return Number(match[0])
     isPartial = true

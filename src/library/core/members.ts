@@ -1,8 +1,8 @@
-// Members of a group as values: two are the same if node and process are.
+// Helpers for comparing group members. Two members are equal if their node ids and process ids are equal.
 
 import type { Member } from './events.js'
 
-/** For maps and sets. */
+/** A string that identifies the member, for use as a key in maps and sets. */
 export function keyOf({ nodeId, pid }: Member): string {
   return `${nodeId}:${pid}`
 }
@@ -19,7 +19,7 @@ export function includesMember(members: readonly Member[], wanted: Member): bool
   return members.some(member => sameMember(member, wanted))
 }
 
-/** `node 1`, or `nodes 1 2`. */
+/** Formats node ids for a message: `node 1`, or `nodes 1 2`. */
 export function nodesInWords(nodes: readonly number[]): string {
   return `node${nodes.length === 1 ? '' : 's'} ${nodes.join(' ')}`
 }

@@ -1,6 +1,6 @@
 // Finds the option that a caller probably meant. In: an unknown name, and the valid ones. Out: the nearest valid name.
 
-/** Valid options, and the names that other libraries use for them, as `plain` returns those. */
+/** For each valid option, a pattern of the names that other libraries use for it, as normalized by `plain`. */
 const SYNONYMS: Readonly<Record<string, RegExp>> = {
   waitMs: /timeout|deadline|^(max)?wait|^block/,
   ttlMs: /^(ex|px|maxage|duration)$|expir|lease|ttl|visibility|lifetime/,
@@ -29,7 +29,7 @@ function withoutUnit(name: string): string {
 
 export interface NearestOption {
   readonly name: string
-  /** False if it is only the least different one. */
+  /** False if the name is merely the closest valid option, and probably not what the caller meant. */
   readonly isLikely: boolean
 }
 
@@ -52,7 +52,7 @@ export function nearestOption(unknown: string, valid: readonly string[]): Neares
   return { name: related ?? closest, isLikely: related !== undefined }
 }
 
-/** True if `name` is `word` with few typing errors. The first letter tells those from another word. */
+/** True if `name` is `word` with a few typos. The first letters must match, which excludes different words. */
 export function isMisspelling(name: string, word: string): boolean {
   return plain(name)[0] === word[0] && difference(plain(name), plain(word)) <= 1 / 3
 }

@@ -1,14 +1,14 @@
-// The nodes that the configuration map lists. In: the map. Out: the keys of each node. A reload may come in between:
-// whoever needs a whole list has to see to that.
+// Reads the nodelist from the configuration map. In: the map. Out: the keys of each node. The read is not atomic: a
+// caller that needs a consistent list must handle a concurrent reload.
 
 import type { ClusterHandle } from './handle.js'
 
 export const NODE_LIST = 'nodelist.node.'
 
-/** The keys of a node, without its position. */
+/** The values of one node by field name, without the prefix `nodelist.node.N.`. */
 export type NodeKeys = ReadonlyMap<string, unknown>
 
-/** In the order of the list. */
+/** Returns the keys of each node, in the order of the nodelist. */
 export async function readNodeKeys(cmap: ClusterHandle['cmap']): Promise<readonly NodeKeys[]> {
   return [...(await readKeyGroups(cmap, NODE_LIST)).values()]
 }

@@ -1,10 +1,10 @@
-// Messages whose senders wait until every node has them. In: answers, which come in the order of sending and for many
-// messages at a time. Out: the answer of each.
+// Tracks safe sends, which wait until every node has the message. In: acknowledgements, which arrive in send order and
+// may cover several messages. Out: the result of each send.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
 
-/** OK, a failure, or the nodes that may lack the message. */
+/** The result of a safe send: OK, an error code, or the nodes that may not have received the message. */
 export type SendAnswer = CsErrorCode | readonly number[]
 
 interface OpenSend {
@@ -15,21 +15,21 @@ interface OpenSend {
 export class OpenSends {
   readonly #open = new Fifo<OpenSend>()
 
-  /** To be called before the message is sent: its answer may come before the result of sending it. */
+  /** Registers a send. Call it before sending, because the acknowledgement may arrive before the send call returns. */
   begin(answer: (answer: SendAnswer) => void): OpenSend {
     const send = { answer, isRefused: false }
     this.#open.push(send)
     return send
   }
 
-  /** The message was not accepted: answers do not count it. */
+  /** Fails a send that the node did not accept. Later acknowledgements do not count this message. */
   refuse(send: OpenSend, failure: CsErrorCode): void {
     send.isRefused = true
     while (this.#open.peek()?.isRefused) this.#open.shift()
     send.answer(failure)
   }
 
-  /** The oldest ones have their answer. `unknown`: nodes that may lack them. */
+  /** Completes the oldest `messages` sends. `unknown` lists the nodes that may not have received them. */
   answer(messages: number, unknown: readonly number[]): void {
     for (let left = messages; left > 0; ) {
       const send = this.#open.shift()
@@ -40,7 +40,7 @@ export class OpenSends {
     }
   }
 
-  /** No answer will come any more. */
+  /** Fails all pending sends, because no more acknowledgements will arrive. */
   end(failure: CsErrorCode): void {
     for (let send = this.#open.shift(); send !== undefined; send = this.#open.shift()) send.answer(failure)
   }

@@ -5,7 +5,7 @@ import { checkObject, describeValue } from './arguments.js'
 import { reportIgnored, type Strictness } from './ignored-input.js'
 import { nearestOption } from './nearest-option.js'
 
-/** A longer list of valid options is left out of a warning. */
+/** A warning lists the valid options only if there are at most this many. */
 const LISTED_MAX = 12
 
 /** For an option that accepts any value, or that is checked where it is used. */
@@ -48,7 +48,7 @@ export function checkKnownOptions<Options extends object>(
   }
 }
 
-/** Never shows the value, which may be a secret. `advice` replaces the suggestion of the nearest valid option. */
+/** Reports an unknown option without its value, which may be a secret. `advice` replaces the default suggestion. */
 export function reportUnknownOption(
   options: object,
   name: string,
@@ -57,7 +57,7 @@ export function reportUnknownOption(
   strictness: Strictness,
   advice?: string,
 ): void {
-  // A getter belongs to the application, and is not called.
+  // Read the descriptor, so that a getter of the application is not invoked.
   const field = Object.getOwnPropertyDescriptor(options, name)
   if (field?.writable !== undefined && field.value === undefined) return
   reportIgnored('COROSYNC_UNKNOWN_OPTION', `${call} ${name}`, strictness, () => {

@@ -1,5 +1,5 @@
-// The quorum service for programs: whether this partition may act, and which nodes belong to it (spec: services 3). In:
-// calls. Out: promises, events.
+// The client of the quorum service: whether this partition has quorum, and which nodes belong to it (spec: services 3).
+// In: calls. Out: promises and events.
 
 import { CsError } from '../../base/cs-errors.js'
 import { HOST_LITTLE_ENDIAN, readS32 } from '../../base/wire/cursor.js'
@@ -25,7 +25,7 @@ import { type ServiceAccess, ServiceClient } from './service-client.js'
 import { Trackings } from './trackings.js'
 
 export interface RingId {
-  /** 0 if the daemon does not report it (model 0). */
+  /** The node id of the ring's representative; 0 if the daemon does not report it (model 0). */
   readonly nodeId: number
   readonly seq: number
 }
@@ -34,7 +34,7 @@ export interface RingId {
 export interface QuorumDecision {
   readonly type: 'quorum'
   readonly quorate: boolean
-  /** Ring 0.0 without members if there is no provider. */
+  /** If there is no quorum provider, the ring is 0.0 and has no members. */
   readonly ring: RingId
   readonly members: readonly number[]
 }
@@ -44,7 +44,7 @@ export interface QuorumMembership {
   readonly type: 'nodes'
   readonly ring: RingId
   readonly members: readonly number[]
-  /** Compared with the previous membership; empty in the first event. */
+  /** The nodes that joined and left since the previous membership; empty in the first event. */
   readonly joined: readonly number[]
   readonly left: readonly number[]
 }
@@ -52,9 +52,9 @@ export interface QuorumMembership {
 export type QuorumTrackEvent = QuorumDecision | QuorumMembership
 
 export interface QuorumTrackOptions {
-  /** 1 (default) also reports nodes that joined and left; 0, for older programs, reports quorum decisions only. */
+  /** 1 (default) also reports nodes that joined and left; 0, for older clients, reports quorum decisions only. */
   readonly model?: 0 | 1
-  /** Start with the current state (true). */
+  /** Whether the first events report the current state. The default is true. */
   readonly current?: boolean
 }
 
@@ -77,7 +77,7 @@ export class Quorum {
     return this.#client.open()
   }
 
-  /** Whether this side of a partition may act. Without a quorum provider, every side may. */
+  /** Whether this partition has quorum. Without a quorum provider, every partition does. */
   async isQuorate(): Promise<boolean> {
     return (await this.#value(QuorumRequest.getQuorate, 'asking for quorum')) !== 0
   }
@@ -100,7 +100,7 @@ export class Quorum {
   }
 
   /**
-   * Calls fail from now on. Trackings continue until `close`, because replicas that hand over may follow the quorum.
+   * Makes further calls fail. Trackings continue until `close`, because replicas may need them during their handover.
    * @internal
    * @deprecated Use `close` of the cluster.
    */

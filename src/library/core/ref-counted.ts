@@ -1,8 +1,8 @@
-// What parts of a program use together, such as a membership in a group: it opens with the first user and closes with
-// the last one. In: how to open it. Out: the thing, and its release. Must not know: what it is.
+// A reference-counted resource, such as a group membership. It is opened for the first user and closed after the last
+// one. In: a function that opens the resource. Out: the resource and a function that releases it.
 
 export interface Closable {
-  /** It has ended by itself. The next user opens another one. */
+  /** True if the resource has closed on its own. The next `acquire` opens a new one. */
   readonly isOver: boolean
   close(): Promise<void>
 }
@@ -16,14 +16,14 @@ interface Opened<Kept> {
 export class RefCounted<Kept extends Closable> {
   readonly #create: () => Promise<Kept>
   #current: Opened<Kept> | undefined
-  /** Of all that close: one that has ended by itself may close beside its successor. */
+  /** Resolves when all pending closes are complete. A failed resource and its replacement may close concurrently. */
   #closing: Promise<unknown> | undefined
 
   constructor(create: () => Promise<Kept>) {
     this.#create = create
   }
 
-  /** To be released once. `release` never rejects. */
+  /** Returns the resource, and opens it if necessary. Call `release` exactly once; it never rejects. */
   async acquire(): Promise<{ readonly kept: Kept; release(): Promise<void> }> {
     while (this.#closing !== undefined) await this.#closing
     if (this.#current?.kept?.isOver === true) this.#current = undefined

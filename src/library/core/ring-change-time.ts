@@ -4,7 +4,7 @@
 import type { ClusterHandle } from './handle.js'
 
 export const RING_TIMER_KEYS = 'runtime.config.totem.'
-/** For a ring whose timers cannot be read: the defaults of an embedded node. */
+/** Used if the ring's timeouts cannot be read. It matches the default timeouts of an embedded node. */
 export const DEFAULT_RING_CHANGE_MS = 2200
 
 /** The token timeout plus the consensus timeout. Undefined if they cannot be read. */

@@ -1,6 +1,5 @@
-// A connection to one service of the node, opened when it is first used, whether the node is a daemon or inside this
-// program. In: requests as bytes. Out: answers that went well, errors with their codes, events. Must not know what any
-// message means.
+// A connection to one service of a daemon or an embedded node, opened on first use. In: encoded requests. Out:
+// successful responses, errors with their codes, and events. This module does not interpret the messages.
 
 import { CsError } from '../../base/cs-errors.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -10,39 +9,41 @@ import { IpcError } from '../../runtime/ipc/errors.js'
 import { ClosedError, type ClusterError, ConnectionLostError, callError, QueueFullError } from './errors.js'
 import { SYSTEM_TIMERS, type Timers } from './timers.js'
 
-/** Between attempts: first, and at most. */
+/** The initial and the maximum delay between retries. */
 export const RETRY_MIN_MS = 2
 export const RETRY_MAX_MS = 50
 
 export interface ServiceListener {
-  /** An event, header first; valid for the length of the call. */
+  /** Receives an event, including its header. The buffer is valid only during the call. */
   event(buf: Uint8Array, off: number, len: number): void
-  /** The connection is over, and not because this side closed it. */
+  /** Called when the connection is lost, but not after a local `close`. */
   lost(error: ConnectionLostError): void
 }
 
 export interface ServiceConnection {
   readonly service: string
   /**
-   * Resolves with the answer, a copy. Rejects with IpcError: EBADF after `close`, ENOTCONN when the other side has
-   * gone.
+   * Resolves with a copy of the response. Rejects with IpcError: EBADF after `close`, ENOTCONN if the node has
+   * disconnected.
    */
   request(message: Uint8Array): Promise<Uint8Array>
-  /** What waits is rejected: with EBADF, or with the reason when it is the other side that has gone. */
+  /**
+   * Closes the connection. Pending requests reject with `reason` if the node has disconnected, otherwise with EBADF.
+   */
   close(reason?: IpcError): void
 }
 
-/** The way to a node's services. */
+/** Opens connections to the services of a node. */
 export interface ServiceAccess {
-  /** How long a busy service is asked again, in milliseconds. */
+  /** How long a request is retried while the service is busy. */
   readonly timeoutMs: number
-  /** For these retries. The default is the system's. */
+  /** The timers for these retries. Defaults to the system timers. */
   readonly timers?: Timers
   /** Rejects with ConnectionError. */
   connect(service: string, listener: ServiceListener): Promise<ServiceConnection>
 }
 
-/** By error number: the limit for which it stands in the answer to a call. Answers have no text. */
+/** Maps an error code of a call to a description of the exceeded limit, because responses carry no text. */
 export type CallLimits = Readonly<Partial<Record<number, string>>>
 
 const DEAF: ServiceListener = { event: () => {}, lost: () => {} }
@@ -55,7 +56,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, ms))
 }
 
-/** The result of an answer; MESSAGE_ERROR for what is none. */
+/** The result code of a response; MESSAGE_ERROR if the response is too short. */
 export function answerCode(answer: Uint8Array): number {
   return answer.length < RESPONSE_HEADER_LENGTH ? CsError.MESSAGE_ERROR : responseError(answer, 0, HOST_LITTLE_ENDIAN)
 }
@@ -83,9 +84,8 @@ export class ServiceClient {
   }
 
   /**
-   * Makes a call; `what` names it in errors. Resolves with the whole answer if that says OK, rejects with ClusterError
-   * if it says anything else. `limits` explain such errors. While the ring is busy the service says so, and is asked
-   * again.
+   * Sends a request, and resolves with the whole response if its code is OK. Otherwise rejects with a ClusterError that
+   * names the call as `what`, and quotes `limits`. The request is retried while the service responds with TRY_AGAIN.
    */
   async call(what: string, request: Uint8Array, limits: CallLimits = {}): Promise<Uint8Array> {
     if (this.#end !== undefined) throw this.#end
@@ -93,13 +93,13 @@ export class ServiceClient {
     return callOn(connection, what, request, this.#access, limits)
   }
 
-  /** Connects now, and not at the first call. Rejects with ConnectionError. */
+  /** Connects now instead of at the first call. Rejects with ConnectionError. */
   async open(): Promise<void> {
     if (this.#end !== undefined) throw this.#end
     await this.#open()
   }
 
-  /** Calls are rejected from now on, with `error` when it is not the program that ends it. */
+  /** Closes the client. Later calls reject with `error`, or with ClosedError if the application closed the cluster. */
   close(error?: ClusterError): void {
     this.#end ??= error ?? new ClosedError('the cluster')
     this.#connection?.close(error === undefined ? undefined : new IpcError(Errno.ENOTCONN, error.message))
@@ -129,14 +129,14 @@ export class ServiceClient {
       else this.#connection = connection
       return connection
     } catch (error) {
-      // A daemon that was not there may be there at the next call.
+      // The next call connects again, because the daemon may have started by then.
       this.#opening = undefined
       throw error
     }
   }
 }
 
-/** As ServiceClient.call, on a connection of one's own. */
+/** Like `ServiceClient.call`, but on a connection that the caller provides. */
 export async function callOn(
   connection: ServiceConnection,
   what: string,

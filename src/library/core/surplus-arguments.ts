@@ -4,8 +4,8 @@
 import { reportIgnored, type Strictness } from './ignored-input.js'
 
 /**
- * `parameters`: the names of those that `call` takes. `advice`: a sentence on what it does, or what to use.
- * `undefined`, `null` and what `forEach` or `map` adds for a callback are not reported.
+ * Reports arguments of `call` beyond its `parameters`. `advice` is an extra sentence for the report. `undefined`,
+ * `null` and the extra arguments that `forEach` or `map` pass to a callback are not reported.
  */
 export function checkSurplusArguments(
   call: string,
@@ -22,7 +22,7 @@ export function checkSurplusArguments(
   })
 }
 
-/** True for an item, its index or key, and their collection. */
+/** True if the arguments look like those of a `forEach` callback: an item, its index or key, and the collection. */
 function isIteration(given: ArrayLike<unknown>): boolean {
   if (given.length !== 3) return false
   const [item, key, collection] = Array.from(given)

@@ -1,12 +1,12 @@
-// The trackings of a quorum service that are under way. Each has a connection of its own, because a service tells each
-// connection of one tracking only. In: what to follow. Out: streams of events, until they are stopped or the cluster is
-// closed.
+// The active trackings (subscriptions) of a quorum service. Each has its own connection, because the service supports
+// only one tracking per connection. In: the requests that start a tracking. Out: event streams, which run until they
+// are stopped or the cluster is closed.
 
 import type { ClusterError } from './errors.js'
 import { EventStream, type Tracking } from './event-stream.js'
 import { type ServiceAccess, ServiceClient } from './service-client.js'
 
-/** Undefined for what is unknown or malformed. */
+/** Decodes an event. Returns undefined for an unknown or malformed one. */
 type ReadEvent<Event> = (buf: Uint8Array, off: number, len: number) => Event | undefined
 
 export class Trackings<Event> {
@@ -21,7 +21,7 @@ export class Trackings<Event> {
     this.#read = read
   }
 
-  /** `what` names it in errors; `begin` makes the calls after which the service tells. */
+  /** Starts a tracking. `what` names it in errors, and `begin` sends the requests that subscribe to the events. */
   async start(what: string, begin: (client: ServiceClient) => Promise<void>): Promise<Tracking<Event>> {
     const client = new ServiceClient(this.#service, this.#access, {
       event: (buf, off, len) => {
@@ -34,7 +34,7 @@ export class Trackings<Event> {
       this.#streams.delete(stream)
       client.close()
     })
-    // Before the calls: a service that never answers must not keep the connection open after `close`.
+    // Register the stream first, so that `close` closes the connection even if the service never responds.
     this.#streams.add(stream)
     try {
       await begin(client)
@@ -46,7 +46,7 @@ export class Trackings<Event> {
     return stream
   }
 
-  /** Ends all of them; with `error` when it is not the program that ends them. */
+  /** Ends all trackings. `error` is the reason, unless the application closed the cluster. */
   close(error?: ClusterError): void {
     for (const stream of this.#streams) {
       if (error !== undefined) stream.end(error)

@@ -1,5 +1,5 @@
-// The events that a program has not taken yet, and how many bytes they hold. The largest event does not count: a
-// message may be longer than everything that may wait, and a program that takes each event at once is never slow.
+// A queue of the events that a client has not read yet, with their total size. The largest event is not counted: a
+// single message may exceed the queue's limit, and a client that reads promptly must not be treated as slow.
 
 import { Fifo } from '../../base/fifo.js'
 
@@ -12,7 +12,7 @@ export class UnreadEvents<Event> {
   readonly #sizeOf: (event: Event) => number
   readonly #events = new Fifo<Event>()
   #bytes = 0
-  /** The largest size, then the largest of those that came after it, and so on. */
+  /** A monotonic queue for the running maximum: the largest size, then the largest size after it, and so on. */
   readonly #largest: Size[] = []
 
   constructor(sizeOf: (event: Event) => number) {
@@ -23,7 +23,7 @@ export class UnreadEvents<Event> {
     return this.#events.length
   }
 
-  /** Without the largest event. */
+  /** The total size of the queued events, not counting the largest one. */
   get bytes(): number {
     return this.#bytes - (this.#largest[0]?.bytes ?? 0)
   }

@@ -1,4 +1,4 @@
-// How values and names of programs travel: as JSON, or as the bytes that they are; as UTF-8.
+// Encodes application values as JSON or as raw bytes, and checks that names can be encoded as UTF-8.
 
 import { CsError } from '../../base/cs-errors.js'
 import { pooledCopy } from '../codecs/pooled-bytes.js'
@@ -14,7 +14,7 @@ export interface ValueFormat<Value> {
   decode(bytes: Uint8Array): Value
 }
 
-/** Longest part of the path to a field that a warning shows. */
+/** A warning shows at most this many characters of the path to a field. */
 const PATH_MAX = 200
 
 export const JSON_VALUES: ValueFormat<unknown> = {
@@ -34,12 +34,12 @@ export const JSON_VALUES: ValueFormat<unknown> = {
 }
 
 export const BYTE_VALUES: ValueFormat<unknown> = {
-  // Copies: the program may change its own.
+  // The bytes are copied, because the application may modify its buffer later.
   encode: value => pooledCopy(bytesOf('value', value)),
   decode: bytes => new Uint8Array(bytes),
 }
 
-/** Half of a character would be another text on the other side. */
+/** Rejects unpaired surrogates, which UTF-8 cannot encode: other nodes would decode a different name. */
 export function checkName(name: string, value: unknown): asserts value is string {
   checkText(name, value)
   if (/\p{Surrogate}/u.test(value)) throw wrongArgument(name, 'whole characters', value)

@@ -1,5 +1,5 @@
-// The votequorum service for programs: the votes of each node, the votes needed for quorum, and the calls of a quorum
-// device (spec: services 4). In: calls. Out: promises, events. It is available if the quorum provider is
+// The client of the votequorum service: the votes of each node, the votes needed for quorum, and the calls of a quorum
+// device (spec: services 4). In: calls. Out: promises and events. The service is available if the quorum provider is
 // corosync_votequorum; otherwise calls reject with ConnectionError.
 
 import { CsError } from '../../base/cs-errors.js'
@@ -49,7 +49,7 @@ export interface VoteInfo {
   readonly autoTieBreaker: boolean
   readonly allowDownscale: boolean
   readonly device: {
-    /** Empty when there is none. */
+    /** The name of the quorum device; empty if there is none. */
     readonly name: string
     readonly votes: number
     readonly registered: boolean
@@ -59,7 +59,7 @@ export interface VoteInfo {
   }
 }
 
-/** The decision, and every known node, in the order of the service. A registered device appears as node 0. */
+/** The quorum decision and all known nodes, in the service's order. A registered quorum device appears as node 0. */
 export interface VoteDecision {
   readonly type: 'quorum'
   readonly quorate: boolean
@@ -81,13 +81,13 @@ export interface VoterMembership {
 
 export type VoteTrackEvent = VoteDecision | ExpectedVotesChange | VoterMembership
 
-/** As in corosync-quorumtool. */
+/** The maximum number of votes, the same as in corosync-quorumtool. */
 const VOTES_MAX = 0x7fffffff
 
 const STATES: Readonly<Record<number, VoterState>> = { 1: 'member', 2: 'dead', 3: 'leaving' }
 
 export class VoteQuorum {
-  /** Calls of the program that is the quorum device of this node. */
+  /** The API for a process that acts as the quorum device of this node. */
   readonly device: QuorumDevice
   readonly #client: ServiceClient
   readonly #strictness: Strictness
@@ -196,7 +196,10 @@ export class QuorumDevice {
     this.#call = call
   }
 
-  /** Resolves when all nodes know. Rejects with EXIST if a device with another name is registered. */
+  /**
+   * Registers the device, and resolves when all nodes have been notified. Rejects with EXIST if a device with another
+   * name is registered.
+   */
   async register(name: string): Promise<void> {
     await this.#call(`registering the device '${name}'`, VotequorumRequest.qdeviceRegister, { name: checked(name) })
   }
@@ -231,7 +234,7 @@ export class QuorumDevice {
   }
 }
 
-/** Names are in a field of fixed length, with a terminating zero. */
+/** Validates a device name, which must fit a fixed-length field with a terminating NUL. */
 function checked(name: string): string {
   checkText('name', name)
   if (name.length === 0 || new TextEncoder().encode(name).length >= QDEVICE_NAME_FIELD) {

@@ -1,11 +1,11 @@
-// How long programs wait for something, and how long they may have it: options, their checks, timers.
+// Options, checks and timers for the timeouts and leases of library calls.
 
 import { checkAmount, checkWhole, wrongArgument } from './arguments.js'
 
 export interface WaitOptions {
-  /** How long to wait: 0 for not at all. Without this option there is no end. */
+  /** How long to wait, in milliseconds. 0 means not to wait. The default is to wait indefinitely. */
   readonly waitMs?: number
-  /** Ends the waiting when it aborts. */
+  /** Cancels the wait when it is aborted. */
   readonly signal?: AbortSignal
 }
 
@@ -22,12 +22,12 @@ function checkSignal(name: string, value: unknown): void {
   if (!(value instanceof AbortSignal)) throw wrongArgument(name, 'an AbortSignal', value)
 }
 
-/** None for a time without end. */
+/** Starts a timer. Returns undefined if `ms` is undefined, 0, or longer than Node.js supports. */
 export function startTimer(ms: number | undefined, act: () => void): NodeJS.Timeout | undefined {
   return ms === undefined || ms === 0 || ms > MAX_TIMER_MS ? undefined : setTimeout(act, ms)
 }
 
-/** Resolves when the work has settled, or after that time. */
+/** Resolves when `work` has settled or after `ms` milliseconds, whichever comes first. */
 export async function settledWithin(ms: number, work: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise(resolve => {

@@ -30,7 +30,7 @@ export interface AlgorithmOptions<Result> {
   readonly recoveryHint?: string
 }
 
-/** The snapshot of a service without connections whose version is the feature level. Older releases reject it. */
+/** A snapshot that older releases reject: it has no connections, and its format version is the feature level. */
 const REFUSAL = encodeSnapshot(new Uint8Array(Uint32Array.of(0, FEATURE_LEVEL).buffer))
 
 export function createAlgorithm<Result>(
@@ -43,13 +43,13 @@ export function createAlgorithm<Result>(
   const self = { nodeId: cluster.nodeId, pid: process.pid }
   const common = { self, incarnation: randomInt(FIRST_WITNESS), machine, quorum, output }
   if (service === undefined && !isMajority(cluster, quorum)) return new OptimisticReplica(common)
-  // This becomes a MajorityReplica as soon as the group is known to need no older replica.
+  // This replica switches to the majority algorithm once no replica of an older release needs the optimistic one.
   return new UpgradingReplica({
     ...common,
     configured: cluster.nodes,
     order: recoveryHint,
     configuration: () => configured?.lists,
-    // 'majority' counts the voters, whose number can shrink.
+    // With 'majority' there is no fixed minimum: the quorum follows the number of voters, which can shrink.
     quorum: options.quorum === 'majority' ? 0 : quorum,
     oldQuorum: quorum,
     directory,

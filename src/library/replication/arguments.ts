@@ -84,8 +84,8 @@ function checkQuorum(name: string, quorum: unknown): void {
 }
 
 /**
- * Rejects a state machine whose snapshot is not bytes now, rather than at the first state transfer. A snapshot that
- * throws is accepted, because it may work later.
+ * Rejects early if `snapshot` does not return bytes, rather than at the first state transfer. A `snapshot` that throws
+ * is accepted, because it may work later.
  */
 export async function checkSnapshot(machine: StateMachine<unknown, GivenSnapshot>): Promise<void> {
   let state: unknown
@@ -106,7 +106,7 @@ export function quorumOf(cluster: ClusterHandle, quorum: number | 'majority' | u
   return Math.floor(cluster.nodes.length / 2) + 1
 }
 
-/** True if the nodes are known, and two partitions can never both have that many. */
+/** True if the configured nodes are known, and two partitions can never both reach `quorum`. */
 export function isMajority(cluster: ClusterHandle, quorum: number): boolean {
   const known = cluster.context.hasNodelist ? cluster.nodes.length : 0
   return known > 0 && quorum * 2 > known

@@ -5,7 +5,7 @@ import { MAX_GROUP_MESSAGE_BYTES } from '../core/assembly.js'
 import { callError, NoQuorumError, QueueFullError } from '../core/errors.js'
 import type { ReplicaDriver } from './driver.js'
 
-/** Pending commands of one process in one replica. A caller that awaits each command never reaches it. */
+/** The limit of pending commands per process and replica. A caller that awaits each command never reaches it. */
 export const WAITING_COMMANDS_MAX = 16_384
 /** Leaves room for the headers of a command. */
 const COMMAND_BYTES_MAX = MAX_GROUP_MESSAGE_BYTES - 1024
@@ -26,7 +26,7 @@ export function submitCommand<Result>(
   })
 }
 
-/** Like `submitCommand`, for a small command of a caller that keeps the limit by itself. */
+/** Like `submitCommand`, without its checks. The command must be small, and the caller must limit pending commands. */
 export function submitWithCallbacks<Result>(
   driver: ReplicaDriver<Result>,
   command: Uint8Array,
@@ -37,7 +37,7 @@ export function submitWithCallbacks<Result>(
   else driver.algorithm.submit(command, resolve, error => rejectWith(reject, error))
 }
 
-/** Submits a command for a client of the coordination server, which limits each client by itself. */
+/** Submits a command for a client of the coordination server. The server enforces its own per-client limit. */
 export async function relayCommand<Result>(driver: ReplicaDriver<Result>, command: Uint8Array): Promise<Result> {
   driver.relayedCommands++
   try {

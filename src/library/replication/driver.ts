@@ -34,7 +34,7 @@ export interface ReplicaDriverOptions<Result> {
   /** A witness has no state and no commands. */
   readonly isWitness?: true
   readonly quorumTimeoutMs?: number | undefined
-  /** The driver closes it. `path` is for log messages. */
+  /** The replica's directory, which the driver closes. `path` is used in log messages. */
   readonly directory?: ReplicaDirectory | undefined
   readonly path?: string | undefined
   readonly onChange: (state: ReplicaState, members: readonly Member[]) => void
@@ -45,11 +45,11 @@ export interface ReplicaDriverOptions<Result> {
   readonly onDiscarded?: (lost: Discarded) => void
   /** Acknowledged commands are lost, or may be. The message has been logged. */
   readonly onLost?: (message: string) => void
-  /** As in the options of the algorithm. */
+  /** The same as `commitsInMemory` in the options of the algorithm. */
   readonly commitsInMemory?: boolean
-  /** The replica catches up if its queue of events overflows. Otherwise it closes. */
+  /** If set, the replica rejoins and catches up when its event queue overflows. Otherwise it closes. */
   readonly survivesOverflow?: boolean
-  /** False suppresses the warning that the replicas wait. */
+  /** While this returns false, the warning about blocked replicas is suppressed. */
   readonly isInUse?: () => boolean
 }
 
@@ -108,8 +108,8 @@ export class ReplicaDriver<Result> implements Leaver {
       messages.diskTroubled(error)
     }
     const lost: ReplicaOutput['lost'] = loss => {
-      // A state that commits in memory, as locks do, continues like this after every stop of all nodes.
-      // A replica that starts late may then have more on its disk, but only locks of processes that have exited.
+      // For a state that commits in memory, such as locks, this is normal after a full cluster restart. A replica that
+      // starts late may have newer data on disk, but only about locks of processes that have exited.
       const isExpected = loss.kind === 'recovered' || (loss.kind === 'discarded' && !this.#wasActive)
       if (isExpected && this.#options.commitsInMemory && this.status.isDurable) {
         cluster.context.log('notice', `The replicas '${this.name}' continue from their directories.`)
@@ -134,7 +134,7 @@ export class ReplicaDriver<Result> implements Leaver {
     return this.#options.survivesOverflow === true
   }
 
-  /** The algorithm that takes commands. */
+  /** The algorithm that currently accepts commands. */
   get algorithm(): ReplicationAlgorithm<Result> {
     return this.front.successor ?? this.front
   }
@@ -194,7 +194,10 @@ export class ReplicaDriver<Result> implements Leaver {
     return control?.status ?? { ...OPTIMISTIC_STATUS, isReady: state === 'active' }
   }
 
-  /** For a state that follows the cluster's quorum. `ringSeq` is 0 for a decision that holds for all rings. */
+  /**
+   * Passes a quorum decision to a state that follows the cluster's quorum. `ringSeq` 0 means that it holds for all
+   * rings.
+   */
   quorumChanged(ringSeq: number, isQuorate: boolean): void {
     this.front.quorumChanged?.(ringSeq, isQuorate)
   }

@@ -23,7 +23,7 @@ export interface Algorithms {
 }
 
 export class ReplicaGroups {
-  /** A process that is only in the group of messages is not a replica. */
+  /** Shows which processes are replicas. A process that has joined only the message group is not one. */
   readonly presence: ReplicaPresence
   readonly #name: string
   readonly #cluster: ClusterHandle
@@ -59,7 +59,7 @@ export class ReplicaGroups {
 
   async #join(delivery: 'agreed' | 'safe'): Promise<void> {
     const { cpg } = this.#cluster
-    // This group comes first, so that the others know at once that the new member of the other is a replica.
+    // Join the presence group first, so that other replicas recognize this process when it joins the message group.
     await this.presence.join()
     const onEnd = (error: Error | undefined): void => this.#ended(delivery, error)
     // The cast is safe: agreed delivery produces a subset of the events.
@@ -90,7 +90,9 @@ export class ReplicaGroups {
     this.#rejoining = this.#join(delivery).catch(this.#onEnd)
   }
 
-  /** The others take this process for exited, so its replica closes. */
+  /**
+   * This process was removed from the presence group. The other replicas assume that it exited, so its replica closes.
+   */
   #presenceLost(error: Error): void {
     this.#lostBy = error
     this.leave().catch(() => {})

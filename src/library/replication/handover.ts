@@ -1,5 +1,5 @@
-// Closes a replica without cost to its group: waits until the members that lack the state have it, then announces the
-// departure. In: a majority replica and a time limit. Out: the result of the wait.
+// Closes a replica without disrupting its group: waits until all members have the state, then announces the departure.
+// In: a majority replica and a time limit. Out: the result of the wait.
 
 import type { Timers } from '../core/timers.js'
 import type { MajorityControl } from './machine/types.js'
@@ -26,7 +26,7 @@ export interface HandoverOptions {
 export async function handOver(replica: MajorityControl, options: HandoverOptions): Promise<HandoverResult> {
   const { timers } = options
   const deadline = timers.now() + options.timeoutMs
-  // Unread events may say that the other holders have left.
+  // Read pending events first: they may show that the other replicas with the state have left.
   if (!replica.hasDeparted || replica.handover === 'last') await waitFor(timers, startProbe(options), deadline)
   await waitForReceivers(replica, options, deadline)
   const { handover } = replica
@@ -40,11 +40,11 @@ async function waitFor(timers: Timers, isDone: () => boolean, deadline: number):
   while (!isDone() && timers.now() < until) await timers.pause(1)
 }
 
-/** Returns a test of whether the round trip is complete, and the events before it have been read. */
+/** Starts a round trip. The returned predicate is true once it is complete and all earlier events have been read. */
 function startProbe({ roundTrip, timers }: HandoverOptions): () => boolean {
   let isBack = false
   roundTrip().then(async () => {
-    // The membership events come through another group.
+    // Membership events arrive through another group, so allow time for them to be read.
     await timers.pause(POLL_MS)
     isBack = true
   })

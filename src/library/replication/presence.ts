@@ -1,5 +1,5 @@
-// The process group that shows which processes run a replica. It carries only heartbeats, so a process stays in it
-// while it is busy or its replica is left out. In: events of that group. Out: its members, and how others have left.
+// The process group that shows which processes run a replica. It carries only heartbeats, so a process stays a member
+// even when it is busy or its replica is excluded. In: events of that group. Out: its members, and why others left.
 
 import { createHash } from 'node:crypto'
 import { textBytes, textLength } from '../../base/wire/text.js'
@@ -11,7 +11,7 @@ import type { Group } from '../core/group.js'
 import type { ClusterHandle } from '../core/handle.js'
 import type { Timer } from '../core/timers.js'
 
-/** A C daemon may lose a message when its queue is full. */
+/** The retransmission interval of a round trip. A C daemon may drop a message when its queue is full. */
 const RESEND_MS = 2000
 
 export class ReplicaPresence {
@@ -20,9 +20,9 @@ export class ReplicaPresence {
   readonly #cluster: ClusterHandle
   readonly #name: string
   #group: Group | undefined
-  /** The nodes whose processes are all among the members. */
+  /** The nodes for which the member list is complete. */
   #nodes: readonly number[] = []
-  /** By the number of the first message that was sent for each. Any later message serves it, too. */
+  /** Pending round trips, by the number of the first message sent for each. Any later message also completes them. */
   readonly #roundTrips = new Map<number, (hasReturned: boolean) => void>()
   #lastNumber = 0
   #resend: Timer | undefined
@@ -64,7 +64,7 @@ export class ReplicaPresence {
       if (isOwn) this.#endRoundTrips(true, new FieldReader(event.data).u53())
     } else if (event.type === 'ring') this.#nodes = event.members
     else {
-      // The event of the next ring comes later.
+      // Remove lost nodes now, because the ring event that reports them arrives later.
       const isDown = (node: number): boolean =>
         event.left.some(({ nodeId, reason }) => nodeId === node && reason === 'nodedown')
       // rule: lost-node-leaves-with-its-members
@@ -102,7 +102,7 @@ export class ReplicaPresence {
     this.#resend?.cancel()
   }
 
-  /** Later calls return the same promise. */
+  /** Leaves the group. Repeated calls return the same promise. */
   leave(): Promise<void> {
     this.#leaving ??= this.#group?.leave() ?? Promise.resolve()
     return this.#leaving

@@ -30,7 +30,7 @@ export interface ReplicaOptions extends DiskOptions {
    * option, all configured nodes vote on a new state, and only `addVoter` and `removeVoter` change that.
    */
   readonly followConfiguration?: boolean
-  /** How long commands wait for a missing quorum (10 seconds). Afterwards `submit` rejects at once. */
+  /** How long commands wait for a missing quorum (default: 10 seconds). After that, `submit` rejects immediately. */
   readonly quorumTimeoutMs?: number
   /**
    * Without a majority as quorum: reports the commands that this replica loses when a partition merges and the state of
@@ -103,7 +103,10 @@ export class Replica<Result> {
     return this.#driver.algorithm.index
   }
 
-  /** Why this replica cannot write to its directory; undefined while it can. The others do not wait for it. */
+  /**
+   * Why this replica cannot write to its directory; undefined while it can. Other replicas continue without waiting for
+   * it.
+   */
   get diskError(): Error | undefined {
     return this.#driver.diskError
   }
@@ -118,7 +121,10 @@ export class Replica<Result> {
     return this.blockingReason
   }
 
-  /** With a majority as quorum: the nodes of which more than half must hold a command. Empty before it has a state. */
+  /**
+   * With a majority as quorum: the voting nodes, a majority of which must hold a command to commit it. Empty until the
+   * replica has a state.
+   */
   get voters(): readonly number[] {
     return this.#driver.algorithm.voters ?? []
   }

@@ -6,17 +6,17 @@ import type { Member } from '../core/events.js'
 import type { Timer, Timers } from '../core/timers.js'
 import type { ReplicaState, ReplicationAlgorithm } from './machine/types.js'
 
-/** A replica that takes longer is left out until it replies, unless it may hold the state. */
+/** A replica that takes longer to reply is excluded until it replies, unless it may hold the state. */
 const ANSWER_MS = 1000
-/** The first timeout of the majority algorithm is short, because its rules decide whom to wait for. */
+/** The majority algorithm gets a short first timeout, because its own rules decide which replicas it must wait for. */
 const FIRST_ANSWER_MS = 100
-/** A process that stalls for one to two of these intervals is left out until it runs again. */
+/** A process that stalls for one to two of these intervals is excluded until it resumes. */
 const CONFIRMATION_MS = 1000
 /** After this many timeouts, the log names the replicas that have not replied. */
 const REPORT_AT = 5
 /** After this time, the log says why nothing is committed. */
 const REPORT_MS = 5000
-/** The longest timer of Node.js, 24 days; a longer one would run out at once. Commands then wait for ever. */
+/** The longest timer of Node.js, 24 days; a longer one would fire immediately. A larger timeout means no timeout. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 export interface ReplicaTimeoutsOptions {
@@ -25,7 +25,7 @@ export interface ReplicaTimeoutsOptions {
   readonly quorumTimeoutMs: number
   /** The members that are replicas, as far as that is known. */
   readonly replicas: () => readonly Member[] | undefined
-  /** False while no client waits for this state, so that a wait is not worth a warning. */
+  /** Returns false while no client uses this state, which suppresses the warnings about waiting. */
   readonly isInUse?: (() => boolean) | undefined
   readonly report: (level: 'warning' | 'notice', words: string) => void
 }
@@ -40,7 +40,7 @@ export class ReplicaTimeouts {
   #quorum: Timer | undefined
   #confirmations: Timer | undefined
   #trouble: Timer | undefined
-  /** A warning was logged, and no recovery since. */
+  /** True if a warning was logged and the replicas have not recovered since. */
   #isReported = false
 
   constructor(core: TimedAlgorithm, options: ReplicaTimeoutsOptions) {
@@ -115,7 +115,7 @@ export class ReplicaTimeouts {
 
   async #confirmationsTimedOut(): Promise<void> {
     this.#confirmations = this.#after(CONFIRMATION_MS, () => this.#confirmationsTimedOut())
-    // As above, waiting events are read first.
+    // After a busy period, confirmations may be waiting to be read.
     await nextTurn()
     this.#core.confirmationsTimedOut?.()
   }

@@ -62,7 +62,9 @@ export class Witness {
     return this.#driver.algorithm.members
   }
 
-  /** The nodes of which more than half must hold a command. Empty until the witness has learned them. */
+  /**
+   * The voting nodes, a majority of which must hold a command to commit it. Empty until the witness has learned them.
+   */
   get voters(): readonly number[] {
     return this.#driver.algorithm.voters ?? []
   }
@@ -77,7 +79,7 @@ export class Witness {
     return this.blockingReason
   }
 
-  /** Resolves when it votes and commands are committed. Rejects if it closes first. */
+  /** Resolves when the witness votes and commands are being committed. Rejects if the witness closes first. */
   active(): Promise<void> {
     return this.#driver.active()
   }
