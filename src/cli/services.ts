@@ -39,8 +39,8 @@ options of --ready:
   --timeout SECONDS     how long to wait (${READY_S})
 
 options of serve:
-  --socket PATH         where clients find it (/run/corosync-services.sock)
-  --mode MODE           who may use it: the mode of the socket (${SOCKET_MODE})
+  --socket PATH         the socket for clients (/run/corosync-services.sock)
+  --mode MODE           the permissions of the socket (${SOCKET_MODE})
   --group GROUP         the group of the socket, by name or number (that of the server)
                         the availability manager also requires root, the server's user, or a uidgid entry
   --state-dir DIR       where it keeps the state (the state directory of the daemon)
@@ -139,14 +139,14 @@ async function runServer(options: Options, terminal: Terminal): Promise<void> {
 }
 
 async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void> {
-  // The state would be gone with this program.
+  // Without a local replica, the recovered state would be lost when this tool exits.
   const keepers = new Map<string, number[]>()
   for (const { group, nodeId } of await cluster.cpg.processes()) {
     if (group.startsWith(SHARED_GROUP_PREFIX)) keepers.set(group, [...(keepers.get(group) ?? []), nodeId])
   }
   for (const [group, nodes] of keepers) {
     if (nodes.includes(cluster.nodeId)) continue
-    const words = `no program on this node keeps ${group.slice(SHARED_GROUP_PREFIX.length)}`
+    const words = `no process on this node holds a replica of ${group.slice(SHARED_GROUP_PREFIX.length)}`
     throw new Failure(`${PROGRAM}: ${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
   }
   const begun = await cluster.forceRecovery()

@@ -43,7 +43,7 @@ class AgentConnection implements EngineConnection {
 function refuse(): never {
   throw new ClusterError(
     CsError.NOT_SUPPORTED,
-    'a component of a node inside another program has locks, elections, maps and queues. For all else, ' +
-      'let that program do it, or use a daemon',
+    'a component started by an embedded node can use only locks, elections, maps and queues. ' +
+      'Make other calls in the process that embeds the node, or use a daemon',
   )
 }

@@ -174,7 +174,9 @@ export class ManagedComponent {
   #orphaned(): void {
     if (this.#isEnding) return
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), ORPHAN_MS)
-    this.#lost.abort(new ConnectionLostError('the agent of the availability manager has ended, and others take over'))
+    this.#lost.abort(
+      new ConnectionLostError('the agent of the availability manager has exited; other components take over'),
+    )
   }
 }
 

@@ -184,7 +184,7 @@ async function startEngine(start: Start, options: StartOptions): Promise<Cluster
   const problem = `the native engine does not run here: ${started.problem}`
   if (options.engine === 'native') throw new EngineError(problem, { cause: started.cause })
   if (isEncrypted) throw new EngineError(`encryption is not available, because ${problem}`, { cause: started.cause })
-  const message = `This node runs over node:dgram, on the thread of its program, because ${problem}`
+  const message = `This node runs over node:dgram, on the application's thread, because ${problem}`
   start.log({ timeMs: Date.now(), level: 'warning', subsystem: 'MAIN', message })
   try {
     return await startDgram(start)

@@ -24,7 +24,7 @@ type VariantOf<Rows extends VariantRows> = {
   [Kind in keyof Rows]: { readonly kind: Kind } & Decoded<Rows[Kind][1]>
 }[keyof Rows]
 
-const INVALID_TAG = 'the bytes have a number that stands for nothing'
+const INVALID_TAG = 'malformed data: unknown tag'
 
 export const U32: FieldCodec<number> = {
   minBytes: 4,

@@ -204,5 +204,5 @@ function shortAscii(bytes: Uint8Array, start: number, length: number): string | 
 
 /** Throws a RangeError if the input was truncated, invalid or too long. */
 export function checkRead(fields: FieldReader): void {
-  if (!fields.isWhole) throw new RangeError('the bytes contradict themselves')
+  if (!fields.isWhole) throw new RangeError('malformed data: truncated, invalid or too long')
 }

@@ -145,7 +145,7 @@ class ServedClient {
   }
 
   #drop(reason: string): void {
-    this.#options.log(`A program was disconnected: ${reason}.`)
+    this.#options.log(`A client was disconnected: ${reason}.`)
     this.#socket.destroy()
   }
 
@@ -154,7 +154,7 @@ class ServedClient {
     else if (frame?.kind === 'open') this.#open(frame)
     else if (frame?.kind === 'begin') this.#begin(frame)
     else if (frame?.kind === 'backup') serveSnapshots(this.#socket, frame.services, name => this.#serviceOf(name))
-    else if (this.#replica === undefined || frame === undefined) this.#drop('it sent something that is no request')
+    else if (this.#replica === undefined || frame === undefined) this.#drop('it sent an invalid request')
     else if (frame.kind === 'submit') {
       this.#submit(this.#replica, frame)
     } else if (frame.kind === 'sync' || frame.kind === 'heartbeat') {
@@ -221,13 +221,13 @@ class ServedClient {
 
   async #open({ version, service }: ClientFrame & { kind: 'open' }): Promise<void> {
     if (version !== SERVER_VERSION) {
-      const reason = `it speaks version ${version} to the host, which speaks version ${SERVER_VERSION}`
-      this.#fail(0, new Error(`the host of shared services has refused this program: ${reason}`))
+      const reason = `it uses protocol version ${version}, but the server uses version ${SERVER_VERSION}`
+      this.#fail(0, new Error(`the coordination server refused this client: ${reason}`))
       this.#drop(reason)
       return
     }
     if (this.#isOpening) {
-      this.#drop('it wants a second service on one connection')
+      this.#drop('it requested a second service on one connection')
       return
     }
     this.#isOpening = true

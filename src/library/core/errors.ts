@@ -55,7 +55,7 @@ export class AlreadyJoinedError extends ClusterError {
       pid === undefined
         ? `this process has already joined the group '${escapeControls(group)}'`
         : `the group '${escapeControls(group)}' already has a member with process id ${pid} on this node: ` +
-            'another handle of this program, or a program in another container',
+            'another cluster handle of this process, or a process in another container',
     )
     this.pid = pid
   }
@@ -117,7 +117,7 @@ export class DeliveryUnknownError extends ClusterError {
   constructor(nodes: readonly number[]) {
     super(
       CsError.INTERRUPT,
-      `the ring has ended: the message was delivered here, and is unknown at ${nodesInWords(nodes)}`,
+      `the ring broke: the message was delivered on this node, but may not have reached ${nodesInWords(nodes)}`,
     )
     this.nodes = nodes
   }

@@ -43,7 +43,7 @@ export class EventStream<Event> implements Tracking<Event> {
     if (this.#over !== undefined) return
     this.#events.push({ event, bytes })
     if (this.#events.length > STREAM_EVENTS_MAX || this.#events.bytes > STREAM_BYTES_MAX) {
-      this.end(new ClusterError(CsError.NO_RESOURCES, `${this.#what} has ended: too many events were left unread`))
+      this.end(new ClusterError(CsError.NO_RESOURCES, `${this.#what} was stopped: too many events were left unread`))
       this.stop().catch(() => {})
     }
     this.#wake?.()

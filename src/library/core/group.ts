@@ -63,7 +63,7 @@ const SEND_CHECKS = { safe: checkBoolean }
 /** An option for replicas only. See JOIN_EARLY_RECEIPTS. */
 export const EARLY_RECEIPTS: unique symbol = Symbol('early receipts')
 
-const SAFE_LIMIT = 'this daemon, of C corosync or an older corosync-ts, does not tell what every node has'
+const SAFE_LIMIT = 'this daemon (C corosync or an older corosync-ts) does not support safe delivery'
 const MEMBERS_LIMIT = `the group has ${CPG_MEMBERS_MAX} members, its limit while a node of C corosync is in the ring`
 
 /** After this many consecutive callbacks, the group yields to the event loop. */

@@ -20,7 +20,7 @@ const PATH_MAX = 200
 export const JSON_VALUES: ValueFormat<unknown> = {
   encode(value) {
     const text = isPromise(value) ? undefined : JSON.stringify(value)
-    if (text === undefined) throw wrongArgument('value', 'something that JSON has', value)
+    if (text === undefined) throw wrongArgument('value', 'JSON-serializable', value)
     return Buffer.from(text)
   },
   decode(bytes) {
@@ -42,7 +42,7 @@ export const BYTE_VALUES: ValueFormat<unknown> = {
 /** Rejects unpaired surrogates, which UTF-8 cannot encode: other nodes would decode a different name. */
 export function checkName(name: string, value: unknown): asserts value is string {
   checkText(name, value)
-  if (/\p{Surrogate}/u.test(value)) throw wrongArgument(name, 'whole characters', value)
+  if (/\p{Surrogate}/u.test(value)) throw wrongArgument(name, 'text without unpaired surrogates', value)
 }
 
 export interface JsonOptions {

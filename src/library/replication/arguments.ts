@@ -21,7 +21,7 @@ import type { WitnessOptions } from './witness.js'
 function checkGroup(cluster: unknown, name: unknown): asserts cluster is ClusterHandle {
   const { cpg, context } = (cluster ?? {}) as Partial<ClusterHandle>
   if (typeof cpg?.join !== 'function' || context === undefined) {
-    throw wrongArgument('cluster', 'what startNode or connect gave', cluster)
+    throw wrongArgument('cluster', 'the result of startNode or connect', cluster)
   }
   checkText('name', name)
 }
@@ -74,7 +74,7 @@ export async function configuredVoters(cluster: ClusterHandle, hasMajority: bool
   if (configured.lists?.voters.length !== 0) return configured
   throw new ClusterError(
     CsError.INVALID_PARAM,
-    'no node keeps what programs share: all nodes of the configuration have shared_state: no',
+    'no node can hold a replica: all nodes of the configuration have shared_state: no',
   )
 }
 

@@ -34,7 +34,7 @@ export function replicaLogMessages(
   let lastRefused = ''
   return {
     ignored: ({ nodeId, pid }) =>
-      warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is no replica. The replicas ignore it.`),
+      warn(`Process ${pid} on node ${nodeId} is in the group '${name}', but is not a replica. The replicas ignore it.`),
     outdated: ({ nodeId, pid }, isWaiting) =>
       warn(
         isWaiting
@@ -43,7 +43,9 @@ export function replicaLogMessages(
       ),
     upgraded: () => note(`All replicas '${name}' answer when commands are committed.`),
     tooLarge: bytes =>
-      warn(`The state of the replicas '${name}' has ${bytes} bytes. Replicas that lack it get it up to 1 GiB only.`),
+      warn(
+        `The state of the replicas '${name}' has ${bytes} bytes. A state above 1 GiB cannot be transferred to other replicas.`,
+      ),
     droppedBatch: () =>
       warn(`The last batch in ${directory} is unreadable, and is dropped because no other replica '${name}' has it.`),
     refusedOlder: member => {

@@ -198,7 +198,7 @@ export class Replica<Result> {
     const { algorithm } = this.#driver
     if (this.#driver.isClosed) throw this.#driver.closeError('no')
     if (algorithm.setVoter === undefined) {
-      const reason = 'there are none without a majority as quorum'
+      const reason = 'voters exist only with a majority as quorum'
       throw callError(CsError.NOT_SUPPORTED, `the voters of '${this.name}'`, reason)
     }
     return new Promise((resolve, reject) => algorithm.setVoter?.(nodeId, isVoter, resolve, reject))

@@ -101,7 +101,7 @@ export class ReplicaTimeouts {
     if (++this.#late === REPORT_AT && missing.length > 0 && this.#options.isInUse?.() !== false) {
       const processes = missing.map(({ nodeId, pid }) => `process ${pid} on node ${nodeId}`)
       this.#isReported = true
-      this.#options.report('warning', `wait for an answer of ${processes.join(', ')}`)
+      this.#options.report('warning', `wait for a reply from ${processes.join(', ')}`)
     }
     this.review()
   }

@@ -44,7 +44,7 @@ describe('a component that uses the library', { timeout: 240_000 }, () => {
   it('has what programs share, from the node inside the program that has started it', async () => {
     const stage = start(2, { program: 'counting-component' })
     await stage.until(/node 1 counts 1/)
-    await stage.until(/a component of a node inside another program has locks, elections, maps and queues/)
+    await stage.until(/a component started by an embedded node can use only locks, elections, maps and queues/)
     await stage.idle()
     await stage.settled(stage.agents[0]!.submit({ do: 'administer', operation: 'swap', name: 'safSi=w,safApp=a' }))
     await stage.until(/node 2 counts 2/)

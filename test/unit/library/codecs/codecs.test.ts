@@ -32,7 +32,7 @@ describe('declarative codecs', () => {
 
   it('reject truncated input, trailing bytes and an impossible count', () => {
     for (const bytes of [words(), words(2, 7), words(1, 7, 8), words(2 ** 32 - 1, 7)]) {
-      assert.throws(() => decodeWith(listOf(U32), bytes), rangeError('the bytes contradict themselves'))
+      assert.throws(() => decodeWith(listOf(U32), bytes), rangeError('malformed data: truncated, invalid or too long'))
     }
   })
 

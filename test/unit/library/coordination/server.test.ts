@@ -236,7 +236,7 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
       })
       socket.once('close', () => resolve('nothing'))
     })
-    assert.match(await run(answer), /version 9 to the host, which speaks version 1/)
+    assert.match(await run(answer), /version 9, but the server uses version 1/)
   })
 
   it('disconnects a program that sends something else, and serves the others', async t => {
@@ -252,9 +252,9 @@ describe('the host of shared services', { timeout: 60_000 }, () => {
     await run(ended(new Uint8Array([4, 0, 0, 0, 99, 0, 0, 0])))
     await run(ended(new Uint8Array([12, 0, 0, 0, 1, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0])))
     assert.deepEqual(log, [
-      'A program was disconnected: a frame of 542393671 bytes is too long.',
-      'A program was disconnected: it sent something that is no request.',
-      'A program was disconnected: it speaks version 9 to the host, which speaks version 1.',
+      'A client was disconnected: a frame of 542393671 bytes is too long.',
+      'A client was disconnected: it sent an invalid request.',
+      'A client was disconnected: it uses protocol version 9, but the server uses version 1.',
     ])
     const a = program(1)
     await run((await run(a.lock('printer'))).release())

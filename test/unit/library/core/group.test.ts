@@ -328,10 +328,10 @@ describe('sending with safe', () => {
       assert.rejects(sends[0]!, (error: unknown) => {
         assert.ok(error instanceof DeliveryUnknownError)
         assert.deepEqual([error.code, error.nodes], ['CS_ERR_INTERRUPT', [2, 3]])
-        assert.match(error.message, /delivered here, and is unknown at nodes 2 3$/)
+        assert.match(error.message, /delivered on this node, but may not have reached nodes 2 3$/)
         return true
       }),
-      assert.rejects(sends[1]!, /unknown at node 3$/),
+      assert.rejects(sends[1]!, /may not have reached node 3$/),
     ])
     await quiesce(cpg)
     await answer(1, 2, 3)

@@ -163,7 +163,7 @@ describe('a replica', () => {
     assert.equal(await settled(cpg, a.replica.submit('1')), 1)
     assert.deepEqual(a.replica.members, [{ nodeId: 1, pid: process.pid }])
     assert.deepEqual(lines, [
-      `warning Process ${process.pid} on node 2 is in the group 'counter', but is no replica. The replicas ignore it.`,
+      `warning Process ${process.pid} on node 2 is in the group 'counter', but is not a replica. The replicas ignore it.`,
     ])
     await settled(cpg, plain.leave())
     assert.equal(await settled(cpg, a.replica.submit('1')), 2)
@@ -182,7 +182,7 @@ describe('a replica', () => {
       assert.equal(await settled(cpg, b.replica.submit('1')), 1)
       assert.deepEqual(b.replica.members, [{ nodeId: 2, pid: process.pid }])
       assert.deepEqual(lines, [
-        `warning Process ${process.pid} on node ${nodeId} is in the group 'counter', but is no replica. The replicas ignore it.`,
+        `warning Process ${process.pid} on node ${nodeId} is in the group 'counter', but is not a replica. The replicas ignore it.`,
       ])
     })
 

@@ -194,7 +194,7 @@ describe('a snapshot of the locks', () => {
     locks.ask(1, 1, 'a')
     const snapshot = locks.table.snapshot()
     assert.throws(() => locks.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
-    assert.throws(() => locks.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.throws(() => locks.table.restore(snapshot.subarray(0, -1)), /malformed data: truncated/)
     assert.equal(locks.of('a'), '1/1 | ')
   })
 })

@@ -117,7 +117,7 @@ describe('a snapshot of the maps', () => {
     maps.change('a', '1')
     const snapshot = maps.table.snapshot()
     assert.throws(() => maps.table.restore(Uint8Array.from([3, ...snapshot.subarray(1)])), /version 3, not 1 or 2/)
-    assert.throws(() => maps.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.throws(() => maps.table.restore(snapshot.subarray(0, -1)), /malformed data: truncated/)
     assert.equal(maps.content, 'a=1')
   })
 })

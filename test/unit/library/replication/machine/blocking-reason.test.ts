@@ -31,7 +31,7 @@ describe('the reason for blocking', () => {
       for (const isOutOfSync of [false, true]) {
         const { text } = toObstacle({ kind, nodes: [1] }, { ring: [2], replicas: [2], excluded: [], isOutOfSync })
         assert.match(text, /start or reconnect node 1$/)
-        assert.doesNotMatch(text, /begin/)
+        assert.doesNotMatch(text, /forceRecovery/)
       }
     }
     for (const kind of ['memory', 'witness', 'replaced'] as const) {

@@ -129,7 +129,7 @@ describe('voters', () => {
     const site = new ReplicaSite()
     const one = await site.start(1, [1, 2, 3], { quorum: 1 })
     assert.deepEqual(one.voters, [])
-    await assert.rejects(one.addVoter(2), /there are none without a majority/)
+    await assert.rejects(one.addVoter(2), /voters exist only with a majority/)
     await site.does(one.close())
   })
 })

@@ -288,7 +288,7 @@ describe('a snapshot of the checkpoints', () => {
     all.create(all.open(1), 'a', 'x')
     const snapshot = all.table.snapshot()
     assert.throws(() => all.table.restore(Uint8Array.from([2, ...snapshot.subarray(1)])), /version 2, not 1/)
-    assert.throws(() => all.table.restore(snapshot.subarray(0, -1)), /contradict/)
+    assert.throws(() => all.table.restore(snapshot.subarray(0, -1)), /malformed data: truncated/)
     assert.deepEqual(all.table.snapshot(), snapshot)
   })
 })
