@@ -35,7 +35,7 @@ export const CsError = {
 
 export type CsErrorCode = (typeof CsError)[keyof typeof CsError]
 
-/** What the C libraries make of an error number of the system (spec: ipc 11.1). Numbers that are not here: LIBRARY. */
+/** How the C libraries map errno values to result codes (spec: ipc 11.1). Unlisted values map to LIBRARY. */
 const BY_ERRNO: ReadonlyMap<number, CsErrorCode> = new Map([
   [2, CsError.NOT_EXIST], // ENOENT
   [4, CsError.INTERRUPT], // EINTR
@@ -61,7 +61,7 @@ const BY_ERRNO: ReadonlyMap<number, CsErrorCode> = new Map([
   [110, CsError.TRY_AGAIN], // ETIMEDOUT
 ])
 
-/** `errno` as Linux numbers them. */
+/** Converts a Linux errno value to a corosync result code. */
 export function csErrorOfErrno(errno: number): CsErrorCode {
   return BY_ERRNO.get(errno) ?? CsError.LIBRARY
 }

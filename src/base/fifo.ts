@@ -1,6 +1,6 @@
 // A first-in, first-out queue whose `shift` does not move what remains.
 
-/** Spent places are given back in blocks of at least this many. */
+/** Consumed slots are released in blocks of at least this size. */
 const COMPACT_AT = 1024
 
 export class Fifo<T> {

@@ -10,7 +10,7 @@ import { guessGeneration, SEALED_MIN } from './wire/guess-generation.js'
  * 128, so this many packets in a row identify the sender.
  */
 export const SECAUTH_PACKETS = 5
-/** Senders whose packets are counted; when there are more, the counts start again. */
+/** Maximum number of senders tracked; beyond that, all counts are reset. */
 const SENDERS_MAX = 64
 
 export class GenerationLog {

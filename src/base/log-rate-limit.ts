@@ -3,11 +3,11 @@
 
 import type { LogLevel, LogSink, Subsystem } from './log-types.js'
 
-/** How often one kind of line is written at most. */
+/** Minimum interval between two log lines of the same kind. */
 export const RATE_LIMIT_MS = 1000
-/** What a sender does for long is told so often in the end. */
+/** The interval between log lines about one sender grows up to this limit. */
 const SENDER_LIMIT_MS = 60_000
-/** Senders that are told apart; any others, as invented ones may be, share one kind of line. */
+/** Maximum number of senders tracked individually. Further senders, which may be spoofed, share one rate limit. */
 const SENDERS_MAX = 32
 /** After this time without lines, the limit of a sender is reset. */
 const SENDER_QUIET_MS = 600_000
@@ -29,7 +29,7 @@ export class RateLimitedLog {
     this.#limitMs = limitMs
   }
 
-  /** Whether a line may be written now; the caller makes its text only then. Counts those that may not. */
+  /** Whether a line may be written now, so that the caller formats it only then. Counts suppressed lines. */
   ready(now: number): boolean {
     if (now >= this.#next) return true
     this.#suppressed++
@@ -53,7 +53,7 @@ interface Sender {
   last: number
 }
 
-/** One kind of line, about many senders. */
+/** Rate-limits one kind of log line separately for each sender. */
 export class SenderLog {
   readonly #newLine: () => RateLimitedLog
   readonly #senders = new Map<string, Sender>()
@@ -64,7 +64,7 @@ export class SenderLog {
     this.#others = this.#newLine()
   }
 
-  /** The line about this sender, who has just given cause for it. */
+  /** Returns the rate-limited log for this sender, and marks the sender as active. */
   of(now: number, from: string): RateLimitedLog {
     let sender = this.#senders.get(from)
     if (sender === undefined || isQuiet(now, sender)) {

@@ -24,5 +24,5 @@ export type Subsystem =
   | 'MON'
   | 'WD'
 
-/** Where a core's log lines go. Lines are formatted only when a caller has something to say, never per packet. */
+/** Receives the log lines of a protocol core. Lines are formatted only when they are logged, never per packet. */
 export type LogSink = (level: LogLevel, subsystem: Subsystem, message: string) => void

@@ -1,7 +1,7 @@
-// Address space in which other programs' files are mapped. In: sizes, descriptors. Out: slots, whose bytes are
-// JavaScript views made once; what is mapped behind them changes from one program to the next. The reason: a view of
-// mapped memory can never be taken back, and touching it when nothing is mapped there ends the process. A slot is
-// therefore never unmapped, only mapped over. Knows nothing of what the files hold.
+// Reserved address space in which the files of other processes are mapped. In: sizes, descriptors. Out: slots, whose
+// JavaScript views are created once and reused for different mappings. A view of mapped memory cannot be revoked, and
+// accessing it while nothing is mapped kills the process. A slot is therefore never unmapped, only mapped over. Does
+// not interpret the files' contents.
 
 import { BusGuard } from './bus-guard.js'
 import { SysError } from './errno.js'
@@ -21,7 +21,7 @@ const RESERVED_BYTES = 64 * 2 ** 30
 
 let pageBytes = 0
 
-/** Bytes of a page of memory. */
+/** The size of a memory page, in bytes. */
 export function pageSize(): number {
   if (pageBytes === 0) pageBytes = native().sysconf(SC_PAGESIZE)
   return pageBytes
@@ -42,43 +42,43 @@ export class ArenaSlot {
   constructor(address: number, size: number) {
     this.address = address
     this.size = size
-    // Mapped before the view is made, so that the view can never be touched without something behind it.
+    // Map before creating the view, so that the view never refers to unmapped memory.
     this.clear()
     const memory = viewMemory(BigInt(address), size)
     this.bytes = new Uint8Array(memory)
     this.words = new Int32Array(memory)
   }
 
-  /** Where the C library is told to look. Not for hot paths: each is a new bigint. */
+  /** The address of `offset`, for calls to the C library. Not for hot paths: it allocates a bigint. */
   pointer(offset: number): bigint {
     return BigInt(this.address + offset)
   }
 
-  /** Shows the file's first `length` bytes at `offset` (a multiple of the page size). Throws SysError. */
+  /** Maps the file's first `length` bytes at `offset` (a multiple of the page size). Throws SysError. */
   map(offset: number, length: number, fd: number): void {
     const at = native().mmap(this.pointer(offset), length, PROT_READ_WRITE, MAP_SHARED | MAP_FIXED, fd, 0)
     if (at === -1) throw sysError(errno(), 'mmap')
   }
 
-  /** Lets go of every file; the slot reads as zeros. Throws SysError. */
+  /** Replaces all file mappings, so that the slot reads as zeros. Throws SysError. */
   clear(): void {
     const flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED
     if (native().mmap(this.pointer(0), this.size, PROT_READ_WRITE, flags, -1, 0) === -1) throw sysError(errno(), 'mmap')
   }
 }
 
-/** Made once per thread that maps files of others, and never given back. */
+/** Created once per thread that maps the files of other processes, and never released. */
 export class Arena {
   readonly #guard: BusGuard
   readonly #end: number
   #next: number
-  /** Slots that still show files: the kernel has refused to map anything over them. */
+  /** Slots that still map files, because the kernel refused to map over them. */
   #uncleared: ArenaSlot[] = []
-  /** Slots that nobody uses, by size. */
+  /** Unused slots, by size. */
   readonly #free = new Map<number, ArenaSlot[]>()
   #claimed = 0
 
-  /** Throws SysError where so much address space cannot be had. */
+  /** Throws SysError if the address space cannot be reserved. */
   constructor(bytes = RESERVED_BYTES) {
     const flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE
     const at = native().mmap(null, bytes, PROT_NONE, flags, -1, 0)
@@ -89,8 +89,8 @@ export class Arena {
   }
 
   /**
-   * Times that a file was touched behind its end and nobody has said yet whose it was. Whoever touches a file compares
-   * before and after, and claims the difference, so that it is not laid at another's door.
+   * The number of accesses past the end of a mapped file that are not yet attributed to a file. Code that accesses a
+   * file compares this before and after, and claims the difference, so that no other client is blamed.
    */
   get unclaimedFaults(): number {
     return (this.#guard.faults - this.#claimed) >>> 0
@@ -112,7 +112,7 @@ export class Arena {
   }
 
   /**
-   * The slot is cleared and may be handed out again at once: nobody may look at it any more. If the kernel refuses that
+   * Clears the slot for immediate reuse; the caller must not access it afterwards. If the kernel refuses to clear it
    * (ENOMEM: strict overcommit, or `vm.max_map_count`), the slot keeps its memory until a later call succeeds.
    */
   giveBack(slot: ArenaSlot): void {

@@ -1,7 +1,7 @@
-// Keeps this process alive when a program cuts off a file that is mapped here: touching a page behind the file's end
-// raises SIGBUS. A small handler in machine code, as JavaScript cannot run in a signal handler, puts an anonymous page
-// of zeros in place of the missing one, counts, and lets the instruction go on. It acts for faults in one range of
-// addresses only; anything else goes to the handler that was there before, or ends the process as it should.
+// Keeps this process alive when another process truncates a file that is mapped here: accessing a page past the end of
+// the file raises SIGBUS. JavaScript cannot run in a signal handler, so a small machine-code handler maps a page of
+// zeros in its place, counts the fault and resumes. It handles one address range only; other faults go to the previous
+// handler, or kill the process as usual.
 
 import { Errno } from './errno.js'
 import { LAYOUT } from './layout.js'
@@ -25,7 +25,7 @@ const DATA = { start: 0, bytes: 8, mask: 16, page: 24, faults: 32, before: 40 } 
 
 interface HandlerCode {
   readonly hex: string
-  /** Offset of the code that returns from the handler, where the kernel wants it told. */
+  /** Offset of the signal return trampoline, on architectures where the kernel requires one. */
   readonly restorer?: number
 }
 
@@ -76,7 +76,7 @@ const CODE: Readonly<Record<string, HandlerCode>> = {
     ].join(''),
   },
   arm64: {
-    // Instructions as words; written lowest byte first.
+    // Instructions are listed as 32-bit words, and stored little endian.
     hex: [
       '10008009', // adr x9, data
       'b940082a', // ldr w10,[x1,#8]           si_code: sent by a process?
@@ -124,7 +124,7 @@ const CODE: Readonly<Record<string, HandlerCode>> = {
   },
 }
 
-/** The machine code of the handler for an architecture of node's naming; undefined where there is none. */
+/** The handler's machine code for a `process.arch` value; undefined if the architecture is not supported. */
 export function handlerCode(architecture: string): Uint8Array | undefined {
   const code = CODE[architecture]
   return code === undefined ? undefined : Buffer.from(code.hex, 'hex')
@@ -144,7 +144,7 @@ export function isBusGuardAllowed(): boolean {
 }
 
 /**
- * Installed for the life of the process. Several, for different ranges, pass on what is not theirs. Where the host does
+ * A SIGBUS handler, installed for the life of the process. Guards for different ranges are chained. If the host does
  * not allow the handler, none is installed, and SIGBUS kills the process as it kills the C daemon.
  */
 export class BusGuard {
@@ -155,7 +155,7 @@ export class BusGuard {
     const code = CODE[process.arch]
     if (code === undefined) throw new RangeError(`the SIGBUS handler does not support ${process.arch}`)
     const at = checkResult(native().mmap(null, 2 * page, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS, -1, 0), 'mmap')
-    // At the end of the first page, so that the data has its distance whatever a page is.
+    // Place the code at the end of the first page, so that its distance to the data is the same for any page size.
     const entry = at + page - DATA_DISTANCE
     new Uint8Array(viewMemory(BigInt(entry), DATA_DISTANCE)).set(Buffer.from(code.hex, 'hex'))
     const data = viewMemory(BigInt(at + page), page)
@@ -165,11 +165,13 @@ export class BusGuard {
     fields.setBigUint64(DATA.bytes, BigInt(bytes), true)
     fields.setBigUint64(DATA.mask, BigInt.asUintN(64, ~BigInt(page - 1)), true)
     fields.setBigUint64(DATA.page, BigInt(page), true)
-    // Only now executable: the kernel brings the instruction cache in line when it makes the page so.
+    // Make the page executable last: the kernel synchronizes the instruction cache at that point.
     if (makeExecutable(at, page)) this.#install(entry, code, BigInt(at + page + DATA.before))
   }
 
-  /** Pages replaced until now; wraps at 2^32. Whoever touches a file of others compares before and after. */
+  /**
+   * The number of pages replaced so far; wraps at 2^32. Callers compare it before and after accessing a mapped file.
+   */
   get faults(): number {
     return this.#data[DATA.faults >> 2]!
   }
@@ -183,8 +185,8 @@ export class BusGuard {
       action.words[flags >> 2] = SA_SIGINFO | SA_ONSTACK | SA_RESTORER
       action.setPointer(restorer, entry + code.restorer)
     }
-    // Straight to the kernel, because the handler gives the action before ours back to the kernel.
-    // Asked for first: between the installing and the kernel's answer a fault of another thread could come.
+    // Use the raw system call, because the handler passes the previous action back to the kernel. Query that action
+    // first: another thread could fault after the handler is installed but before the call returns.
     const { syscall } = native()
     const asked = syscall(LAYOUT.sysRtSigaction, SIGBUS, null, before, MASK_BYTES)
     const set = asked < 0 ? asked : syscall(LAYOUT.sysRtSigaction, SIGBUS, action.pointer, before, MASK_BYTES)

@@ -1,22 +1,21 @@
-// The binding to the system's compression libraries, those that libknet itself uses: one packet from one place in
-// memory to another. Libraries are loaded when somebody asks for them, which throws where they are missing. Their
-// states are made once, where the library lets them be. Decoders are the ones that check every length; what they need
-// beyond the output is bounded here.
+// Bindings to the system's compression libraries, the same ones that libknet uses. Each call converts one packet in
+// memory. Libraries are loaded on first use, which throws if they are missing. Their state is allocated once where the
+// library allows it. Only decoders that check every length are used, and their working memory is bounded here.
 
 import { bindFunctions, NativeMemory } from './native.js'
 
 /** Addresses are numbers; nothing is allocated in JavaScript per call. */
 export interface Codec {
   /**
-   * Bytes written to `to`, where there must be room for `compressedBytesMax(length)`; 0 or less when the library did
-   * not want to or the result would be no shorter. What `level` means depends on the library.
+   * Returns the number of bytes written to `to`, which must have room for `compressedBytesMax(length)`; 0 or less if
+   * the library failed or the result would be no shorter. The meaning of `level` depends on the library.
    */
   compress(from: number, length: number, to: number, level: number): number
-  /** Bytes written to `to`, where there is `room`; 0 or less when they do not fit or are not of this format. */
+  /** Returns the number of bytes written to `to`; 0 or less if the output exceeds `room` or the input is invalid. */
   decompress(from: number, length: number, to: number, room: number): number
 }
 
-/** Only lzo, which cannot be told where to stop, ever writes as much. */
+/** The worst-case compressed size. Only lzo, which takes no output limit, ever reaches it. */
 export function compressedBytesMax(length: number): number {
   return length + Math.ceil(length / 16) + 67
 }
@@ -118,11 +117,11 @@ interface Lzo {
 }
 
 const LZO_OK = 0
-/** Of the encoder that wants the most. */
+/** The largest working memory that any of the lzo encoders needs. */
 const LZO_WORK_BYTES = 14 * 16384 * 2
 const LZO_FUNCTION = ['int', ['size_t', 'size_t', 'size_t', 'size_t', 'size_t']] as const
 
-/** `level` names one of five encoders: 11, 12, 15, 999, and for any other number the usual one. */
+/** `level` selects one of five encoders: 11, 12, 15, 999, or the default encoder for any other number. */
 export function openLzo2(): Codec {
   const lzo = bindFunctions<Lzo>('liblzo2.so.2', {
     __lzo_init_v2: ['int', ['uint', ...new Array<string>(9).fill('int')]],
@@ -133,7 +132,7 @@ export function openLzo2(): Codec {
     lzo1x_999_compress: LZO_FUNCTION,
     lzo1x_decompress_safe: LZO_FUNCTION,
   })
-  // Sizes of types, for programs that may have been compiled with other ones; -1: not to be compared.
+  // The arguments are type sizes for an ABI check; -1 skips the check.
   if (lzo.__lzo_init_v2(1, -1, -1, -1, -1, -1, -1, -1, -1, -1) !== LZO_OK)
     throw new Error('liblzo2 cannot be initialised')
   const encoders = new Map([
@@ -203,7 +202,7 @@ export function openLzma(): Codec {
     ],
   })
   const options = new NativeMemory(LZMA_OPTIONS_BYTES)
-  // Two of struct lzma_filter: a 64-bit id, a pointer to options. The second ends the list.
+  // Two lzma_filter structs, each a 64-bit id and a pointer to options. The second terminates the list.
   const filters = new NativeMemory(32)
   filters.setSize(0, LZMA_FILTER_LZMA2)
   filters.setPointer(8, options.address)
@@ -231,7 +230,7 @@ export function openLzma(): Codec {
       return status === LZMA_OK ? written.value : 0
     },
     decompress: (from, length, to, room) => {
-      // The library writes what it would have needed over the limit.
+      // Reset the memory limit: the library overwrites it with the required amount when it is exceeded.
       memory.set(LZMA_MEMORY_MAX)
       position.set(0)
       written.set(0)
@@ -273,15 +272,15 @@ interface Bzip2 {
 
 const BZ_OK = 0
 
-/** Where a stream says how large its blocks are: 'BZh1' to 'BZh9'. */
+/** Offset of the block size digit in the stream header, 'BZh1' to 'BZh9'. */
 const BZ_SIZE_AT = 3
 const BZ_SMALLEST = 0x31
 const BZ_LARGEST = 0x39
 
 /**
- * The level is the size of blocks in 100 000 bytes. A packet fits into the smallest, so that all levels come to the
- * same. A few bytes can claim to fill a large one, though, and take long to be found out: so a stream is read as if it
- * said 1. `bytesMax`: of the longest that is ever decompressed.
+ * The bzip2 level is the block size in units of 100 000 bytes. A packet fits into the smallest block, so all levels are
+ * equivalent. A few bytes can claim to fill a large block and take long to reject, so every stream is decoded as level
+ * 1. `bytesMax` is the maximum length of a compressed input.
  */
 export function openBzip2(bytesMax: number): Codec {
   const { memcpy } = bindFunctions<{ memcpy(to: number, from: number, length: number): number }>(null, {
@@ -321,7 +320,7 @@ export function openZstd(): Codec {
   const zstd = bindFunctions<Zstd>('libzstd.so.1', {
     ZSTD_createCCtx: ['size_t', []],
     ZSTD_createDCtx: ['size_t', []],
-    // Errors are the numbers next to 2^64: negative, read as signed ones.
+    // Error codes are just below 2^64, so they are negative when read as signed integers.
     ZSTD_compressCCtx: ['int64_t', ['size_t', 'size_t', 'size_t', 'size_t', 'size_t', 'int']],
     ZSTD_decompressDCtx: ['int64_t', ['size_t', 'size_t', 'size_t', 'size_t', 'size_t']],
   })

@@ -1,6 +1,6 @@
-// The command line that other processes see in /proc/PID/cmdline. It lies in this process's own memory, and Node.js
-// works with a copy. `process.title` writes there too, but only a single word: pidof then takes the arguments for a
-// part of the program's name.
+// Rewrites the command line that other processes see in /proc/PID/cmdline. It is in this process's own memory, and
+// Node.js uses a copy. `process.title` writes there too, but as a single word, so pidof treats the arguments as part of
+// the program name.
 
 import { readFileSync } from 'node:fs'
 import { viewMemory } from './native.js'

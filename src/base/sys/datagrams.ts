@@ -13,7 +13,7 @@ const { msghdr, mmsghdr, iovec, cmsghdr } = LAYOUT
 export const DATAGRAM_SIZE_MAX = 65536
 
 export class DatagramSender {
-  /** Where callers put what they send. */
+  /** The buffer in which callers place outgoing data. */
   readonly slab: NativeMemory
   readonly #addresses: NativeMemory
   readonly #lengths: Uint8Array
@@ -40,8 +40,8 @@ export class DatagramSender {
   }
 
   /**
-   * Sends `length` bytes of the slab to the address at a place, cut by the kernel into datagrams of `segment` bytes
-   * (0: one datagram). 0, or the error number negated.
+   * Sends `length` bytes of the slab to the address with index `place`. The kernel splits them into datagrams of
+   * `segment` bytes (0: one datagram). Returns 0, or the negated errno.
    */
   send(fd: number, place: number, offset: number, length: number, segment: number): number {
     const header = this.#header
@@ -73,7 +73,7 @@ export class ReceiveBatch {
   readonly #libc: Native
   #received = 0
 
-  /** `slotSize`: bytes kept of each message; the rest is cut off. */
+  /** `slotSize`: the bytes kept of each message; longer messages are truncated. */
   constructor(size: number, slotSize = DATAGRAM_SIZE_MAX) {
     this.size = size
     this.#slot = slotSize
@@ -95,9 +95,9 @@ export class ReceiveBatch {
     }
   }
 
-  /** Takes what waits, without waiting; the number of messages, or the error number negated (EAGAIN: none). */
+  /** Reads pending messages without blocking. Returns their number, or the negated errno (EAGAIN: none). */
   receive(fd: number): number {
-    // The kernel wrote over the room it was told of.
+    // The previous call overwrote the buffer lengths in the headers.
     for (let i = 0; i < this.#received; i++) this.#prepare(i)
     this.#received = 0
     // With MSG_TRUNC the length reported is that of the message, even where the slot held less.
@@ -126,7 +126,7 @@ export class ReceiveBatch {
     return index * this.#slot
   }
 
-  /** Length of the message, which is more than the slot holds when it was cut off. */
+  /** The length of the message, which exceeds the slot size if it was truncated. */
   length(index: number): number {
     return this.#headers.words[(index * mmsghdr.size + mmsghdr.length) >> 2]!
   }

@@ -1,6 +1,6 @@
-// The system's message bus by libdbus, as far as a program needs it that only speaks: a connection, signals, its end.
-// Only connecting waits for the bus, 25 s at most; what it does not take at once goes out in later turns. In: names,
-// texts, numbers. Out: whether the bus is still there.
+// A send-only binding to the D-Bus system bus through libdbus: connect, emit signals, close. Only connecting blocks,
+// for at most 25 s; data that the bus does not accept at once is sent in later turns. In: names, strings, numbers. Out:
+// whether the bus is still connected.
 
 import { bindFunctions, callbackBinding, NativeMemory } from './native.js'
 
@@ -11,10 +11,10 @@ const TYPE_STRING = 's'.charCodeAt(0)
 const TYPE_UINT32 = 'u'.charCodeAt(0)
 /** struct DBusError: name, message, flags, padding. */
 const ERROR = { size: 32, message: 8 }
-/** struct DBusMessageIter has 72 bytes, and is the library's own business. */
+/** struct DBusMessageIter is opaque and has 72 bytes. */
 const ITERATOR_BYTES = 128
 const POINTER_BYTES = 8
-/** How long `close` waits for a bus that takes nothing. */
+/** How long `close` waits for pending messages to be flushed. */
 const LAST_WORDS_MS = 500
 
 interface Libdbus {
@@ -64,7 +64,7 @@ export interface Signal {
   readonly path: string
   readonly interface: string
   readonly member: string
-  /** Texts go out as strings, numbers as 32 bits without a sign. */
+  /** Strings are sent as D-Bus strings, numbers as unsigned 32-bit integers. */
   readonly values: readonly (string | number)[]
 }
 
@@ -82,17 +82,18 @@ export class SystemBus {
       this.#dbus.dbus_error_free(error.bytes)
       throw new Error(reason)
     }
-    // The library would end the process together with the bus.
+    // By default, libdbus exits the process when the bus disconnects.
     this.#dbus.dbus_connection_set_exit_on_disconnect(this.#connection, 0)
   }
 
-  /** Bytes that the bus has not taken yet. */
+  /** The number of bytes queued for the bus. */
   get waiting(): number {
     return this.#dbus.dbus_connection_get_outgoing_size(this.#connection)
   }
 
   /**
-   * Sends what waits, as far as the bus takes it, and answers what it asks of everybody. False when the bus has gone.
+   * Sends as much queued data as the bus accepts, and replies to standard bus requests. Returns false once
+   * disconnected.
    */
   turn(): boolean {
     // The library writes a little at a time.
@@ -104,7 +105,7 @@ export class SystemBus {
     return this.#dbus.dbus_connection_get_is_connected(this.#connection) !== 0
   }
 
-  /** Takes it; `turn` sends it. */
+  /** Queues the signal; `turn` sends it. */
   send(signal: Signal): void {
     const message = this.#dbus.dbus_message_new_signal(signal.path, signal.interface, signal.member)
     const iterator = new NativeMemory(ITERATOR_BYTES).bytes
@@ -128,8 +129,8 @@ export class SystemBus {
 }
 
 /**
- * What the library wants to be pointed to: a number, or a pointer to a text, which follows it here. The library aborts
- * the process over a text that is not UTF-8: what is no character is replaced.
+ * Builds the memory that libdbus expects for an argument: a number, or a pointer followed by the string it points to.
+ * libdbus aborts the process on invalid UTF-8, so invalid characters are replaced.
  */
 function argument(value: string | number): Uint8Array {
   const text = typeof value === 'number' ? new Uint8Array(0) : new TextEncoder().encode(value)

@@ -7,7 +7,7 @@ import { checkResult, NativeMemory, native } from './native.js'
 import { encodeSockaddr, SOCKADDR_SIZE } from './sockaddr.js'
 import { closeFd, closeWithThread } from './thread-fd.js'
 
-/** Of both families: type, code, checksum, identifier, sequence number. */
+/** The ICMP header size for IPv4 and IPv6: type, code, checksum, identifier, sequence number. */
 const ICMP_HEADER = 8
 const CHECKSUM = 2
 const ICMP = {
@@ -45,8 +45,8 @@ export class EchoSocket {
   }
 
   /**
-   * `scope`: the interface index for a link-local address. `data`: at most `dataBytesMax` bytes. A request that
-   * cannot be sent is one that is not answered.
+   * `scope`: the interface index for a link-local address. `data`: at most `dataBytesMax` bytes. Send errors are
+   * ignored, and show as a missing reply.
    */
   send(address: Uint8Array, scope: number, data: Uint8Array): void {
     const { bytes, view } = this.#request
@@ -56,13 +56,16 @@ export class EchoSocket {
     bytes.set(data, ICMP_HEADER)
     // The checksum pads an odd length with a zero.
     bytes[length] = 0
-    // The kernel computes that of IPv6.
+    // For IPv6, the kernel computes the checksum.
     if (this.#family === 4) view.setUint16(CHECKSUM, checksum(view, length))
     this.#addressLength[0] = encodeSockaddr(this.#address.bytes, 0, address, 0, scope)
     this.#sender.send(this.fd, 0, 0, length, 0)
   }
 
-  /** The data of some replies that wait, valid until the next call. A raw socket gets those of other programs, too. */
+  /**
+   * The payloads of a batch of pending replies, valid until the next call. A raw socket also receives replies meant for
+   * other processes.
+   */
   replies(): Uint8Array[] {
     const batch = this.#batch
     const found: Uint8Array[] = []
@@ -80,7 +83,7 @@ export class EchoSocket {
   }
 }
 
-/** RFC 1071. */
+/** The Internet checksum (RFC 1071). */
 function checksum(view: DataView, length: number): number {
   let sum = 0
   for (let at = 0; at < length; at += 2) sum += view.getUint16(at)

@@ -6,7 +6,7 @@ import { Epoll, LAYOUT } from './layout.js'
 import { checkResult, errno, type Native, NativeMemory, native, sysError } from './native.js'
 import { closeFd, closeWithThread } from './thread-fd.js'
 
-/** Events taken per wait; more stay ready for the next. */
+/** Maximum number of events per wait; further events stay ready for the next wait. */
 export const EPOLL_EVENTS_MAX = 64
 /** The longest wait: a thread that waits for ever cannot be stopped from outside. */
 export const EPOLL_WAIT_MAX_MS = 1000
@@ -17,7 +17,7 @@ export class EventPoll {
   readonly #one = new NativeMemory(LAYOUT.epollEventSize)
   readonly #libc: Native
 
-  /** A set of its own, or one that another thread has made. */
+  /** Creates an epoll set, or wraps one that another thread created. */
   constructor(fd?: number) {
     this.#libc = native()
     this.fd = fd ?? closeWithThread(checkResult(this.#libc.epoll_create1(Epoll.CLOEXEC), 'epoll_create1'))
@@ -36,7 +36,10 @@ export class EventPoll {
     this.#control(Epoll.CTL_DEL, fd, 0, 0)
   }
 
-  /** Waits for at most EPOLL_WAIT_MAX_MS; the number of ready descriptors. A signal counts as none. */
+  /**
+   * Waits for at most EPOLL_WAIT_MAX_MS. Returns the number of ready descriptors, or 0 if a signal interrupted the
+   * wait.
+   */
   wait(timeoutMs: number): number {
     const limit = Math.max(0, Math.min(timeoutMs, EPOLL_WAIT_MAX_MS))
     const ready = this.#libc.epoll_wait(this.fd, this.#events.pointer, EPOLL_EVENTS_MAX, limit)

@@ -1,5 +1,4 @@
-// Failures of system calls as errors: the name that people search for (EADDRINUSE), the number, the call. Knows nothing
-// of who called.
+// Represents failed system calls as errors, with the symbolic name (such as EADDRINUSE), the number and the call.
 
 import os from 'node:os'
 

@@ -1,6 +1,5 @@
-// What a UDP socket has to tell of datagrams that it sent: answers of routers and hosts (ICMP), and refusals of this
-// kernel. In: a socket with IP_RECVERR or IPV6_RECVERR. Out: one error at a time, with the address that the datagram
-// was for.
+// Reads the error queue of a UDP socket: ICMP errors from routers and hosts, and local send errors. In: a socket with
+// IP_RECVERR or IPV6_RECVERR. Out: one error at a time, with the datagram's destination address.
 
 import { Errno } from './errno.js'
 import { LAYOUT, Socket, SocketOption } from './layout.js'
@@ -9,20 +8,20 @@ import { SOCKADDR_SIZE, sockaddrAddressOffset } from './sockaddr.js'
 
 const { msghdr, cmsghdr, sockExtendedErr } = LAYOUT
 const CONTROL_SIZE = 128
-/** SO_EE_ORIGIN_LOCAL */
+/** The value of SO_EE_ORIGIN_LOCAL: the error comes from the local kernel. */
 const ORIGIN_LOCAL = 1
-/** Errors taken from a socket at a time; the rest makes it readable again. */
+/** Maximum number of errors read from a socket at a time; remaining errors keep it readable. */
 export const ERRORS_PER_TURN = 64
 
 export class ErrorQueue {
   /** The socket address that the datagram was sent to; without a port when the kernel itself refused it. */
   readonly destination = new NativeMemory(SOCKADDR_SIZE)
   errno = 0
-  /** With EMSGSIZE: the IP packets that would pass. */
+  /** For EMSGSIZE: the largest IP packet that the path carries. */
   mtu = 0
   /** This kernel refused the datagram; it never left. */
   local = false
-  /** The error comes from the host that the datagram was for, not from a router: that host is there. */
+  /** True if the error comes from the destination host, not from a router, which proves that the host is up. */
   fromTarget = false
   readonly #libc: Native
   readonly #header = new NativeMemory(msghdr.size)
@@ -34,7 +33,10 @@ export class ErrorQueue {
     this.#header.setPointer(msghdr.control, this.#control.address)
   }
 
-  /** The host itself says that nobody listens. A router may say so in the name of a host that is down. */
+  /**
+   * Whether the destination host itself reported a closed port. A router may send the same error for a host that is
+   * down.
+   */
   get isRefusal(): boolean {
     return this.errno === Errno.ECONNREFUSED && this.fromTarget
   }

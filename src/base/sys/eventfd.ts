@@ -13,15 +13,15 @@ export function openEventFd(): number {
   return closeWithThread(checkResult(native().eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC), 'eventfd'))
 }
 
-/** Wakes whoever waits for this descriptor; from any thread. */
+/** Wakes the thread that waits on this descriptor. May be called from any thread. */
 export function signalEventFd(fd: number): void {
   scratch ??= new NativeMemory(8)
   scratch.setSize(0, 1)
-  // A full counter (EAGAIN) is as awake as can be.
+  // EAGAIN means that the counter is full, so the descriptor is already readable.
   if (native().write(fd, scratch.pointer, 8) < 0 && errno() !== Errno.EAGAIN) throw sysError(errno(), 'write')
 }
 
-/** Takes the count back to zero. */
+/** Resets the counter to zero. */
 export function clearEventFd(fd: number): void {
   scratch ??= new NativeMemory(8)
   native().read(fd, scratch.pointer, 8)

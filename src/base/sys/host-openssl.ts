@@ -13,7 +13,7 @@ const OPENSSL_INIT_LOAD_CONFIG = 0x40
 /** The flags of a C program: CONF_MFLAGS_IGNORE_RETURN_CODES, _IGNORE_MISSING_FILE and _DEFAULT_SECTION. */
 const CONFIG_FLAGS = 0x02 | 0x10 | 0x20
 
-/** Results are 1 for success; new objects are 0 when there are none. */
+/** These functions return 1 on success; those that create an object return 0 on failure. */
 export interface ProviderFunctions extends CipherFunctions {
   OPENSSL_init_crypto(options: number, settings: 0): number
   OSSL_LIB_CTX_new(): number

@@ -1,5 +1,5 @@
-// Loads koffi, which calls the C library. Its own loader looks at each place where a binary may lie, and takes longer
-// than Node.js needs for all modules of a tool. In: nothing. Out: koffi's functions.
+// Loads koffi, the FFI module that calls the C library. Koffi's own loader probes every possible location of its
+// binary, which takes longer than loading all modules of a tool. Out: koffi's functions.
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -20,7 +20,10 @@ function usesGlibc(): boolean {
   return headers.includes('/ld-linux')
 }
 
-/** The binary that koffi's loader chooses on Linux with glibc; undefined elsewhere, or where npm has put it aside. */
+/**
+ * The binary that koffi's loader chooses on Linux with glibc; undefined on other platforms, or if npm installed it
+ * elsewhere.
+ */
 function usualBinary(load: NodeJS.Require): unknown {
   const { platform, arch } = process
   try {
@@ -34,7 +37,7 @@ function usualBinary(load: NodeJS.Require): unknown {
 
 /** Throws where koffi is missing or does not work. */
 export function loadKoffi(): unknown {
-  // A bundle in CommonJS has no address of the module, but the path of its file.
+  // A CommonJS bundle has no `import.meta.url`, but has `__filename`.
   const load = createRequire(import.meta.url ?? __filename)
   return usualBinary(load) ?? load('koffi')
 }

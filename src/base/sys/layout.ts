@@ -1,11 +1,11 @@
-// Where the kernel and the C library put things in memory. One table; the only place that knows an architecture.
-// Both supported architectures are 64-bit and little endian, so almost everything is common to them.
+// Memory layouts of kernel and C library structures. This is the only table that depends on the architecture. Both
+// supported architectures are 64-bit and little endian, so they share almost all of it.
 
 interface ArchitectureLayout {
   /** struct epoll_event: packed on x86-64 alone. */
   readonly epollEventSize: number
   readonly epollEventData: number
-  /** Number of the system call. */
+  /** The system call number of rt_sigaction. */
   readonly sysRtSigaction: number
 }
 
@@ -14,7 +14,7 @@ const ARCHITECTURES: Readonly<Record<string, ArchitectureLayout>> = {
   arm64: { epollEventSize: 16, epollEventData: 8, sysRtSigaction: 134 },
 }
 
-/** Whether the binding works here at all; elsewhere the node:dgram driver does. */
+/** Whether the native binding supports this platform. Other platforms use the node:dgram driver. */
 export function isSupportedPlatform(): boolean {
   return process.platform === 'linux' && ARCHITECTURES[process.arch] !== undefined
 }
@@ -64,7 +64,7 @@ export const Epoll = {
   OUT: 0x4,
   ERR: 0x8,
   HUP: 0x10,
-  /** Reports each change once, not for as long as it lasts. */
+  /** Edge-triggered: reports each change of state once. */
   EDGE: 0x80000000,
   ONESHOT: 0x40000000,
   CTL_ADD: 1,
@@ -126,6 +126,6 @@ export const SocketOption = {
   SOL_UDP: 17,
   UDP_SEGMENT: 103,
   UDP_GRO: 104,
-  /** Values of the two MTU_DISCOVER options: never cut into fragments, whatever the kernel believes of the path. */
+  /** A value for both MTU_DISCOVER options: never fragment, regardless of the kernel's path MTU estimate. */
   PMTUDISC_PROBE: 3,
 } as const

@@ -1,12 +1,11 @@
-// The stock client library of closed process groups, libcpg.so.4, as programs of a C daemon use it: one membership in
-// one group. In: joins, messages. Out: what the library calls back, during `dispatch` only. Codes are the library's
-// CS_*.
+// A binding to libcpg.so.4, the stock client library for closed process groups, with one membership in one group. In:
+// joins, messages. Out: the library's callbacks, during `dispatch` only. Result codes are the library's CS_* values.
 
 import { type CallbackBinding, callbackBinding, NativeMemory } from './native.js'
 
 const LIBRARY = 'libcpg.so.4'
 const CPG_MODEL_V1 = 1
-/** The ring that stands when the member joins is told, too. */
+/** Flag: also report the ring that exists when the member joins. */
 const DELIVER_INITIAL_TOTEM_CONF = 1
 const CPG_TYPE_AGREED = 2
 const CS_DISPATCH_ALL = 2
@@ -24,11 +23,11 @@ export const CsCode = { OK: 1, LIBRARY: 2, TRY_AGAIN: 6 } as const
 export interface CpgLibraryAddress {
   readonly nodeId: number
   readonly pid: number
-  /** CPG_REASON_*. */
+  /** A CPG_REASON_* value. */
   readonly reason: number
 }
 
-/** Called during `dispatch`. Bytes are a copy. */
+/** Callbacks that run during `dispatch`. Message bytes are copied. */
 export interface CpgLibraryListener {
   message(nodeId: number, pid: number, bytes: Uint8Array): void
   membership(
@@ -93,7 +92,7 @@ function load(): Library {
 }
 
 type Pointer = bigint | null
-/** Sizes come as either. */
+/** Koffi passes a size_t as either a number or a bigint. */
 type Count = number | bigint
 
 /** One connection to the daemon of this host. */
@@ -139,7 +138,7 @@ export class Libcpg {
     this.nodeId = out.view.getUint32(0, true)
   }
 
-  /** A CsCode: OK, TRY_AGAIN, or another one that will not go away. */
+  /** Returns a CsCode: OK, TRY_AGAIN, or a permanent error. */
   join(group: string): number {
     const name = new TextEncoder().encode(group)
     if (name.length > NAME_BYTES_MAX) throw new RangeError(`a group name may have at most ${NAME_BYTES_MAX} bytes`)
@@ -160,7 +159,7 @@ export class Libcpg {
     return this.#functions.cpg_mcast_joined(this.#handle, CPG_TYPE_AGREED, this.#iovec.pointer, 1)
   }
 
-  /** Calls the listener for everything that is there. Throws CpgLibraryError when the daemon has gone. */
+  /** Calls the listener for all pending events. Throws CpgLibraryError if the daemon has disconnected. */
   dispatch(): void {
     const code = this.#functions.cpg_dispatch(this.#handle, CS_DISPATCH_ALL)
     const failure = this.#failure

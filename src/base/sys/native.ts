@@ -39,10 +39,10 @@ export interface Native {
   accept4(fd: number, address: Pointer, length: Pointer, flags: number): number
   connect(fd: number, address: Pointer, length: number): number
   recvmsg(fd: number, message: Pointer, flags: number): number
-  /** The address, or -1. */
+  /** Returns the mapped address, or -1 on failure. */
   mmap(address: Pointer, length: number, protection: number, flags: number, fd: number, offset: number): number
   mprotect(address: Pointer, length: number, protection: number): number
-  /** An error number, not -1. */
+  /** Returns an error number on failure, not -1. */
   posix_fallocate(fd: number, offset: number, length: number): number
   openat(directory: number, path: string, flags: number, mode: number): number
   unlinkat(directory: number, path: string, flags: number): number
@@ -52,7 +52,7 @@ export interface Native {
   sem_getvalue(semaphore: Pointer, value: Pointer): number
   sysconf(name: number): number
   syscall(number: number, a: number, b: Pointer, c: Pointer, d: number): number
-  /** These two are missing from C libraries that do not know them. */
+  /** These two functions are undefined if the C library lacks them. */
   sem_clockwait: ((semaphore: Pointer, clock: number, until: Pointer) => number) | undefined
   mlock2: ((address: Pointer, length: number, flags: number) => number) | undefined
   strerror(errno: number): string
@@ -114,28 +114,30 @@ interface LoadOptions {
   readonly deep?: boolean
 }
 
-/** What a library needs that calls back. */
+/** The koffi functions needed for libraries that use callbacks. */
 export interface CallbackBinding {
   load(
     path: string | null,
     options?: LoadOptions,
   ): { func(name: string, result: string, parameters: readonly string[]): unknown }
   struct(name: string, fields: Readonly<Record<string, string>>): unknown
-  /** A type of functions, as a C declaration. */
+  /** Declares a function type from a C prototype. */
   proto(declaration: string): unknown
-  /** The address of a function of such a type. It may be called on this thread only, during calls into the library. */
+  /**
+   * Returns a C function pointer for the callback. It may be called on this thread only, during calls into the library.
+   */
   register(callback: (...args: never[]) => void, type: string): bigint
   unregister(callback: bigint): void
-  /** A copy of numbers in memory. */
+  /** Copies an array of numbers from native memory. */
   decode(pointer: bigint, type: 'uint8_t', count: number): Uint8Array
   decode(pointer: bigint, type: 'uint32_t', count: number): Uint32Array
-  /** Text up to its NUL. */
+  /** Reads a NUL-terminated string. */
   decode(pointer: bigint, type: 'char', count: -1): string
 }
 
 interface Koffi extends CallbackBinding {
   address(buffer: Uint8Array): bigint
-  /** The memory itself, not a copy. It cannot be taken back. */
+  /** A view of native memory, not a copy. It cannot be revoked. */
   view(pointer: bigint, length: number): ArrayBuffer
   errno(): number
 }
@@ -175,9 +177,8 @@ export function bindFunctions<Functions>(
 const addresses = new WeakMap<ArrayBufferLike, number>()
 
 /**
- * Where the bytes lie, for a call made now, whoever allocated them. Small arrays live on V8's heap, which moves them,
- * until somebody asks for their buffer: asking comes first here, so that the address of a buffer holds as long as the
- * buffer.
+ * The address of any byte array, for use in a native call. V8 keeps small arrays on its heap, where they move, until
+ * their `buffer` is accessed. This function accesses it first, so the address stays valid for the buffer's lifetime.
  */
 export function addressOf(bytes: Uint8Array): number {
   const buffer = bytes.buffer
@@ -205,7 +206,7 @@ export function native(): Native {
     }
   }
   functions = bound as unknown as Native
-  // V8 compiles a function at its first call, and may change the number then by asking for memory.
+  // Warm up errno(): V8 compiles a function at its first call, and the allocation for that could change errno.
   errno()
   return functions
 }
@@ -226,8 +227,8 @@ export function checkResult(result: number, syscall: string): number {
 }
 
 /**
- * Memory at an address, for ever: what is mapped there may change, but reading where nothing is mapped ends the
- * process. To be made once per address, never per use.
+ * A permanent view of the memory at an address. The mapping may change, but reading unmapped memory kills the process.
+ * Create one view per address, never one per use.
  */
 export function viewMemory(pointer: bigint, length: number): ArrayBuffer {
   return library().view(pointer, length)

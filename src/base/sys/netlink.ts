@@ -10,7 +10,7 @@ import { closeFd, closeWithThread } from './thread-fd.js'
 export interface InterfaceAddress {
   readonly name: string
   readonly index: number
-  /** Administratively up (IFF_UP); a cable that is out does not count. */
+  /** Whether the interface is administratively up (IFF_UP), regardless of carrier. */
   readonly up: boolean
   readonly family: 4 | 6
   /** 4 or 16 bytes. */
@@ -38,13 +38,13 @@ const IFA_F_TENTATIVE = 0x40
 const HEADER = 16
 const LINK_MESSAGE = 16
 const ADDRESS_MESSAGE = 8
-/** What the kernel fills per read of a dump at most. */
+/** The most bytes that the kernel returns per read of a dump. */
 const BUFFER_SIZE = 32768
-/** Interfaces and addresses kept of one host; more are ignored. */
+/** Maximum number of interfaces and of addresses kept; more are ignored. */
 const ENTRIES_MAX = 65536
 /** Set on messages of a dump during which something changed: it may be incomplete. */
 const NLM_F_DUMP_INTR = 0x10
-/** An interrupted dump is asked for again this often. */
+/** Maximum number of attempts when a dump is interrupted. */
 const DUMP_ATTEMPTS_MAX = 5
 
 interface Link {
@@ -52,14 +52,14 @@ interface Link {
   readonly up: boolean
 }
 
-/** What is being read of the kernel's answers. Pure. */
+/** Parses and accumulates the kernel's replies to a dump request. Pure. */
 export class InterfaceDump {
   readonly #links = new Map<number, Link>()
   readonly #addresses: (Omit<InterfaceAddress, 'name' | 'up'> & { readonly tentative: boolean })[] = []
-  /** Something changed while the kernel wrote: ask again. */
+  /** True if the interfaces changed during the dump, which must then be repeated. */
   interrupted = false
 
-  /** Takes one read's worth of messages; false at the end of the answer. */
+  /** Parses the messages of one read. Returns false at the end of the dump. */
   read(bytes: Uint8Array, length: number): boolean {
     const view = new DataView(bytes.buffer, bytes.byteOffset, length)
     let at = 0
@@ -75,7 +75,7 @@ export class InterfaceDump {
     return true
   }
 
-  /** `tentative`: with the IPv6 addresses that cannot be bound to yet. */
+  /** Lists the addresses. `tentative` includes IPv6 addresses that cannot be bound to yet. */
   list(tentative = false): InterfaceAddress[] {
     return this.#addresses.flatMap(({ tentative: unready, ...entry }) => {
       const link = this.#links.get(entry.index)
@@ -143,7 +143,7 @@ export class InterfaceMonitor {
     this.#dump = openNetlink(0)
   }
 
-  /** Takes the notifications that wait. What they say is not read: ask for the list. */
+  /** Discards pending notifications without parsing them; call `list` for the current state. */
   drain(): void {
     const libc = native()
     // Bounded: a storm of notifications must not hold the loop; what is left makes the descriptor readable again.
@@ -181,7 +181,7 @@ function readDump(fd: number, memory: NativeMemory): InterfaceDump {
     const dump = new InterfaceDump()
     request(fd, memory, RTM_GETLINK, dump)
     request(fd, memory, RTM_GETADDR, dump)
-    // A list with a hole would make a healthy link look down.
+    // Retry an interrupted dump: an incomplete list would make a healthy link look down.
     if (!dump.interrupted || attempt === DUMP_ATTEMPTS_MAX) return dump
   }
 }

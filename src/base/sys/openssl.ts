@@ -4,14 +4,14 @@
 
 import { bindFunctions, type Signatures } from './native.js'
 
-/** Results are 1 for success unless said otherwise; new objects are 0 when there are none. */
+/** These functions return 1 on success unless noted; those that create an object return 0 on failure. */
 export interface CipherFunctions {
   EVP_CIPHER_CTX_new(): number
   EVP_CIPHER_CTX_free(context: number): void
   EVP_CIPHER_CTX_set_padding(context: number, on: number): number
   EVP_CipherInit_ex(context: number, cipher: number, engine: 0, key: number, iv: number, encrypt: number): number
   EVP_CipherUpdate(context: number, out: number, outLength: number, bytes: number, length: number): number
-  /** 0 when the bytes are equal; takes as long whether they are or not. */
+  /** Constant-time comparison; returns 0 if the bytes are equal. */
   CRYPTO_memcmp(a: number, b: number, length: number): number
 }
 
@@ -20,7 +20,7 @@ export interface OpenSsl extends CipherFunctions {
   EVP_get_digestbyname(name: string): number
   HMAC_CTX_new(): number
   HMAC_CTX_free(context: number): void
-  /** Without a key and a digest: begins again with those it has. */
+  /** If key and digest are 0, resets the context and keeps its previous key and digest. */
   HMAC_Init_ex(context: number, key: number, length: number, digest: number, engine: 0): number
   HMAC_Update(context: number, bytes: number, length: number): number
   HMAC_Final(context: number, digest: number, length: 0): number
@@ -48,7 +48,7 @@ const SIGNATURES: Signatures<OpenSsl> = {
 
 let bound: OpenSsl | false | undefined
 
-/** Undefined where the process does not show OpenSSL's functions. */
+/** The OpenSSL binding, or undefined if the process does not export OpenSSL's functions. */
 export function openSsl(): OpenSsl | undefined {
   if (bound === undefined) {
     try {

@@ -15,24 +15,24 @@ export class SharedSemaphore {
     this.#pointer = pointer
   }
 
-  /** Zero, nobody waiting. Throws SysError. */
+  /** Initializes the semaphore to zero. Throws SysError. */
   init(): void {
     checkResult(native().sem_init(this.#pointer, 1, 0), 'sem_init')
   }
 
-  /** One more; wakes who waits. An overflow can only be the other side's doing and is left to it. */
+  /** Increments the semaphore and wakes a waiter. Overflow is ignored: only the peer can cause it. */
   post(): void {
     native().sem_post(this.#pointer)
   }
 
-  /** One less, unless there is none. */
+  /** Decrements the semaphore without blocking; returns false if it is zero. */
   tryTake(): boolean {
     return native().sem_trywait(this.#pointer) === 0
   }
 
   /**
-   * One less; blocks the thread for at most so many microseconds while there is none. Does not block where the C
-   * library cannot wait by the clock that is never set.
+   * Decrements the semaphore, blocking for at most `microseconds` while it is zero. Does not block if the C library
+   * cannot wait on the monotonic clock.
    */
   take(microseconds: number): boolean {
     const { sem_clockwait } = native()
@@ -43,7 +43,7 @@ export class SharedSemaphore {
     scratch.until.setSize(0, seconds + Math.floor(until / 1e9))
     scratch.until.setSize(8, until % 1e9)
     if (sem_clockwait(this.#pointer, CLOCK_MONOTONIC, scratch.until.pointer) === 0) return true
-    // Anything else means that the time is up, or a signal came: V8 may have changed the number since.
+    // Treat any other errno as a timeout or a signal, because V8 may have changed errno since the call.
     if (errno() === Errno.EINVAL) throw sysError(Errno.EINVAL, 'sem_clockwait')
     return false
   }

@@ -21,7 +21,7 @@ const SIGNATURES: Signatures<Sha1Functions> = {
   memcpy: ['void', ['size_t', 'size_t', 'size_t']],
 }
 
-/** Undefined where the process does not show these functions. */
+/** The SHA-1 binding, or undefined if the process does not export these functions. */
 export function sha1Functions(): Sha1Functions | undefined {
   try {
     return bindFunctions<Sha1Functions>(null, SIGNATURES)

@@ -2,7 +2,7 @@
 
 import { LAYOUT, Socket } from './layout.js'
 
-/** Room for either family. */
+/** The size of a buffer that holds an IPv4 or IPv6 socket address. */
 export const SOCKADDR_SIZE = LAYOUT.sockaddrIn6.size
 
 /** Writes a socket address at `off`; its length. `address` has 4 or 16 bytes; `scope` is an interface index or 0. */

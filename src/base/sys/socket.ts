@@ -53,7 +53,7 @@ export class UdpSocket {
     checkResult(native().setsockopt(this.fd, level, name, this.#scratch.pointer, 4), 'setsockopt')
   }
 
-  /** As setInt; false where the kernel or the permissions do not allow it. */
+  /** Like setInt, but returns false if the kernel rejects the option. */
   trySetInt(level: number, name: number, value: number): boolean {
     this.#scratch.view.setInt32(0, value, true)
     return native().setsockopt(this.fd, level, name, this.#scratch.pointer, 4) === 0
@@ -68,23 +68,26 @@ export class UdpSocket {
     return this.#scratch.view.getInt32(0, true)
   }
 
-  /** The socket keeps the errors of its datagrams, for an ErrorQueue. The next call after one fails in its place. */
+  /**
+   * Makes the socket queue the errors of its datagrams, for an ErrorQueue. After an error, the next call on the socket
+   * fails with it.
+   */
   keepErrors(): void {
     if (this.family === 4) this.setInt(SocketOption.SOL_IP, SocketOption.IP_RECVERR, 1)
     else this.setInt(SocketOption.SOL_IPV6, SocketOption.IPV6_RECVERR, 1)
   }
 
-  /** Datagrams that the receive buffer had no room for; 0 where the kernel does not tell. */
+  /** The number of datagrams dropped because the receive buffer was full; 0 if the kernel does not report it. */
   get dropped(): number {
     return socketMemoryInfo(this.fd, this.#scratch, LAYOUT.memInfo.drops)
   }
 
-  /** Whether datagrams wait in the receive buffer; false where the kernel does not tell. */
+  /** Whether the receive buffer holds datagrams; false if the kernel does not report it. */
   get hasUnread(): boolean {
     return socketMemoryInfo(this.fd, this.#scratch, LAYOUT.memInfo.received) > 0
   }
 
-  /** Asks for buffer space beyond the system's limit, within it where that is not allowed; the bytes granted. */
+  /** Requests buffer space, beyond the system limit if the process is privileged. Returns the bytes granted. */
   growReceiveBuffer(bytes: number): number {
     return this.#grow(SocketOption.SO_RCVBUFFORCE, SocketOption.SO_RCVBUF, bytes)
   }
@@ -106,7 +109,7 @@ export class UdpSocket {
     }
   }
 
-  /** Receives what is sent to `group` on this interface, and no group that another program joined. */
+  /** Joins the multicast `group` on this interface, and excludes groups that other processes joined. */
   joinGroup(group: Uint8Array, address: Uint8Array, interfaceIndex: number): void {
     if (this.family === 4) {
       this.trySetInt(SocketOption.SOL_IP, SocketOption.IP_MULTICAST_ALL, 0)

@@ -1,19 +1,19 @@
-// Whether a thread may wait without sleeping: only where no other thread wants the core. Linux tells how many threads
-// run or want to. Where it does not, no core is spare.
+// Decides whether a thread may busy-wait: only if no other thread needs the CPU core. Uses Linux's count of runnable
+// threads; if that is unavailable, no core counts as spare.
 
 import { openSync, readSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
 const FILE = '/proc/loadavg'
-/** A look costs two microseconds. */
+/** The minimum interval between reads of /proc/loadavg. A read costs two microseconds. */
 const LOOK_INTERVAL_MS = 1
 const SPACE = 0x20
 const SLASH = 0x2f
 const ZERO = 0x30
 
 /**
- * Threads that run or want to, this one included, from a line such as `0.20 0.18 0.12 1/80 11206`; infinite where there
- * is no such number.
+ * Parses the number of runnable threads, including this one, from a line such as `0.20 0.18 0.12 1/80 11206`. Returns
+ * Infinity if the line has no such number.
  */
 export function runnableThreads(line: Uint8Array): number {
   let at = 0
@@ -25,7 +25,7 @@ export function runnableThreads(line: Uint8Array): number {
 
 export class SpareCore {
   readonly #cores: number
-  /** Undefined where there is no such file. */
+  /** The descriptor of /proc/loadavg; undefined if it cannot be opened. */
   readonly #fd: number | undefined
   readonly #line = new Uint8Array(64)
   #lookAt = Number.NEGATIVE_INFINITY

@@ -1,6 +1,6 @@
-// Descriptors that are closed with the thread that opened them. A worker thread may be terminated at any moment, and
-// then none of its code runs again. Node.js closes only what the thread has opened through `fs`. So a descriptor takes
-// the place of one that was opened there.
+// Descriptors that are closed when the thread that opened them exits. A worker thread may be terminated at any moment,
+// without running cleanup code, and Node.js closes only descriptors opened through `fs`. Each descriptor is therefore
+// duplicated over one that `fs` opened.
 
 import { closeSync, openSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
@@ -10,14 +10,14 @@ import { native } from './native.js'
 /** Descriptors of this thread that Node.js would close. */
 const kept = new Set<number>()
 
-/** The descriptor under a number that Node.js closes with this thread. Close it with `closeFd`. */
+/** Moves the descriptor to a number that Node.js closes when this thread exits. Close it with `closeFd`. */
 export function closeWithThread(fd: number): number {
   if (isMainThread) return fd
   let place: number
   try {
     place = openSync('/dev/null', 'r')
   } catch {
-    // Too many are open, for example. The descriptor itself works.
+    // For example, too many files are open. The original descriptor still works.
     return fd
   }
   const libc = native()

@@ -1,5 +1,5 @@
-// What a thread may ask of the scheduler and of the memory manager, and a lock that a C daemon respects. Each call says
-// in a word whether it was allowed; nothing here is needed to work.
+// Scheduling and memory locking requests of a thread, and a file lock that is compatible with the C daemon's. Each call
+// reports whether it succeeded; all of them are optional.
 
 import { Errno, type SysError } from './errno.js'
 import { LAYOUT } from './layout.js'
@@ -16,7 +16,7 @@ const F_WRLCK = 1
 /** The kernel keeps fifteen bytes of a thread's name. */
 const THREAD_NAME_MAX = 15
 
-/** Round-robin scheduling at the highest priority, for the calling thread only; undefined or why not. */
+/** Sets round-robin scheduling at the highest priority for the calling thread only. Returns the error, if any. */
 export function setRoundRobin(): SysError | undefined {
   const priority = native().sched_get_priority_max(SCHED_RR)
   const parameters = new NativeMemory(8)
@@ -28,7 +28,7 @@ export function isRoundRobin(): boolean {
   return native().sched_getscheduler(0) === SCHED_RR
 }
 
-/** The nice value of the calling thread. */
+/** Sets the nice value of the calling thread. */
 export function setNice(value: number): SysError | undefined {
   return attempt(native().setpriority(PRIO_PROCESS, 0, value), 'setpriority')
 }
@@ -48,8 +48,7 @@ export function liftLockedMemoryLimit(): SysError | undefined {
 }
 
 /**
- * Keeps these pages in memory from the moment they are touched. Only ever for memory of our own: V8's must not be
- * locked.
+ * Locks these pages in memory when they are first accessed. Use it only for our own memory: V8's must not be locked.
  */
 export function lockMemory(memory: NativeMemory): SysError | undefined {
   const { mlock2 } = native()
@@ -58,8 +57,8 @@ export function lockMemory(memory: NativeMemory): SysError | undefined {
 }
 
 /**
- * Takes the POSIX record lock on a whole file that is open for writing. False when another process, of whatever make,
- * holds it. The lock lasts until the process closes any descriptor of that file.
+ * Takes the POSIX record lock on a whole file that is open for writing. Returns false if another process holds it. The
+ * lock lasts until the process closes any descriptor of that file.
  */
 export function lockFile(fd: number): boolean {
   return setLock(fd, F_SETLK)

@@ -1,6 +1,6 @@
-// Datagrams to a local socket by its path: the system's log and the service manager listen on such, and node cannot
-// send them. Never blocks. Each is addressed anew, so a receiver may come and go.
-// In: a path ('@name' is the abstract name space), text. Out: whether it was taken.
+// Sends datagrams to a Unix socket, as syslog and systemd require; Node.js cannot. Never blocks. Each datagram is
+// addressed separately, so the receiver may restart. In: a path ('@name' for the abstract namespace), text. Out:
+// whether the datagram was accepted.
 
 import { Errno } from './errno.js'
 import { LAYOUT, Socket } from './layout.js'
@@ -11,7 +11,7 @@ const AF_UNIX = 1
 /** struct sockaddr_un: u16 family, then the path with its NUL. */
 const PATH_OFFSET = 2
 const PATH_BYTES_MAX = 108
-/** Longer texts are cut: a log line is 511 bytes behind an envelope of some forty. */
+/** Longer texts are truncated. A log line has at most 511 bytes, plus a header of about 40. */
 export const UNIX_DATAGRAM_BYTES_MAX = 2048
 
 export class UnixDatagramSender {
@@ -39,7 +39,10 @@ export class UnixDatagramSender {
     this.#fd = checkResult(native().socket(AF_UNIX, Socket.DGRAM | Socket.NONBLOCK | Socket.CLOEXEC, 0), 'socket')
   }
 
-  /** `full`: the receiver has fallen behind, later may do. `failed`: nobody listens there, or not to this process. */
+  /**
+   * Returns `full` if the receiver is behind and a retry may succeed, and `failed` if there is no listener or access is
+   * denied.
+   */
   send(text: string): 'sent' | 'full' | 'failed' {
     const { written } = new TextEncoder().encodeInto(text, this.#text.bytes)
     this.#iov.setSize(LAYOUT.iovec.length, written)
@@ -52,7 +55,7 @@ export class UnixDatagramSender {
   }
 }
 
-/** Undefined where such a socket cannot be: no binding, no descriptor left. */
+/** Returns undefined if the socket cannot be created, for example without the native binding or a free descriptor. */
 export function openUnixDatagrams(path: string): UnixDatagramSender | undefined {
   try {
     return new UnixDatagramSender(path)

@@ -1,5 +1,5 @@
-// Local sockets as libqb uses them: streams on which programs arrive, with the credentials of the sender, and pairs of
-// datagram sockets. Nothing blocks. Results of calls for which failure is ordinary are error numbers, negated.
+// Unix sockets as libqb uses them: streams that accept clients and carry the sender's credentials, and pairs of
+// datagram sockets. All are non-blocking. Calls that are expected to fail at times return the negated errno.
 
 import { Errno } from './errno.js'
 import { LAYOUT, Socket, SocketOption } from './layout.js'
@@ -13,12 +13,12 @@ const MSG_CMSG_CLOEXEC = 0x40000000
 const CREDENTIALS_SPACE = 32
 /** Longest name: the first byte is the mark of the abstract name space, the last a NUL. */
 export const ABSTRACT_NAME_MAX = 106
-/** Programs that have connected and are not accepted yet (spec: ipc 3.2). */
+/** The listen backlog: clients that have connected but are not accepted yet (spec: ipc 3.2). */
 const BACKLOG = 128
 /** Notification bytes read or written by one call; more wait for the next. */
 export const NOTIFICATION_BYTES_MAX = 4096
 
-/** Where a socket is: a path, or a name that no file has. */
+/** The address of a Unix socket: a path, or a name in the abstract namespace. */
 export interface UnixAddress {
   readonly abstract: boolean
   readonly name: string
@@ -66,7 +66,10 @@ export function listenUnix(address: UnixAddress): number {
   return fd
 }
 
-/** A connected stream. Throws SysError: ECONNREFUSED or ENOENT when nobody listens, EAGAIN when too many wait there. */
+/**
+ * Connects a stream socket. Throws SysError: ECONNREFUSED or ENOENT if there is no listener, EAGAIN if its backlog is
+ * full.
+ */
 export function connectUnix(address: UnixAddress): number {
   const libc = native()
   const { memory, length } = socketAddress(address)
@@ -87,7 +90,7 @@ export interface PeerCredentials {
 
 /** The process at the other end of a stream, with its effective ids when it connected or listened. Throws SysError. */
 export function peerCredentials(fd: number): PeerCredentials {
-  // The length that is asked for stands behind the credentials.
+  // The option length is stored after the credentials.
   const memory = new NativeMemory(ucred.size + 4)
   memory.words[ucred.size >> 2] = ucred.size
   const length = memory.pointer + BigInt(ucred.size)
@@ -103,7 +106,7 @@ export function peerCredentials(fd: number): PeerCredentials {
   }
 }
 
-/** A descriptor, or the error number negated (EAGAIN: nobody waits). */
+/** Returns the accepted descriptor, or the negated errno (EAGAIN: no pending connection). */
 export function acceptUnix(listener: number): number {
   const fd = native().accept4(listener, null, null, Socket.NONBLOCK | Socket.CLOEXEC)
   return fd < 0 ? -errno() : fd
@@ -118,19 +121,19 @@ export function descriptorLimit(): number {
 }
 
 /**
- * Connections that a listener may hold before it knows who is there: `wanted`, but at most a quarter of the descriptors
- * of this process. So silent ones leave room for the other listeners.
+ * The maximum number of unauthenticated connections of a listener: `wanted`, but at most a quarter of this process's
+ * descriptors, so that idle connections leave room for other listeners.
  */
 export function connectionBound(wanted: number, descriptors: number = descriptorLimit()): number {
   return Math.max(1, Math.min(wanted, Math.floor(descriptors / 4)))
 }
 
-/** Receives messages together with who sent them. One serves any number of sockets. */
+/** Receives messages with the sender's credentials. One instance serves any number of sockets. */
 export class CredentialReceiver {
   readonly bytes: Uint8Array
   /**
-   * Of the sender, real ids, after a receipt that returned more than zero. `pid` is 0 for a process that is not visible
-   * from here, such as one in another container, and -1 if the kernel told nothing.
+   * The sender's pid and real ids, valid after `receive` returned more than zero. `pid` is 0 for a process that is not
+   * visible from here, such as one in another container, and -1 if the kernel sent no credentials.
    */
   pid = 0
   uid = 0
@@ -152,7 +155,7 @@ export class CredentialReceiver {
     this.bytes = memory.bytes.subarray(this.#data, this.#data + size)
   }
 
-  /** Bytes received, 0 at the end of a stream, or the error number negated. Of a datagram its whole length. */
+  /** Returns the bytes received (a datagram's full length), 0 at the end of a stream, or the negated errno. */
   receive(fd: number): number {
     const { view } = this.#memory
     this.#memory.setSize(msghdr.controlLength, CREDENTIALS_SPACE)
@@ -173,12 +176,12 @@ export class CredentialReceiver {
   }
 }
 
-/** No more credentials with what follows: they cost the sender and the receiver time. */
+/** Stops passing credentials on the socket, which costs time on both sides. */
 export function stopCredentials(fd: number): void {
   setOption(fd, SocketOption.SO_PASSCRED, 0)
 }
 
-/** Memory through which bytes go to and from sockets, kept for the next call. */
+/** A reusable buffer for sending and receiving on sockets. */
 export class SocketBuffer {
   readonly memory: NativeMemory
 
@@ -192,7 +195,7 @@ export class SocketBuffer {
     return sent < 0 ? -errno() : sent
   }
 
-  /** Bytes received, 0 at the end of a stream, or the error number negated. Of a datagram, its whole length. */
+  /** Returns the bytes received (a datagram's full length), 0 at the end of a stream, or the negated errno. */
   receive(fd: number, length: number): number {
     const received = native().recv(fd, this.memory.pointer, length, Socket.MSG_DONTWAIT | Socket.MSG_TRUNC)
     return received < 0 ? -errno() : received
@@ -201,21 +204,21 @@ export class SocketBuffer {
 
 let notifications: SocketBuffer | undefined
 
-/** Sends up to `count` bytes of no meaning; how many were taken, or the error number negated. */
+/** Sends up to `count` wake-up bytes. Returns the number sent, or the negated errno. */
 export function sendNotifications(fd: number, count: number): number {
   notifications ??= new SocketBuffer(NOTIFICATION_BYTES_MAX)
   return notifications.send(fd, Math.min(count, NOTIFICATION_BYTES_MAX))
 }
 
-/** Reads bytes of no meaning away; how many, 0 when the other side has closed, or the error number negated. */
+/** Discards wake-up bytes. Returns their number, 0 if the peer has closed, or the negated errno. */
 export function discardNotifications(fd: number): number {
   notifications ??= new SocketBuffer(NOTIFICATION_BYTES_MAX)
   return notifications.receive(fd, NOTIFICATION_BYTES_MAX)
 }
 
 /**
- * A datagram socket on an abstract name with room for messages of `bytes` where the system allows it. What it receives
- * carries its sender's credentials: anybody can send to such a name. Throws SysError.
+ * Binds a datagram socket to an abstract name, with buffers of `bytes` if the system allows it. Received messages carry
+ * the sender's credentials, because any process can send to such a name. Throws SysError.
  */
 export function bindDatagram(name: string, bytes: number): number {
   const libc = native()
@@ -229,7 +232,7 @@ export function bindDatagram(name: string, bytes: number): number {
     libc.close(fd)
     throw error
   }
-  // Beyond the system's limit where that is allowed, else up to it.
+  // Exceed the system's buffer limit if privileged; otherwise grow up to the limit.
   for (const [force, plain] of [
     [SocketOption.SO_SNDBUFFORCE, SocketOption.SO_SNDBUF],
     [SocketOption.SO_RCVBUFFORCE, SocketOption.SO_RCVBUF],
@@ -239,7 +242,7 @@ export function bindDatagram(name: string, bytes: number): number {
   return fd
 }
 
-/** What the kernel adds to a datagram in a sender's buffer. */
+/** The kernel's overhead per datagram in the send buffer. */
 const DATAGRAM_OVERHEAD = 32
 
 /** Longest datagram that can be sent. */
@@ -257,7 +260,7 @@ export function datagramLimit(fd: number): number {
 export const PollFor = { READING: 1, WRITING: 4 } as const
 const waiting: { poll?: NativeMemory } = {}
 
-/** Blocks the thread for at most so many microseconds; whether the socket is ready, or the other side has gone. */
+/** Blocks for at most `microseconds`. Returns true if the socket is ready or the peer has closed. */
 export function waitReady(fd: number, what: number, microseconds: number): boolean {
   // struct pollfd: fd, events u16, revents u16; struct timespec behind it.
   waiting.poll ??= new NativeMemory(24)

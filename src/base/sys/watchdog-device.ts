@@ -23,7 +23,9 @@ export interface WatchdogDevice {
   disarm(): void
 }
 
-/** Throws if it is no watchdog, or one that would stop when this process is killed. */
+/**
+ * Opens and arms the watchdog. Throws if the path is not a watchdog, or is one that stops when this process is killed.
+ */
 export function openWatchdogDevice(path: string, timeoutMs: number): WatchdogDevice {
   if (!statSync(path).isCharacterDevice()) throw new Error(`${path} is not a device`)
   const { ioctl } = bindFunctions<IoctlFunctions>(null, { ioctl: ['int', ['int', 'ulong', 'void *']] })

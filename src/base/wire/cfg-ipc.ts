@@ -1,13 +1,12 @@
-// What programs and the configuration service say to each other, in the byte order of this machine (spec: services
-// 6.1). In: requests with a checked header; what to answer. Out: records and bytes. Must not know: what any of it
-// means.
+// IPC messages between clients and the configuration service, in host byte order (spec: services 6.1). In: requests
+// with a validated header, and response values. Out: records and bytes. Does not interpret the messages.
 
 import { HOST_LITTLE_ENDIAN, readU16, readU32, writeU16, writeU32 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, writeServiceHeader } from './service.js'
 
 const LITTLE = HOST_LITTLE_ENDIAN
 
-/** Numbers of the answers, and of the one event. Those of the requests are their places in the table. */
+/** Ids of the responses and of the one event. Request ids are indexes into the handler table. */
 export const CfgResponse = {
   ringStatusGet: 0,
   ringReenable: 1,
@@ -15,7 +14,7 @@ export const CfgResponse = {
   trackStop: 3,
   killNode: 8,
   tryShutdown: 9,
-  /** The event that asks a program whether the node may go. */
+  /** The event that asks a client whether the node may shut down. */
   testShutdown: 10,
   getNodeAddresses: 11,
   localGet: 12,
@@ -25,10 +24,10 @@ export const CfgResponse = {
   nodeStatusGet: 16,
 } as const
 
-/** What TRYSHUTDOWN asks for. */
+/** The flags of a TRYSHUTDOWN request. */
 export const ShutdownFlag = { request: 0, regardless: 1, immediate: 2 } as const
 
-/** Links of a node in every table below. */
+/** The number of links per node in the structures below. */
 export const CFG_LINK_COUNT_MAX = 8
 
 /** A request of one u32 (shutdown flags, vote, node id):   0 header | 16 u32 | 20 pad | 24 */
@@ -61,7 +60,7 @@ export function readStatusVersion(buf: Uint8Array, off: number): number {
   return readU32(buf, off + STATUS_VERSION, LITTLE)
 }
 
-/** An answer that says no more than how it went. */
+/** Writes a response that carries only a result code. */
 export function writePlainResponse(id: number, error: number, buf: Uint8Array, off: number): number {
   writeResponseHeader(buf, off, id, RESPONSE_HEADER_LENGTH, error, LITTLE)
   return RESPONSE_HEADER_LENGTH
@@ -77,7 +76,7 @@ export function writeWordResponse(id: number, error: number, word: number, buf: 
   return WORD_RESPONSE_LENGTH
 }
 
-/** The event that asks a program whether the node may go. */
+/** Writes the event that asks a client whether the node may shut down. */
 export function writeTestShutdown(flags: number, error: number, buf: Uint8Array, off: number): number {
   return writeWordResponse(CfgResponse.testShutdown, error, flags, buf, off)
 }
@@ -96,7 +95,7 @@ export interface RingStatusText {
   readonly status: string
 }
 
-/** False when a text does not fit its place, or there are too many; nothing useful has been written then. */
+/** Returns false if a text is too long or there are too many links; the buffer is then not usable. */
 export function writeRingStatus(
   links: readonly RingStatusText[],
   error: number,
@@ -120,11 +119,11 @@ const ADDRESS_COUNT = 28
 const ADDRESSES = 32
 const ADDRESS_LENGTH = 16
 export const CFG_ADDRESSES_LENGTH_MAX = ADDRESSES + CFG_LINK_COUNT_MAX * ADDRESS_LENGTH
-/** The system's numbers of the families. */
+/** Linux address family numbers. */
 const AF_INET = 2
 const AF_INET6 = 10
 
-/** Addresses of 4 or 16 bytes, all of one family. More than there are links are left out. */
+/** Writes addresses of 4 or 16 bytes, all of one family. Addresses beyond the maximum link count are omitted. */
 export function writeNodeAddresses(
   addresses: readonly Uint8Array[],
   error: number,
@@ -184,7 +183,7 @@ export interface NodeStatus {
   readonly onwireMin: number
   readonly onwireMax: number
   readonly onwire: number
-  /** At the index of their numbers; undefined where there is none. */
+  /** The links, indexed by link number; undefined for a link that does not exist. */
   readonly links: readonly (NodeLinkStatus | undefined)[]
 }
 
@@ -230,17 +229,14 @@ function flag(value: boolean): number {
   return value ? 1 : 0
 }
 
-/**
- * ASCII into a place that was cleared, terminator included. False when it does not fit, and then nothing is written.
- */
+/** Writes NUL-terminated ASCII into a zeroed field. Returns false, and writes nothing, if it does not fit. */
 function writeText(text: string, buf: Uint8Array, at: number, room: number): boolean {
   if (text.length >= room) return false
   for (let i = 0; i < text.length; i++) buf[at + i] = text.charCodeAt(i)
   return true
 }
 
-// ---- The program's side: requests as it writes them, answers and the event as it reads them (undefined when
-// malformed).
+// ---- Client side: request encoders, and decoders for responses and the event (undefined when malformed).
 
 /** Numbers of the requests. */
 export const CfgRequest = {
@@ -293,7 +289,7 @@ export function cfgNodeStatusRequest(nodeId: number): Uint8Array {
   return buf
 }
 
-/** The word of a LOCAL_GET answer, or the flags of the event. */
+/** Reads the node id from a LOCAL_GET response, or the flags from the shutdown event. */
 export function readCfgWord(buf: Uint8Array, off: number, len: number): number | undefined {
   return len < WORD_RESPONSE_LENGTH ? undefined : readU32(buf, off + RESPONSE_HEADER_LENGTH, LITTLE)
 }
@@ -331,7 +327,7 @@ export function readNodeStatus(buf: Uint8Array): NodeStatus | undefined {
   }
 }
 
-/** A link that is not enabled, has no addresses and no size is none. */
+/** Returns undefined for an unused link: not enabled, and without addresses or MTU. */
 function readLink(buf: Uint8Array, at: number): NodeLinkStatus | undefined {
   const link = {
     enabled: buf[at] !== 0,

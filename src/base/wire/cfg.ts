@@ -1,6 +1,6 @@
-// The cluster messages of the configuration service, service 1 (spec: services 6.2). In: messages behind the group
-// header and the originator's byte order. Out: records and bytes. Must not know: what a node does about them. C nodes
-// cannot turn around the bytes of most of these; reading them in the sender's order costs nothing here.
+// The cluster messages of the configuration service, service 1 (spec: services 6.2). In: messages without the group
+// header, and the originator's byte order. Out: records and bytes. Does not act on them. C nodes cannot byte-swap most
+// of these messages; this code reads them in the sender's order.
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from './cursor.js'
 import { messageId, SERVICE_HEADER_LENGTH, ServiceId, writeServiceHeader } from './service.js'
@@ -37,10 +37,10 @@ export const CFG_SHUTDOWN_LENGTH = SERVICE_HEADER_LENGTH
 const CRYPTO_PHASE = SERVICE_HEADER_LENGTH
 export const CFG_CRYPTO_LENGTH = 24
 
-/** Who asked: means something only to the node that wrote it. */
+/** Identifies the requesting client. Meaningful only on the originating node. */
 export interface CfgSource {
   readonly nodeId: number
-  /** -1 where it is a number that does not fit; those are other nodes' pointers. */
+  /** The connection id; -1 if it exceeds 2^53, as the pointers that other nodes use may. */
   readonly connection: number
 }
 
@@ -53,7 +53,7 @@ export function readCfgSource(buf: Uint8Array, off: number, len: number, little:
   }
 }
 
-/** ringReenable and reloadConfig. Returns the length. */
+/** Writes a ringReenable or reloadConfig message. Returns the length. */
 export function writeCfgSource(fn: number, source: CfgSource, buf: Uint8Array, off: number, little: boolean): number {
   buf.fill(0, off, off + CFG_SOURCE_LENGTH)
   writeServiceHeader(buf, off, messageId(ServiceId.cfg, fn), CFG_SOURCE_LENGTH, little)
@@ -64,11 +64,11 @@ export function writeCfgSource(fn: number, source: CfgSource, buf: Uint8Array, o
 
 export interface CfgKill {
   readonly nodeId: number
-  /** Without terminator. A view of the message, valid as long as that. */
+  /** The reason, without terminator. A view into the message, valid only as long as the message is. */
   readonly reason: Uint8Array
 }
 
-/** Undefined when the message is too short. A reason that claims to be longer than its room ends with the room. */
+/** Returns undefined if the message is too short. The reason is truncated to the size of its field. */
 export function readCfgKill(buf: Uint8Array, off: number, len: number, little: boolean): CfgKill | undefined {
   if (len < CFG_KILL_LENGTH) return undefined
   const length = Math.min(readU16(buf, off + KILL_REASON_LENGTH, little), CFG_REASON_MAX)
@@ -78,7 +78,7 @@ export function readCfgKill(buf: Uint8Array, off: number, len: number, little: b
   }
 }
 
-/** A reason that is too long loses its end. */
+/** Writes a killNode message. A reason that is too long is truncated. */
 export function writeCfgKill(message: CfgKill, buf: Uint8Array, off: number, little: boolean): number {
   const reason = message.reason.subarray(0, CFG_REASON_MAX - 1)
   buf.fill(0, off, off + CFG_KILL_LENGTH)

@@ -1,11 +1,11 @@
-// Messages between programs and the configuration map, service cmap: ten requests, their answers, one event (spec:
-// services 7.1). In: requests with a checked length, in the byte order of this machine (little endian). Out: fields;
-// answers and events as bytes. Must not know: what keys mean, which values are allowed.
+// IPC messages between clients and the configuration map service, cmap: ten requests, their responses and one event
+// (spec: services 7.1). In: requests with a validated length, in host byte order (little endian). Out: fields, and
+// responses and events as bytes. Does not interpret keys or validate values.
 
 import { readS32, readU64, writeU16, writeU32, writeU64 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, writeServiceHeader } from './service.js'
 
-/** Places in the table of requests, and ids of their answers with one exception. */
+/** Request ids. Responses use the same ids, except that of setCurrentMap. */
 export const CmapRequest = {
   set: 0,
   delete: 1,
@@ -21,7 +21,7 @@ export const CmapRequest = {
 export type CmapRequestId = (typeof CmapRequest)[keyof typeof CmapRequest]
 
 const NOTIFY_ID = 9
-/** The answer to setCurrentMap: 9 is that of the event. */
+/** The response to setCurrentMap has id 10, because the event uses 9. */
 const SET_CURRENT_MAP_ANSWER_ID = 10
 
 /** Types of values, as numbers. */
@@ -83,7 +83,9 @@ export const CMAP_REQUEST_LENGTH: Readonly<Record<keyof typeof CmapRequest, numb
   setCurrentMap: SERVICE_HEADER_LENGTH + 8,
 }
 
-/** The key of set, delete, get, adjust, trackAdd; the prefix of iterInit. Bytes as characters; none above 255. */
+/**
+ * Reads the key of set, delete, get, adjust or trackAdd, or the prefix of iterInit. Each byte becomes one character.
+ */
 export function readCmapKey(buf: Uint8Array, off: number): string {
   const start = off + KEY + NAME_TEXT
   let key = ''
@@ -95,12 +97,12 @@ export function readCmapKey(buf: Uint8Array, off: number): string {
   return key
 }
 
-/** Whether there is no key: everything is meant (iterInit, trackAdd). */
+/** Whether the key is empty, which selects all keys (iterInit, trackAdd). */
 export function hasNoCmapKey(buf: Uint8Array, off: number): boolean {
   return buf[off + KEY] === 0 && buf[off + KEY + 1] === 0
 }
 
-/** Bytes of the value that set brings; -1 for more than can be. */
+/** The length of the value in a set request; -1 if it exceeds 2^53. */
 export function readCmapSetLength(buf: Uint8Array, off: number): number {
   return readU64(buf, off + BEHIND_KEY, LITTLE)
 }
@@ -109,7 +111,7 @@ export function readCmapSetType(buf: Uint8Array, off: number): number {
   return buf[off + SET_TYPE]!
 }
 
-/** How many bytes of value get may answer with; -1 for more than can be. */
+/** The maximum value length that a get request accepts; -1 if it exceeds 2^53. */
 export function readCmapGetRoom(buf: Uint8Array, off: number): number {
   return readU64(buf, off + BEHIND_KEY, LITTLE)
 }
@@ -118,7 +120,7 @@ export function readCmapStep(buf: Uint8Array, off: number): number {
   return readS32(buf, off + BEHIND_KEY, LITTLE)
 }
 
-/** A handle as it was given out; -1 for one that never was. */
+/** The iterator or tracker handle in a request; -1 if it is too large to be valid. */
 export function readCmapHandle(buf: Uint8Array, off: number): number {
   return readU64(buf, off + HANDLE, LITTLE)
 }
@@ -127,7 +129,7 @@ export function readCmapTrackType(buf: Uint8Array, off: number): number {
   return readS32(buf, off + BEHIND_KEY, LITTLE)
 }
 
-/** What the program calls its tracker: eight bytes that nobody else looks at. */
+/** The client's id for its tracker: eight bytes that are opaque to the daemon. */
 export function readCmapInstance(buf: Uint8Array, off: number): Uint8Array {
   return new Uint8Array(buf.subarray(off + TRACK_INSTANCE, off + TRACK_INSTANCE + INSTANCE_LENGTH))
 }
@@ -153,10 +155,13 @@ const ITER_LENGTH = 304
 const INSTANCE_LENGTH = 8
 const HANDLE_ANSWER_LENGTH = RESPONSE_HEADER_LENGTH + 8
 
-/** Room for every answer but one to get with a value. */
+/** The maximum response length, except for a get response with a value. */
 export const CMAP_ANSWER_LENGTH_MAX = ITER_LENGTH
 
-/** Answers without content; all of them when there was an error, at their full length. Returns the length. */
+/**
+ * Writes a zero-filled response of the request's full response length, as used for errors and empty responses. Returns
+ * the length.
+ */
 export function writeCmapAnswer(buf: Uint8Array, off: number, request: CmapRequestId, error: number): number {
   const length = answerLength(request)
   const id = request === CmapRequest.setCurrentMap ? SET_CURRENT_MAP_ANSWER_ID : request
@@ -244,7 +249,7 @@ const NOTIFY_OLD_LENGTH = 328
 /** Length of an event without its values. */
 export const CMAP_NOTIFY_LENGTH = 336
 
-/** Everything of an event but its values, which follow it without a gap. Lengths in bytes. */
+/** Writes an event up to its values, which follow without padding. Lengths are in bytes. */
 export function writeCmapNotify(
   buf: Uint8Array,
   off: number,
@@ -267,14 +272,14 @@ export function writeCmapNotify(
   writeU64(buf, off + NOTIFY_OLD_LENGTH, oldLength, LITTLE)
 }
 
-/** Keys of a map are ASCII and shorter than the room for them. */
+/** Writes a key. Keys are ASCII and always shorter than the field. */
 function writeName(buf: Uint8Array, at: number, key: string): void {
   writeU16(buf, at, key.length, LITTLE)
   for (let i = 0; i < key.length; i++) buf[at + NAME_TEXT + i] = key.charCodeAt(i)
 }
 
-// ---- The program's side: requests as it writes them, answers and the event as it reads them. Keys are ASCII, at most
-// CMAP_KEY_LENGTH_MAX characters. What reads answers gives undefined when they are malformed.
+// ---- Client side: request encoders, and decoders for responses and the event, which return undefined when malformed.
+// Keys are ASCII, at most CMAP_KEY_LENGTH_MAX characters.
 
 /** Longest key, without its NUL. */
 export const CMAP_KEY_LENGTH_MAX = NAME_TEXT_LENGTH - 1
@@ -311,7 +316,7 @@ export function cmapAdjustRequest(key: string, step: number): Uint8Array {
   return buf
 }
 
-/** An empty prefix: everything. */
+/** An empty prefix iterates over all keys. */
 export function cmapIterationRequest(prefix: string): Uint8Array {
   return cmapRequest(CmapRequest.iterInit, CMAP_REQUEST_LENGTH.iterInit, prefix)
 }
@@ -324,7 +329,7 @@ export function cmapTrackRequest(key: string, trackType: number, instance: Uint8
   return buf
 }
 
-/** iterNext, iterFinalize, trackDelete, with the handle as it came. */
+/** Builds an iterNext, iterFinalize or trackDelete request with the handle that the daemon returned. */
 export function cmapHandleRequest(request: CmapRequestId, handle: Uint8Array): Uint8Array {
   const buf = cmapRequest(request, CMAP_REQUEST_LENGTH.iterNext)
   buf.set(handle, HANDLE)
@@ -337,7 +342,7 @@ export function cmapMapRequest(map: number): Uint8Array {
   return buf
 }
 
-/** A value without its meaning. */
+/** An undecoded cmap value: its type number and its bytes. */
 export interface CmapRawValue {
   readonly type: number
   readonly bytes: Uint8Array
@@ -377,7 +382,7 @@ export function readCmapIterNextAnswer(buf: Uint8Array): CmapEntry | undefined {
 export interface CmapNotification {
   readonly instance: Uint8Array
   readonly key: string
-  /** One of the bits of a track type. */
+  /** The kind of change: one of the track type bits. */
   readonly event: number
   readonly after: CmapRawValue
   readonly before: CmapRawValue

@@ -1,4 +1,4 @@
-// Copies a run of bytes from one buffer into another, for all that passes messages on: frames, IPC rings, events.
+// Copies a range of bytes between buffers. Used on all message paths: frames, IPC rings and events.
 
 /**
  * Longest run that is copied byte by byte, as measured. A native copy needs a view of the source, which costs 50 ns and

@@ -1,6 +1,6 @@
-// Messages between programs and the closed-process-group service (spec: services 2.2). Requests start with a header of
-// 16 bytes, answers and events with one of 24 (service.ts); the byte order is this machine's, which is little endian.
-// In: bytes and values. Out: values and bytes. Must not know: what they mean.
+// IPC messages between clients and the closed-process-group service (spec: services 2.2). Requests start with a header
+// of 16 bytes, responses and events with one of 24 (service.ts), in host byte order (little endian). Converts between
+// bytes and values, without interpreting them.
 
 import { readU32, writeU32 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, SERVICE_HEADER_LENGTH, writeResponseHeader, writeServiceHeader } from './service.js'
@@ -22,11 +22,11 @@ export const CpgRequest = {
   partialMcast: 12,
 } as const
 
-/** Numbers of the answers. */
+/** Response ids. */
 export const CpgResponse = {
   join: 0,
   leave: 1,
-  /** Also that of zero copy. */
+  /** Also the response to a zero-copy send. */
   mcast: 2,
   membership: 3,
   localGet: 7,
@@ -34,7 +34,7 @@ export const CpgResponse = {
   iterationNext: 10,
   iterationFinalize: 11,
   finalize: 12,
-  /** Of making and of freeing a buffer. */
+  /** The response to allocating or freeing a zero-copy buffer. */
   zeroCopy: 0,
   partialMcast: 18,
 } as const
@@ -63,7 +63,7 @@ export const JOIN_FLAGS = 160
 export const LEAVE_PID = 152
 export const ITERATION_TYPE = 152
 export const ITERATION_HANDLE = 16
-/** In both kinds of multicasts. */
+/** The guarantee has the same offset in whole and partial multicasts. */
 export const MCAST_GUARANTEE = 24
 export const MCAST_DATA_LENGTH = 32
 export const MCAST_DATA = 40
@@ -75,7 +75,7 @@ export const ZERO_COPY_BYTES = 16
 export const ZERO_COPY_PATH = 24
 export const ZERO_COPY_FREED = 24
 export const ZERO_COPY_SENT = 16
-/** A file of zero copy: the number of the buffer, which the daemon writes, and a multicast request. */
+/** Offsets in a zero-copy file: the buffer id, which the daemon writes, and a multicast request. */
 export const ZeroCopyFile = { buffer: 8, request: 16 } as const
 export const CpgRequestLength = {
   join: 168,
@@ -98,7 +98,7 @@ export const CpgRequestLength = {
 //   iteration   24 handle u64                      next  24 name | 160 nodeid | 164 pid
 const MEMBERSHIP_COUNT = 24
 const MEMBERSHIP_ADDRESSES = 32
-/** Room for members in an answer; more are left out. */
+/** Maximum number of members in a response; more are omitted. */
 export const MEMBERSHIP_MAX = 384
 export const MEMBERSHIP_LENGTH = MEMBERSHIP_ADDRESSES + MEMBERSHIP_MAX * ADDRESS_LENGTH
 export const LOCAL_GET_NODE = 24
@@ -134,7 +134,7 @@ const RING_NODE = 24
 const RING_SEQ = 32
 const RING_COUNT = 40
 const RING_MEMBERS = 44
-/** What the length of a ring event counts before its members. */
+/** The fixed part of a ring event's length, without the member list. */
 const RING_FIXED = 48
 
 export interface CpgIpcAddress {
@@ -177,7 +177,7 @@ function readAddresses(buf: Uint8Array, off: number, count: number): CpgIpcAddre
   return Array.from({ length: count }, (_, i) => readAddress(buf, off + i * ADDRESS_LENGTH))
 }
 
-/** The answer to a question for members, always of MEMBERSHIP_LENGTH bytes. */
+/** Writes the response to a membership request, which always has MEMBERSHIP_LENGTH bytes. */
 export function writeMembership(members: readonly CpgIpcAddress[], buf: Uint8Array): void {
   const count = Math.min(members.length, MEMBERSHIP_MAX)
   buf.fill(0, 0, MEMBERSHIP_LENGTH)
@@ -205,7 +205,7 @@ export function writeIterationEntry(
   writeU32(buf, NEXT_PID, entry.pid, true)
 }
 
-/** Instead of a step: there is none. As long as one, as from the C daemon. */
+/** Writes the response that ends an iteration. It is as long as an entry, as in the C daemon. */
 export function writeIterationEnd(error: number, buf: Uint8Array): void {
   buf.fill(0, 0, NEXT_LENGTH)
   writeResponseHeader(buf, 0, CpgResponse.iterationNext, NEXT_LENGTH, error, true)
@@ -264,7 +264,7 @@ export function readMembershipEvent(buf: Uint8Array, off: number, len: number): 
   }
 }
 
-/** A whole event about the ring under the groups. */
+/** Encodes the event that reports a new ring. */
 export function ringEvent(nodeId: number, seq: number, members: readonly number[]): Uint8Array {
   const length = RING_FIXED + members.length * 4
   const buf = new Uint8Array(length)
@@ -294,7 +294,7 @@ export function readRingEvent(buf: Uint8Array, off: number, len: number): CpgRin
   return { ring: { nodeId: readU32(buf, off + RING_NODE, true), seq }, members }
 }
 
-/** What is the same in all deliveries of a group; the rest is set per message. */
+/** Writes the header fields that are the same in all deliveries of a group; the others are set per message. */
 export function writeDeliverHead(group: Uint8Array, buf: Uint8Array): void {
   buf.fill(0, 0, DELIVER_DATA)
   writeResponseHeader(buf, 0, CpgEvent.deliver, DELIVER_DATA, OK, true)
@@ -314,7 +314,7 @@ export interface CpgDelivery {
   /** Where the data stands, counted from the start of the event. */
   dataOff: number
   dataLength: number
-  /** 0 for a whole message, else the place of the piece. */
+  /** 0 for a whole message; for a fragment, its position (first, continued or last). */
   type: number
   /** Length of the whole message. */
   total: number
@@ -333,7 +333,7 @@ export function readDelivery(buf: Uint8Array, off: number, len: number, partial:
   return into.dataLength <= len - data
 }
 
-/** The same for pieces of long messages. */
+/** Writes the per-group header fields of a fragment delivery. */
 export function writePartialHead(group: Uint8Array, buf: Uint8Array): void {
   buf.fill(0, 0, PARTIAL_EVENT_DATA)
   writeResponseHeader(buf, 0, CpgEvent.deliverPartial, PARTIAL_EVENT_DATA, OK, true)
@@ -361,7 +361,7 @@ export function plainResponse(id: number, error: number, buf: Uint8Array): void 
   writeResponseHeader(buf, 0, id, RESPONSE_HEADER_LENGTH, error, true)
 }
 
-// ---- requests, as a program writes them
+// ---- Client side: request encoders
 
 function request(id: number, length: number): Uint8Array {
   const buf = new Uint8Array(length)
@@ -392,7 +392,7 @@ export function membershipRequest(name: Uint8Array): Uint8Array {
   return nameRequest(CpgRequest.membership, CpgRequestLength.membership, name)
 }
 
-/** LOCAL_GET and FINALIZE. */
+/** Builds a request without a body: LOCAL_GET or FINALIZE. */
 export function bareRequest(id: number): Uint8Array {
   return request(id, SERVICE_HEADER_LENGTH)
 }
@@ -404,7 +404,7 @@ export function iterationRequest(name: Uint8Array, type: number): Uint8Array {
   return buf
 }
 
-/** The next step of an iteration, or its end. The handle is given back as it came. */
+/** Builds a request to advance or finalize an iteration, with the handle that the daemon returned. */
 export function iterationHandleRequest(id: number, handle: Uint8Array): Uint8Array {
   const buf = request(id, CpgRequestLength.iterationNext)
   buf.set(handle, ITERATION_HANDLE)
@@ -415,7 +415,7 @@ export function readIterationHandle(buf: Uint8Array): Uint8Array {
   return buf.slice(ITERATION_ANSWER_HANDLE, ITERATION_ANSWER_HANDLE + 8)
 }
 
-/** Everything of a multicast but its data. */
+/** Builds the header of a multicast request, without the data. */
 export function mcastHead(guarantee: number, dataLength: number): Uint8Array {
   const buf = request(CpgRequest.mcast, MCAST_DATA)
   writeU32(buf, 8, MCAST_DATA + dataLength, true)
@@ -424,7 +424,7 @@ export function mcastHead(guarantee: number, dataLength: number): Uint8Array {
   return buf
 }
 
-/** Everything of a piece of a long message but its data. */
+/** Builds the header of a request that sends one fragment of a long message, without the data. */
 export function partialMcastHead(guarantee: number, type: number, total: number, dataLength: number): Uint8Array {
   const buf = request(CpgRequest.partialMcast, PARTIAL_DATA)
   writeU32(buf, 8, PARTIAL_DATA + dataLength, true)

@@ -1,17 +1,17 @@
-// What programs and the closed-process-group service say to each other about safe delivery, beside the messages of the
-// C engine (cpg-ipc.ts). C programs never ask for it, and a C daemon is never asked: it lacks the key below. In: values
-// and bytes. Out: bytes and values.
+// IPC messages for safe delivery, which extend the closed-process-group messages of the C engine (cpg-ipc.ts). C
+// clients never request it, and clients never request it from a C daemon, which lacks the key below. Converts between
+// values and bytes.
 
 import { readU32, writeU32 } from './cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from './service.js'
 
-/** In the map of statistics, where programs cannot write. A daemon that has it understands what this file describes. */
+/** A key in the read-only statistics map. Its presence shows that the daemon supports safe delivery. */
 export const CPG_SAFETY_KEY = 'stats.cpg.safe_delivery'
 
-/** Also in the map of statistics: the ids of the absent nodes whose process is known to have exited, with spaces. */
+/** A key in the statistics map: the space-separated ids of absent nodes whose process is known to have exited. */
 export const EXITED_NODES_KEY = 'stats.srp.exited_nodes'
 
-/** A flag of JOIN: events come when every node of the ring has them. */
+/** A JOIN flag: events are delivered only once every node of the ring has received them. */
 export const JOIN_SAFELY = 0x100
 
 /**
@@ -33,20 +33,23 @@ export function earlyKindOf(buf: Uint8Array, off: number, len: number): 'record'
 }
 
 /**
- * A guarantee of multicasts (cpg-ipc.ts), beside the four of the C library: the sender is told when every node has the
- * message. Of a message in pieces it counts in the last one.
+ * A multicast guarantee (cpg-ipc.ts), in addition to the C library's four: the sender is notified when every node has
+ * the message. For a fragmented message, only the last fragment's guarantee counts.
  */
 export const ANSWERED_GUARANTEE = 0x100
 
 /** Numbers of the events. */
 export const CpgSafetyEvent = {
-  /** Other nodes may lack what follows, up to the next ring. With the nodes that come along to that. */
+  /**
+   * Other nodes may lack the following events, up to the next ring. Lists the nodes that move to that ring together
+   * with this one.
+   */
   uncertain: 0x100,
-  /** After it: earlier messages may be missing from here on. */
+  /** Follows `uncertain`: from here on, earlier messages may be missing. */
   torn: 0x101,
   /**
-   * Every node has these messages, the oldest that had no answer. With the nodes of which that is not known, because
-   * the ring ended first.
+   * Acknowledges the oldest unacknowledged messages: every node has them. Lists the nodes for which that is unknown
+   * because the ring changed first.
    */
   answered: 0x102,
 } as const
@@ -58,12 +61,12 @@ const COUNT = MESSAGES + 4
 const NODES = COUNT + 4
 
 export interface SafetyEvent {
-  /** Of `answered`. */
+  /** For `answered`: the number of messages acknowledged. */
   readonly messages: number
   readonly nodes: readonly number[]
 }
 
-/** A whole event. */
+/** Encodes a safe delivery event. */
 export function safetyEvent(id: number, { messages, nodes }: SafetyEvent): Uint8Array {
   const length = NODES + nodes.length * 4
   const buf = new Uint8Array(length)

@@ -1,7 +1,7 @@
-// The cluster messages of the closed-process-group service, service 2 (spec: services 2.5).
-// In: messages behind the group header and the originator's byte order; what to say. Out: records and bytes.
-// Must not know: who is a member of what. Padding is written as zeros and ignored on receipt. Multicasts are read in
-// place and only their headers are written, since the data is already where it should be; the others are rare.
+// The cluster messages of the closed-process-group service, service 2 (spec: services 2.5). In: messages without the
+// group header, the originator's byte order, and values to encode. Out: records and bytes. Does not track group
+// membership. Padding is written as zeros and ignored on receipt. Multicasts are read in place and only their headers
+// are written, since the data is already in place; the other messages are rare.
 
 import { readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { PROCESSOR_COUNT_MAX } from './generation.js'
@@ -63,7 +63,7 @@ export const CPG_PARTIAL_HEADER_LENGTH = 200
 /** Pieces are numbered FIRST 1, CONTINUED 2, LAST 3. */
 const PARTIAL_TYPE_MAX = 3
 
-// Source, in both:  0 nodeid u32 | 4 pad | 8 conn u64. Whatever the sender wrote there, nobody else can use it.
+// Source, in both kinds of multicast:  0 nodeid u32 | 4 pad | 8 conn u64. `conn` is meaningful only to the sender.
 const SOURCE_CONN = 8
 const CONN_LENGTH = 8
 
@@ -91,7 +91,7 @@ export interface CpgProcMessage extends CpgProcess {
 export interface CpgDownList {
   /** How many members there were before. */
   readonly oldMembers: number
-  /** Node ids that went. */
+  /** The ids of the nodes that left. */
   readonly left: readonly number[]
 }
 
@@ -103,7 +103,7 @@ export interface CpgMulticast {
   sourceNodeId: number
   dataOff: number
   dataLength: number
-  /** 0 for a whole message, else the place of this piece: 1 first, 2 continued, 3 last. */
+  /** 0 for a whole message; for a fragment, its position: 1 first, 2 continued, 3 last. */
   part: number
   /** Length of the whole message. */
   totalLength: number
@@ -191,7 +191,7 @@ export function readCpgMcast(buf: Uint8Array, off: number, len: number, little: 
   return true
 }
 
-/** Writes what stands before `dataLength` bytes of data. `conn` is for the sender itself, at most 2^53 - 1. */
+/** Writes the header for `dataLength` bytes of data. `conn` is meaningful only to the sender, and at most 2^53 - 1. */
 export function writeCpgMcastHeader(
   group: Uint8Array,
   pid: number,
@@ -223,7 +223,7 @@ export function setCpgMcastConn(buf: Uint8Array, off: number, conn: number, litt
   writeU64(buf, off + MCAST_SOURCE + SOURCE_CONN, conn, little)
 }
 
-/** What the sender wrote as `conn`, before the data in both kinds. Negative when it is too large for a number. */
+/** Reads `conn`, which precedes the data in both kinds of multicast. Negative if it is too large for a number. */
 export function readCpgConn({ dataOff }: CpgMulticast, buf: Uint8Array, little: boolean): number {
   return readU64(buf, dataOff - CONN_LENGTH, little)
 }
@@ -253,7 +253,7 @@ export function readCpgPartialMcast(
   return true
 }
 
-/** Writes what stands before `dataLength` bytes, a piece of a message of `totalLength`. */
+/** Writes the header for a fragment of `dataLength` bytes, of a message of `totalLength` bytes. */
 export function writeCpgPartialMcastHeader(
   group: Uint8Array,
   pid: number,
@@ -295,7 +295,7 @@ export function writeCpgDownList(list: CpgDownList, buf: Uint8Array, off: number
   return CPG_DOWN_LIST_LENGTH
 }
 
-/** The form that no 3.x node sends any more and that everyone ignores; read for those who look at captures. */
+/** Reads the old downlist format, which 3.x nodes neither send nor process. Used to decode packet captures. */
 export function readCpgDownListOld(
   buf: Uint8Array,
   off: number,

@@ -58,7 +58,7 @@ export function writeU32(b: Uint8Array, o: number, value: number, little: boolea
   }
 }
 
-/** Any u64; for what is rare. */
+/** Reads any u64 as a bigint. Not for hot paths. */
 export function readBigU64(b: Uint8Array, o: number, little: boolean): bigint {
   const high = BigInt(readU32(b, little ? o + 4 : o, little))
   return (high << 32n) | BigInt(readU32(b, little ? o : o + 4, little))

@@ -1,6 +1,6 @@
-// The engine's flight data: log records in a ring, as libqb keeps them in memory and writes them to a file (spec:
-// config 17). Goes in: records, or the bytes of a file, which may be damaged anywhere. Comes out: chunks of the
-// ring, or what can still be read and what is wrong. Everything is little endian. Who keeps the ring:
+// The flight recorder's data format: log records in a ring buffer, as libqb keeps them in memory and writes them to a
+// file (spec: config 17). In: records, or the bytes of a possibly damaged file. Out: ring chunks, or the readable
+// records and a description of the damage. Everything is little endian. The ring buffer itself is in
 // runtime/log/flight-recorder.ts.
 
 import { CHUNK_HEADER_WORDS, ChunkMagic } from './ipc-transport.js'
@@ -12,9 +12,9 @@ export interface FlightRecord {
   readonly timeMs: number
   /** 0 is emerg, 7 debug; 8 and beyond trace. */
   readonly priority: number
-  /** Number of the subsystem that spoke. */
+  /** The number of the subsystem that logged the record. */
   readonly tag: number
-  /** The function that spoke, and the line in its source. */
+  /** The function that logged the record, and its source line. */
   readonly source: string
   readonly line: number
   readonly message: string
@@ -54,7 +54,9 @@ export function encodeFlightHeader(out: Uint8Array, words: number, write: number
   view.setUint32(FlightHeader.sum, words + write + read + VERSION, true)
 }
 
-/** Into `out`, which holds FLIGHT_RECORD_BYTES_MAX; texts that are too long are cut. Returns the length. */
+/**
+ * Encodes a record into `out`, which holds FLIGHT_RECORD_BYTES_MAX bytes, and truncates long texts. Returns the length.
+ */
 export function encodeFlightRecord(out: Uint8Array, record: FlightRecord): number {
   const view = new DataView(out.buffer, out.byteOffset, out.length)
   view.setUint32(0, record.line, true)
@@ -75,21 +77,21 @@ export function encodeFlightRecord(out: Uint8Array, record: FlightRecord): numbe
   return at
 }
 
-/** What a file holds. */
+/** The decoded contents of a flight data file. */
 export interface FlightData {
   readonly words: number
   readonly write: number
   readonly read: number
   /** Oldest first. */
   readonly records: readonly FlightRecord[]
-  /** Why there are no more, where there should be. */
+  /** Describes the damage that prevented reading further records, if any. */
   readonly damage: string | undefined
 }
 
-/** These bytes are no flight data, or begin so badly that nothing can be read. */
+/** The input is not flight data, or its header is too damaged to read anything. */
 export class FlightDataError extends Error {}
 
-/** Throws FlightDataError. */
+/** Decodes a flight data file. Throws FlightDataError if its header is unusable. */
 export function readFlightData(bytes: Uint8Array): FlightData {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const { words, write, read } = readHeader(view)
@@ -142,7 +144,7 @@ function readHeader(view: DataView): { words: number; write: number; read: numbe
   return { words, write, read }
 }
 
-/** The ring within a file that may be too short for it. Places beyond the end of the ring go on at its beginning. */
+/** A view of the ring buffer in a file that may be truncated. Positions wrap around at the end of the ring. */
 class RingView {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -154,13 +156,13 @@ class RingView {
     this.#ringBytes = words * 4
   }
 
-  /** Undefined where the file has ended. */
+  /** Returns undefined past the end of the file. */
   word(place: number): number | undefined {
     const at = (place * 4) % this.#ringBytes
     return at + 4 <= this.#bytes.length ? this.#view.getUint32(at, true) : undefined
   }
 
-  /** Undefined where the file has ended. */
+  /** Returns undefined if the range extends past the end of the file. */
   bytes(place: number, length: number): Uint8Array | undefined {
     const at = place * 4
     const first = this.#bytes.subarray(at, Math.min(at + length, this.#ringBytes))

@@ -1,7 +1,7 @@
-// The wires of 1.4 and 2.4: the packed messages of the single-ring protocol as these daemons send them (spec: legacy 2
-// to 5). They are the same but for the name of a processor, which has one byte more in 2.4. In: datagrams in either
-// byte order, without their security envelope, and records of generation.ts. Out: the other of the two. Must not know:
-// what messages mean, which ring of redundant ones they came on.
+// The wire formats of corosync 1.4 and 2.4: the packed messages of the single-ring protocol (spec: legacy 2 to 5). They
+// differ only in the processor name, which has one more byte in 2.4. Converts between datagrams in either byte order,
+// without their security envelope, and the records of generation.ts. Does not interpret messages or know which
+// redundant ring carried them.
 
 import { HOST_LITTLE_ENDIAN, readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import {
@@ -99,7 +99,7 @@ const CANCEL_RING = 8
 const CANCEL_LENGTH = 38
 
 const WRAPPER = 1
-/** In front of the two address blocks of a name in 2.4: their number. */
+/** The address count that precedes the two address blocks of a processor name in 2.4. */
 const ADDRESS_COUNT = 2
 
 export interface LegacyGenerationOptions {
@@ -109,7 +109,7 @@ export interface LegacyGenerationOptions {
   readonly own: readonly Uint8Array[]
   /** The node id that goes with the address on ring 1: another one where ids are generated from addresses. */
   readonly secondNodeId?: number
-  /** The order in which messages are written; this host's own unless a test plays another machine. */
+  /** The byte order of written messages. Defaults to the host's; tests override it. */
   readonly littleEndian?: boolean
 }
 
@@ -130,13 +130,13 @@ class LegacyGeneration implements WireGeneration {
     targetNodeId: 0,
     foreign: false,
   }
-  /** The order of the datagram last opened. */
+  /** The byte order of the datagram last opened. */
   #little = true
   readonly #names: LegacyNames
   /** Bytes of a processor's name, and of the count in front of its addresses. */
   readonly #nameLength: number
   readonly #countLength: number
-  /** Behind the sender's name. */
+  /** The offset of the fields that follow the sender's name. */
   readonly #rest: number
 
   constructor({
@@ -196,7 +196,7 @@ class LegacyGeneration implements WireGeneration {
     return `Corosync ${guessGeneration(buf, off, HDR_LENGTH) ?? 'with encryption'}`
   }
 
-  /** Ring tests (types 6 and 7) are for the redundant rings below: here they have the wrong type. */
+  /** Ring tests (types 6 and 7) are handled by the redundant ring layer; here they are rejected as an invalid type. */
   open(buf: Uint8Array, off: number, len: number): MessageTypeCode | HeaderReject {
     if (len < HDR_LENGTH) return 'short'
     const first = buf[off + HDR_DETECTOR]!
@@ -300,7 +300,7 @@ class LegacyGeneration implements WireGeneration {
     const failedAt = rest + JOIN_REST + procs * this.#nameLength
     if (!this.#readNames(buf, rest + JOIN_REST, procs, into.procList)) return false
     if (!this.#readNames(buf, failedAt, failed, into.failedList)) return false
-    // Last, because only a join that is well formed may say something new of its sender.
+    // Read the sender last, because only a well-formed join may update what is known about it.
     into.systemFrom = this.#readName(buf, off + SYSTEM_FROM, true)
     return into.systemFrom !== 0
   }
@@ -440,7 +440,7 @@ class LegacyGeneration implements WireGeneration {
     writeU32(buf, off + HDR_NODEID, nodeId, this.littleEndian)
   }
 
-  /** `orNone`: a member has not filled its entry in a commit token. */
+  /** `orNone` accepts an empty ring id, as in a commit token entry that its member has not filled yet. */
   #readRing(buf: Uint8Array, off: number, into: RingId, orNone = false): boolean {
     const rep = this.#names.readRep(buf, off, this.#little)
     const seq = readU64(buf, off + RING_SEQ, this.#little)
@@ -455,7 +455,7 @@ class LegacyGeneration implements WireGeneration {
     writeU64(buf, off + RING_SEQ, ring.seq, this.littleEndian)
   }
 
-  /** 0 when it is malformed. `introduces`: it is that of the sender of a join. */
+  /** Reads a processor name; returns 0 if it is malformed. `introduces` is set for the sender of a join. */
   #readName(buf: Uint8Array, off: number, introduces: boolean): Processor {
     if (this.#countLength > 0 && (buf[off] === 0 || buf[off]! > ADDRESS_COUNT)) return 0
     return this.#names.readProcessor(buf, off + this.#countLength, this.#little, introduces)

@@ -1,14 +1,15 @@
-// What a wire generation is to the single-ring machine: an object that turns datagrams into the records below and back,
-// and that knows who a processor is. Everything in which 3.x, 2.4 and 1.4 differ on this level stands behind this
-// interface (spec: totem 2); the machine itself never sees an offset.
+// The interface between the single-ring state machine and a wire generation: an object that converts between datagrams
+// and the records below, and identifies processors. It hides all differences between 3.x, 2.4 and 1.4 at this level
+// (spec: totem 2); the state machine never sees an offset.
 //
-// Records are made once and filled again and again: nothing is allocated per packet. A read function returns false on
-// anything malformed (short, counts out of range, numbers beyond 2^53) and may leave the record half filled then; it
-// never throws and never reads outside (off, len).
+// Records are created once and reused, so nothing is allocated per packet. A read function returns false on malformed
+// input (too short, counts out of range, numbers beyond 2^53) and may leave the record partly filled; it never throws
+// and never reads outside (off, len).
 
 /**
- * A processor: a positive number that the generation hands out; 0 is nobody. Two handles are the same processor exactly
- * when they are equal. In 3.x it is the node id itself; generations that name processors by address intern them.
+ * A processor handle: a positive number assigned by the generation; 0 means none. Two handles are the same processor
+ * exactly when they are equal. In 3.x it is the node id itself; generations that name processors by address intern
+ * them.
  */
 export type Processor = number
 
@@ -30,7 +31,7 @@ export type HeaderReject = 'short' | 'magic' | 'version' | 'type'
 export const PROCESSOR_COUNT_MAX = 384
 /** A token holds at most this many retransmission requests. */
 export const RETRANSMIT_ENTRIES_MAX = 30
-/** A join passes on at most this many broken ways. */
+/** Maximum number of one-way connectivity failures that a join relays. */
 export const BROKEN_WAYS_MAX = 64
 /** The largest frame that a sort queue takes (spec: totem 1). */
 export const FRAME_SIZE_MAX = 65536
@@ -63,7 +64,7 @@ export interface OrfToken {
   seq: number
   tokenSeq: number
   aru: number
-  /** Node id of the one that lowered aru; 0 none. */
+  /** The id of the node that lowered aru, or 0. */
   aruAddr: number
   ring: RingId
   backlog: number
@@ -113,24 +114,24 @@ export interface MergeDetect {
 export const EVIDENCE_KINDS = ['exited', 'refused', 'silent'] as const
 export type Evidence = (typeof EVIDENCE_KINDS)[number]
 
-/** What `from` sends does not reach `to`. */
+/** A one-way connectivity failure: packets sent by `from` do not reach `to`. */
 export interface BrokenWay {
   readonly from: Processor
   readonly to: Processor
 }
 
-/** What a join of this engine may say beyond its lists, on the wire of 3.x. It names processors of its proc list. */
+/** Extra data that this engine appends to joins on the 3.x wire. It refers to processors in the join's proc list. */
 export interface JoinNotes {
   readonly evidence: ReadonlyMap<Processor, Evidence>
-  /** No joins of these reach the sender. Absent while it is too early to say. */
+  /** The processors whose joins do not reach the sender. Absent while it is too early to tell. */
   readonly unheard?: readonly Processor[]
   /** The members of the sender's last ring. */
   readonly lastRing: readonly Processor[]
-  /** The sender leaves the ring to these, because it does not hear all of them. */
+  /** The sender withdraws from the ring in favour of these processors, because it does not receive from all of them. */
   readonly yieldsTo: readonly Processor[]
-  /** Their joins reach the sender, and have no notes: C daemons, or nodes that leave. */
+  /** The processors whose joins reach the sender without notes: C daemons, or nodes that are leaving. */
   readonly withoutNotes: readonly Processor[]
-  /** Ways between other nodes, which the sender hears both. */
+  /** One-way failures between pairs of other nodes, where the sender receives from both. */
   readonly relayed: readonly BrokenWay[]
   /** Absent in the joins of releases that know neither death notices nor votes. */
   readonly deathNotice?: {
@@ -141,7 +142,7 @@ export interface JoinNotes {
   }
 }
 
-/** They only show that this engine has sent the join. */
+/** Empty notes, which show only that the join comes from this engine. */
 export const EMPTY_NOTES: JoinNotes = { evidence: new Map(), lastRing: [], yieldsTo: [], withoutNotes: [], relayed: [] }
 
 export interface Join {
@@ -183,8 +184,8 @@ export interface TokenHoldCancel {
 }
 
 /**
- * Rules of the protocol in which the generations differ, as far as other nodes notice (spec: legacy 5 and 20). They
- * never change.
+ * Protocol rules that differ between wire generations and are visible to other nodes (spec: legacy 5 and 20). They are
+ * constant.
  */
 export interface GenerationBehaviour {
   /** A join of a member does not interrupt the ring if it lists this node as failed. */
@@ -198,14 +199,14 @@ export interface GenerationBehaviour {
 }
 
 export interface WireGeneration {
-  /** 'totem.wire': '3', '2.4', '1.4'. */
+  /** The value of 'totem.wire': '3', '2.4' or '1.4'. */
   readonly name: string
   readonly behaviour: GenerationBehaviour
-  /** The order in which this node writes, payloads too; a `foreign` datagram holds the other one. */
+  /** The byte order in which this node writes, including payloads; a `foreign` datagram has the opposite order. */
   readonly littleEndian: boolean
   /** Length of the multicast header in bytes: 45 in 3.x. */
   readonly mcastHeaderLength: number
-  /** Length of the longest token and hold cancel and fixed parts need no more than this many bytes. */
+  /** The length of the longest token. Hold cancels and the fixed parts of other messages are no longer. */
   readonly maxTokenLength: number
   /** Header of the datagram last opened; overwritten by every `open`. */
   readonly header: MessageHeader
@@ -218,7 +219,7 @@ export interface WireGeneration {
   repOf(processor: Processor): number
   /** The node id that applications see. */
   nodeIdOf(processor: Processor): number
-  /** The processor of a node id: this node itself, one of the nodelist, or one that was heard of; else 0. */
+  /** The processor with this node id: the local node, a node in the nodelist, or one seen in a message; otherwise 0. */
   processorOfNode(nodeId: number): Processor
   /**
    * The address of a processor on ring 0 or 1, in network order. Undefined if the generation does not name processors
@@ -226,20 +227,26 @@ export interface WireGeneration {
    */
   addressOf(processor: Processor, ring: 0 | 1): Uint8Array | undefined
   /**
-   * What ring ids say of the representative besides its node id: 18 bytes, as they are in the present ring's. Undefined
-   * in 3.x, where they say no more.
+   * The 18 bytes that the current ring id holds about its representative besides the node id. Undefined in 3.x, where
+   * ring ids hold only the node id.
    */
   ringAddressOf(nodeId: number): Uint8Array | undefined
-  /** A node of the configured member list, with its addresses on ring 0 and 1. The rest is learned from messages. */
+  /**
+   * Registers a node of the configured member list, with its addresses on rings 0 and 1. Other nodes are learned from
+   * messages.
+   */
   learn(nodeId: number, addresses: readonly Uint8Array[]): void
   /**
-   * The processors and rings that the ring machine refers to from now on. Left out where handles are never given up. A
-   * generation that interns names may forget all others, and their handles. `settled`: a ring of these processors is
-   * agreed on, so their node ids stay as they are.
+   * Declares the processors and rings that the state machine still refers to. A generation that interns names may
+   * release all other handles; one that never releases handles omits this method. `settled`: a ring of these processors
+   * is agreed, so their node ids no longer change.
    */
   hold?(processors: readonly Processor[], rings: readonly RingId[], settled: boolean): void
 
-  /** For the log: what may have sent a datagram whose magic `open` did not know. Looks at bytes that `open` saw. */
+  /**
+   * Guesses, for the log, which software sent a datagram whose magic `open` rejected. Reads only bytes that `open`
+   * read.
+   */
   guessSender(buf: Uint8Array, off: number): string
 
   /** Checks the header and fills `header`; the message type, or why the datagram is refused. */
@@ -247,7 +254,7 @@ export interface WireGeneration {
   /** Each of these takes the datagram that was opened last. */
   readToken(buf: Uint8Array, off: number, len: number, into: OrfToken): boolean
   readMcast(buf: Uint8Array, off: number, len: number, into: McastHeader): boolean
-  /** Length of the multicast read last, without bytes behind its payload that mean nothing. */
+  /** The length of the multicast last read, excluding meaningless trailing bytes. */
   mcastLength(buf: Uint8Array, off: number, len: number): number
   readMergeDetect(buf: Uint8Array, off: number, len: number, into: MergeDetect): boolean
   readJoin(buf: Uint8Array, off: number, len: number, into: Join): boolean

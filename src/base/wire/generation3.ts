@@ -1,8 +1,7 @@
-// The 3.x wire: the packed messages of the single-ring protocol as corosync 3 sends them (spec: totem 2).
-// In: datagrams in either byte order, records of generation.ts. Out: the other of the two.
-// A processor is its 32-bit node id here, so handles, reps and node ids are the same number, ordered unsigned.
-// Must not know: what messages mean, where they came from. The residue that C nodes leave in `target nodeid` is kept,
-// so that decoding and encoding gives back the same bytes.
+// The 3.x wire format: the packed messages of the single-ring protocol as corosync 3 sends them (spec: totem 2).
+// Converts between datagrams in either byte order and the records of generation.ts. A processor is its 32-bit node id
+// here, so handles, reps and node ids are the same number, compared unsigned. Does not interpret messages. The residue
+// that C nodes leave in `target nodeid` is kept, so that decoding and re-encoding yields the same bytes.
 
 import { HOST_LITTLE_ENDIAN, readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import {
@@ -43,7 +42,8 @@ const HDR_TARGET = 9
 const HDR_LENGTH = 13
 
 /**
- * Whom a message is for, which only knet fills in and reads: 0 for all. Also 0 for what is no message.
+ * The target node id of a message, which only knet sets and reads. 0 means all nodes, or that the datagram is too
+ * short.
  */
 export function targetOf(buf: Uint8Array, off: number, len: number): number {
   return len < HDR_LENGTH ? 0 : readU32(buf, off + HDR_TARGET, buf[off] === MAGIC_LOW)
@@ -124,7 +124,7 @@ const NODE_ID_LENGTH = 4
 const NOBODY = 0
 
 export interface Generation3Options {
-  /** The order in which messages are written; this host's own unless a test plays another machine. */
+  /** The byte order of written messages. Defaults to the host's; tests override it. */
   littleEndian?: boolean
 }
 
@@ -152,7 +152,7 @@ class Generation3 implements WireGeneration {
     targetNodeId: 0,
     foreign: false,
   }
-  /** The order of the datagram last opened. */
+  /** The byte order of the datagram last opened. */
   #little = true
 
   constructor(littleEndian: boolean) {
@@ -455,7 +455,7 @@ function writeHeader(
   writeU32(buf, off + HDR_TARGET, targetNodeId, little)
 }
 
-/** False when nobody is in the list. */
+/** Returns false if the list contains the invalid node id 0. */
 function readNodeIds(buf: Uint8Array, off: number, count: number, little: boolean, into: Processor[]): boolean {
   into.length = count
   for (let i = 0; i < count; i++) {
