@@ -80,7 +80,7 @@ export class DeathNoticeKeeper {
       ? join(fileURLToPath(import.meta.url), '../../../../../bin/death-notice.cjs')
       : ''
     if (!existsSync(sender)) throw new Error('bin/death-notice.cjs is missing, as it is in a bundle')
-    // Its own session keeps the signals of a terminal or process group away from it.
+    // A separate session shields the companion from signals sent to the terminal or the process group.
     const companion = spawn('/bin/sh', ['-c', COMPANION, 'death-notice'], {
       cwd: '/',
       detached: true,

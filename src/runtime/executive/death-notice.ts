@@ -23,7 +23,7 @@ export interface NoticeRoute {
 /** Passed as JSON. After a package upgrade, a newer sender reads what an older daemon wrote: only add fields. */
 export interface PreparedNotice {
   readonly pid: number
-  /** In hexadecimal. */
+  /** The death notice datagram, in hexadecimal. */
   readonly datagram: string
   readonly routes: readonly NoticeRoute[]
 }
@@ -64,13 +64,13 @@ export function createDeathNotice(
   }
 }
 
-/** For a datagram that `isDeathNotice` has accepted. */
+/** Hashes a datagram that `isDeathNotice` has accepted, and passes it to the node. */
 export function deliverDeathNotice(node: DrivenNode, now: number, buf: Uint8Array, off: number): void {
   const hash = hashOf(buf.subarray(off, off + DEATH_NOTICE_LENGTH))
   if (hash !== undefined) node.deathNotice?.(now, nodeIdOfDeathNotice(buf, off), hash)
 }
 
-/** Undefined if the configuration of OpenSSL forbids the digest. */
+/** Hashes a death notice. Returns undefined if the OpenSSL configuration forbids SHA-256. */
 function hashOf(datagram: Uint8Array): Uint8Array | undefined {
   try {
     return createHash('sha256').update(datagram).digest().subarray(0, DEATH_HASH_LENGTH)

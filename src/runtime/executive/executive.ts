@@ -1,6 +1,6 @@
-// The executive: one node on the real loop, with what it needs of this host and the programs that it serves. In: its
-// setup, messages of the main thread. Out: the ring; to the main thread rings, explanations, its end. It never waits
-// for anything but the loop's descriptors. The ways it ends: docs/internals/architecture.md.
+// The executive: runs one node on the real event loop, with its host resources and its clients. In: its setup, messages
+// from the main thread. Out: ring traffic, and reports to the main thread of new rings, explanations and its exit. It
+// blocks only on the loop's descriptors. The ways it can exit are in docs/internals/architecture.md.
 
 import { Epoll } from '../../base/sys/layout.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
@@ -32,9 +32,12 @@ import { Reconfiguration } from './reconfiguration.js'
 import { type ExecutiveSetup, liveMap, nodeConfig, openRingIdStore } from './setup.js'
 import { sleepMaxMs } from './stall-watch.js'
 
-/** How long an orderly end waits for the services' last words; a ring that has lost its token never says them. */
+/**
+ * How long a graceful shutdown waits for the services' final messages to be sent. A ring that has lost its token never
+ * sends them.
+ */
 const DRAIN_MS = 1000
-/** In place of the number of a membership change: the hosts of nodes that have not joined. */
+/** Used instead of a membership record number when probing the hosts of nodes that have not joined. */
 const NO_RECORD = 0
 
 export class Executive {
@@ -48,15 +51,15 @@ export class Executive {
   readonly #mtu: MtuWatch
   readonly #reconfiguration: Reconfiguration
   readonly #node: ClusterNode
-  /** Times between tokens, and how late the node was told of deadlines. */
+  /** Histograms of the time between tokens, and of how late timers fired. */
   readonly #intervals = new IntervalHistogram()
   readonly #delays = new IntervalHistogram()
-  /** Members of groups in this process, programs of this host, connections of this process to services. */
+  /** The clients: group members in this process, IPC clients on this host, and in-process service connections. */
   readonly #members: LocalMembers
   readonly #lingering: Lingering
   readonly #programs: LibraryServer | undefined
   readonly #local: LocalPrograms
-  /** When the orderly end stops waiting; undefined while nobody wants it. */
+  /** The deadline of a graceful shutdown; undefined until one is requested. */
   #drainUntil: number | undefined
 
   constructor({ setup, bells, recording }: WorkerData, main: MainThreadPort, log: RemoteLog) {
@@ -125,7 +128,7 @@ export class Executive {
     this.#loop.attach(this.#node)
   }
 
-  /** Until the node has left the ring, or is gone from it; how it ended. Rejects with what made it impossible. */
+  /** Runs until the node leaves the ring or is killed, and returns which happened. Rejects on a fatal error. */
   async run(): Promise<FromExecutive> {
     await this.#loop.run(() => this.#shouldStop())
     const { killedReason, leaveReason } = this.#main
@@ -138,7 +141,7 @@ export class Executive {
     return killedReason === undefined ? { type: 'left', reason: leaveReason } : { type: 'killed', reason: killedReason }
   }
 
-  // ---- parts -----------------------------------------------------------------------------------------------------
+  // ---- components ------------------------------------------------------------------------------------------------
 
   #createLoop(setup: ExecutiveSetup, wire: WireGeneration): RingLoop {
     return new RingLoop({
@@ -223,9 +226,9 @@ export class Executive {
     this.#log.log('warning', 'MAIN', `Could not lock the ring's buffers in memory: ${refused.message}`)
   }
 
-  // ---- programs --------------------------------------------------------------------------------------------------
+  // ---- clients ---------------------------------------------------------------------------------------------------
 
-  /** Requests that the ring refused may be accepted now. */
+  /** Retries the client requests that the ring refused earlier. */
   #resumeRequests(): void {
     this.#members.service()
     this.#programs?.resume()
@@ -300,7 +303,7 @@ export class Executive {
     this.#main.tell({ type: 'snapshot', snapshot })
   }
 
-  /** Asked before every turn. An orderly end waits until the services have said their last words. */
+  /** Checked before every loop turn. A graceful shutdown waits until the services' final messages are sent. */
   #shouldStop(): boolean {
     this.#members.worked()
     const { stopWish, killedReason } = this.#main
@@ -317,7 +320,7 @@ export class Executive {
   }
 }
 
-/** Never goes back, as recordings need it, and so does not follow corrections of the clock. */
+/** A monotonic time of day, as recordings require. It does not follow corrections of the system clock. */
 function steadyTimeOfDay(): number {
   return performance.timeOrigin + performance.now()
 }

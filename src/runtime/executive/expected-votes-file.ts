@@ -1,7 +1,6 @@
-// The highest expected votes that the cluster has ever had, on disk (spec: services 4.3): four bytes in this host's
-// order, in `ev_tracking` of the state directory. The C engine means to keep it, and always loses it. In: what is to be
-// remembered. Out: what was. Without the file a ring goes on; without what it says at start a node might count too few
-// votes.
+// Persists the highest expected votes that the cluster has ever had (spec: services 4.3): four bytes in host byte
+// order, in `ev_tracking` in the state directory. The C engine intends to persist this value, but always loses it. A
+// failed write does not stop the ring. A failed read at startup is fatal, because the node might expect too few votes.
 
 import { closeSync, readSync, writeSync } from 'node:fs'
 import os from 'node:os'
@@ -27,7 +26,7 @@ export class ExpectedVotesFileError extends Error {
   }
 }
 
-/** Nothing is opened before somebody asks for the number. */
+/** The `ev_tracking` file. It is opened on first use. */
 export class ExpectedVotesFile implements TrackingStore {
   readonly path: string
   readonly #log: LogSink
@@ -39,7 +38,7 @@ export class ExpectedVotesFile implements TrackingStore {
     this.#log = log
   }
 
-  /** What was stored; 0 in a new or short file. Throws ExpectedVotesFileError. */
+  /** The stored expected votes; 0 if the file is new or too short. Throws ExpectedVotesFileError. */
   get barrier(): number {
     try {
       this.#fd ??= openForUpdate(this.path)

@@ -1,5 +1,5 @@
-// Explains each change of membership: one line of the log, a record that programs read from the map of statistics. In:
-// events of the ring, what the transport knows of links and of refused datagrams. Changes nothing.
+// Explains each membership change with one log line and a record that clients read from the statistics map. In: ring
+// events, and the transport's data on links and rejected datagrams. Does not affect the ring.
 
 import type { LogSink } from '../../base/log-types.js'
 import type { StatsMap } from '../../engine/services/cmap/stats-map.js'
@@ -23,12 +23,12 @@ export interface ExplanationsOptions {
   readonly transport: Pick<RingTransport, 'readings' | 'refusals' | 'addressesOf' | 'foreign'>
   readonly ring: () => Pick<SingleRing, 'members' | 'tokenTimeoutMs' | 'tokenRotationMs' | 'stats'>
   readonly log: LogSink
-  /** The loop's time, ms, and that of the day. */
+  /** The loop's clock and the time of day, both in ms. */
   readonly now: () => number
   readonly timeOfDay: () => number
-  /** Whether these hosts answer is for the main thread to find out, which says it to `hostsAnswered`. */
+  /** Asks the main thread to probe whether these hosts respond. The result comes back through `hostsAnswered`. */
   readonly hostsWanted: (record: number, hosts: readonly LostHost[]) => void
-  /** For whoever keeps records beyond this thread. */
+  /** Passes each finished record on, for storage outside this thread. */
   readonly recorded: (record: MembershipRecord) => void
 }
 
@@ -40,7 +40,7 @@ export interface LostHost {
 export class Explanations {
   readonly #journal: MembershipJournal
   readonly #options: ExplanationsOptions
-  /** Changes that nobody was told of, oldest first; not ready while it is being asked which hosts answer. */
+  /** Membership changes not yet reported, oldest first. A change is not ready while its lost hosts are being probed. */
   readonly #untold: { record: MembershipRecord; ready: boolean }[] = []
   #stats: StatsMap | undefined
 
@@ -68,7 +68,7 @@ export class Explanations {
     this.#journal.ordered(this.#options.now(), order)
   }
 
-  /** Whether this host is in the list of nodes of its file, as last read. */
+  /** Records whether this host is in the nodelist of the configuration file as last read. */
   listed(listed: boolean): void {
     this.#journal.listed(this.#options.now(), listed)
   }
@@ -98,7 +98,7 @@ export class Explanations {
     }))
   }
 
-  /** Of the nodes that a change has cost, those whose hosts answer. */
+  /** Receives the result of a probe: the nodes lost in a membership change whose hosts still respond. */
   hostsAnswered(number: number, answering: readonly number[]): void {
     const change = this.#untold.find(({ record }) => record.number === number)
     if (change === undefined) return
@@ -107,7 +107,7 @@ export class Explanations {
     this.#tell()
   }
 
-  /** Told at once, or as soon as it is known whether hosts of which nothing was heard still answer. */
+  /** Reports a membership change at once, or after the hosts of silent nodes have been probed. */
   #recorded(record: MembershipRecord): void {
     const { transport, hostsWanted } = this.#options
     const place = this.#journal.records.length - 1
@@ -123,7 +123,7 @@ export class Explanations {
     }
   }
 
-  /** In the order of the changes. */
+  /** Reports the changes that are ready, in the order in which they happened. */
   #tell(): void {
     while (this.#untold[0]?.ready) {
       const { record } = this.#untold.shift()!

@@ -1,5 +1,6 @@
-// The main thread's hold on the executive: starts the worker, passes on what it says, wakes it, ends it. The daemon and
-// the embedded library both use it. In: a setup and a listener. Out: a handle. Knows nothing of what runs inside.
+// The main thread's handle on the executive: starts the worker thread, forwards its messages, wakes it and stops it.
+// Used by both the daemon and the embedded library. In: a setup and a listener. Out: a handle. Does not depend on what
+// runs in the worker.
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -27,16 +28,16 @@ import {
 import type { ExecutiveSetup } from './setup.js'
 import type { ExecutiveEnd, ExecutiveHandle, ExecutiveListener } from './types.js'
 
-/** What the library wants to know besides. */
+/** The additional events that the embedded library listens for. */
 export interface EmbeddedListener extends ExecutiveListener {
   ringChanged(ring: RingIdentity, members: readonly number[]): void
-  /** Mailboxes have news. */
+  /** Called when mailboxes have changed. */
   rung(): void
-  /** A service of the node has something to say. */
+  /** Called with a response or event from one of the node's services. */
   service(message: FromService): void
 }
 
-/** Promises on shared memory: Node has them, the library of types for its oldest version does not. */
+/** The type of Atomics.waitAsync, which Node.js has but the type definitions for its oldest supported version lack. */
 interface WaitAsync {
   waitAsync(
     words: Int32Array,
@@ -50,23 +51,23 @@ export function threadProblem(): string | undefined {
   return isInPlace(import.meta.url, 'runtime/executive/handle') ? undefined : BUNDLE_ADVICE
 }
 
-/** The package has the modules of the thread joined in one file, which starts in a third of the time. */
+/** Starts the worker, preferably from the package's single-file bundle, which starts in a third of the time. */
 function startThread(options: WorkerOptions): Worker {
   const joined = join(fileURLToPath(import.meta.url), '../../../../../bin/ring-thread.cjs')
   if (existsSync(joined)) return new Worker(joined, options)
-  // Bundlers look for these words, and take the file along.
+  // Bundlers look for exactly this expression, and then include the worker file.
   return new Worker(new URL('./worker.js', import.meta.url), options)
 }
 
 export class ExecutiveThread implements ExecutiveHandle {
   readonly heartbeat: Int32Array
-  /** See mailbox-bell.ts. */
+  /** Shared memory for the queues of changed mailboxes (mailbox-bell.ts). */
   readonly bells = new SharedArrayBuffer(BELLS_BYTES)
   readonly #worker: Worker
   readonly #words: Int32Array
   readonly #wakerFd: number
   readonly #listener: ExecutiveListener & Partial<EmbeddedListener>
-  /** Under way, and what ends it. */
+  /** The pending snapshot request, and the function that resolves it. */
   #snapshot: Promise<NodeSnapshot> | undefined
   #snapshotTaken: (snapshot: NodeSnapshot) => void = () => {}
   readonly #recording: EngineRecording | undefined
@@ -108,7 +109,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     if (listener.rung !== undefined) this.#awaitRing()
   }
 
-  /** Wakes the executive if it does not know already. */
+  /** Wakes the executive, unless a wake-up is already pending. */
   ring(): void {
     if (this.#ended || Atomics.exchange(this.#words, SharedWord.TO_EXECUTIVE, 1) !== 0) return
     signalEventFd(this.#wakerFd)
@@ -125,7 +126,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     this.#post({ type: 'memberGrown', id, memory })
   }
 
-  /** Asks a service of the node. */
+  /** Sends a message to one of the node's services. */
   program(message: ToService): void {
     this.#post({ type: 'program', message })
   }
@@ -226,7 +227,7 @@ export class ExecutiveThread implements ExecutiveHandle {
     }
     tasks.readConfiguration().then(
       read => this.#post({ type: 'configuration', read }),
-      // Whatever went wrong, the executive waits for an answer.
+      // Reply even on an unexpected error, because the executive waits for the result.
       (error: Error) => this.#post({ type: 'configuration', read: { kind: 'unreadable', problem: error.message } }),
     )
   }
@@ -240,7 +241,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   #exited(exitCode: number): void {
     this.#ended = true
     closeFd(this.#wakerFd)
-    // Lets go of the promise that waits for a ring.
+    // Release the pending Atomics.waitAsync promise.
     Atomics.notify(this.#words, SharedWord.TO_MAIN)
     const end: ExecutiveEnd = this.#lastWord ?? { kind: 'died', error: this.#error, exitCode }
     // A daemon that failed is about to exit, and needs its notice. A process with an embedded node may keep running.
@@ -254,13 +255,13 @@ export class ExecutiveThread implements ExecutiveHandle {
   #awaitRing(): void {
     if (this.#ended) return
     const wait = (Atomics as unknown as WaitAsync).waitAsync(this.#words, SharedWord.TO_MAIN, 0)
-    // Rung in the meantime: a turn of the event loop all the same, or the rest of the program starves.
+    // If a wake-up is already pending, still yield to the event loop, or the rest of the process starves.
     if (wait.async) wait.value.then(this.#rung)
     else setImmediate(this.#rung)
   }
 
   readonly #rung = (): void => {
-    // An exchange, so that plain reads see what the executive wrote before it rang.
+    // An atomic exchange, so that plain reads see what the executive wrote before the wake-up.
     Atomics.exchange(this.#words, SharedWord.TO_MAIN, 0)
     try {
       this.#listener.rung?.()
@@ -270,7 +271,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 }
 
-/** For the daemon. */
+/** Starts the executive's thread for the daemon. */
 export function startExecutive(
   setup: ExecutiveSetup,
   listener: ExecutiveListener,

@@ -1,7 +1,7 @@
-// Whether a host is alive, whatever its daemon does: its kernel refuses a connection to a port that nobody has.
-// Routers and firewalls refuse in the name of hosts, so a datagram to the same port asks as well: the error that it
-// causes says who sent it. In: addresses. Out: yes or no, within half a second. A firewall that drops such packets
-// makes a host look dead.
+// Checks whether a host is up, regardless of its daemon: a live kernel refuses a connection to an unused port. Routers
+// and firewalls may refuse on a host's behalf, so a datagram is also sent to that port; its ICMP error identifies the
+// sender. In: addresses. Out: up or not, within half a second. A firewall that drops these packets makes the host look
+// down.
 
 import { connect } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
@@ -9,13 +9,13 @@ import { ErrorQueue } from '../../base/sys/error-queue.js'
 import { UdpSocket } from '../../base/sys/socket.js'
 import { parseIp } from '../../engine/config/ip.js'
 
-/** The discard service: hardly anybody runs one. */
+/** The port of the discard service, which is rarely in use. */
 const UNUSED_PORT = 9
 const ANSWER_MS = 500
-/** The error queue is looked at this often. */
+/** The polling interval for the socket's error queue. */
 const LOOK_MS = 10
 
-/** True when the host answers at one of its addresses; empty ones are passed over. */
+/** True if the host responds at any of its addresses. Empty addresses are skipped. */
 export async function hostAnswers(addresses: readonly string[]): Promise<boolean> {
   const answers = await Promise.all(addresses.filter(address => address !== '').map(addressAnswers))
   return answers.includes(true)
@@ -39,7 +39,9 @@ function refusesConnection(address: string): Promise<boolean> {
   })
 }
 
-/** Undefined when no error came back: the datagram was dropped, or somebody has the port. */
+/**
+ * Sends a datagram and reports who rejected it. Undefined if no error came back: it was dropped, or the port is in use.
+ */
 async function whoRefusesDatagram(address: string): Promise<'host' | 'router' | undefined> {
   const ip = parseIp(address)
   if (ip === undefined) return undefined

@@ -19,7 +19,7 @@ interface Algorithms {
 
 const OUTSIDE = "Packets are encrypted outside this host's OpenSSL policy"
 
-/** The configuration, with the warnings and refusals that only this host's libraries can tell. */
+/** Adds the warnings and refusals that depend on this host's crypto libraries to the configuration. */
 export function withHostCrypto(configuration: Configuration): Configuration {
   const refusal = cryptoRefusal(configuration)
   if (refusal !== undefined) return { ...configuration, refusals: [...configuration.refusals, refusal] }

@@ -11,7 +11,10 @@ export const HOST_READINGS: HostReadings = {
   load15: () => loadavg()[2] ?? 0,
 }
 
-/** 0 where it cannot be read: there may be no descriptor left, and the ring goes on without this number. */
+/**
+ * The percentage of memory in use; 0 if the file cannot be read, for example because no descriptor is left. The ring
+ * does not need this value.
+ */
 export function readMemoryUsedPercent(path: string): number {
   try {
     return memoryUsedPercent(readFileSync(path, 'utf8'))
@@ -21,8 +24,8 @@ export function readMemoryUsedPercent(path: string): number {
 }
 
 /**
- * Memory that holds neither files nor nothing, and swap in use: percent of both, cut to a whole number as the C daemon
- * does.
+ * Used memory (excluding file caches) plus used swap, as a percentage of memory plus swap. Rounded down, as in the C
+ * daemon.
  */
 export function memoryUsedPercent(meminfo: string): number {
   const kilobytes = (name: string): number => Number(new RegExp(`^${name}: +(\\d+) kB`, 'm').exec(meminfo)?.[1] ?? 0)

@@ -1,5 +1,5 @@
-// What configuration needs to know of this host, looked up for real: interfaces, names, users. Names are resolved
-// beforehand and asynchronously, so that reading a configuration can stay synchronous.
+// Looks up the host information that the configuration needs: interfaces, names and users. Names are resolved in
+// advance and asynchronously, so that reading a configuration can stay synchronous.
 
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
@@ -14,10 +14,10 @@ import { addressesOfName, nameOfAddress } from './name-service.js'
  * be its own. They matter only if the two disagree.
  */
 const IDENTITY_GRACE_MS = 1000
-/** Answers of the user data base take no longer. */
+/** The timeout for a lookup in the user or group database. */
 const GETENT_TIMEOUT_MS = 5_000
 
-/** The host without any name resolved. */
+/** Reads the host information without resolving any names itself. */
 export function readHost(
   resolved: ReadonlyMap<string, readonly string[]> = new Map(),
   reversed: ReadonlyMap<string, string> = new Map(),
@@ -32,7 +32,9 @@ export function readHost(
   }
 }
 
-/** The host with every name resolved that the configuration file needs. A file that cannot be read needs none. */
+/**
+ * Reads the host information and resolves every name that the configuration file needs; none if the file is unreadable.
+ */
 export async function resolveHost(path: string): Promise<HostInfo> {
   const plain = readHost()
   let bytes: Uint8Array
@@ -60,7 +62,7 @@ export async function resolveHost(path: string): Promise<HostInfo> {
   return readHost(new Map([...resolved, ...more]), reversed)
 }
 
-/** The addresses of these names. One that is unknown, or whose answer is late, is left out. */
+/** Resolves names to addresses. Names that are unknown or time out are omitted. */
 export async function resolveNames(
   names: readonly string[],
   signal?: AbortSignal,
@@ -75,11 +77,11 @@ export async function resolveNames(
   return resolved
 }
 
-/** How configurations are read on this host. */
+/** The file system functions used to load a configuration on this host. */
 export const HOST_FILES: Required<Pick<LoadOptions, 'read' | 'list' | 'modeOf'>> = {
   read: file => readFileSync(file),
   list: listFiles,
-  // A configuration written by a program is no file.
+  // A configuration supplied through the API has no file.
   modeOf: file => statSync(file, { throwIfNoEntry: false })?.mode ?? 0,
 }
 
@@ -102,14 +104,14 @@ function readInterfaces(): HostInterface[] {
   }))
 }
 
-/** The number of a user or group; the local file first, then whatever else the system asks. */
+/** Looks up a user or group id: in the local file first, then through getent. */
 export function userOrGroup(database: 'passwd' | 'group', name: string): number | undefined {
   if (name === '' || name.includes(':') || name.startsWith('-')) return undefined
   let text = ''
   try {
     text = readFileSync(`/etc/${database}`, 'utf8')
   } catch {
-    // No such file here: getent may know more.
+    // The local file is missing; fall back to getent.
   }
   const local = entryNumber(text, name)
   if (local !== undefined) return local

@@ -1,6 +1,6 @@
-// What a node of the generations 1.4 and 2.4 needs besides one of 3.x: its rings, its generation object, which knows
-// processors by their addresses, and packet security (spec: legacy 2, 11 to 14). In: the configuration. Out: plain
-// values for the worker thread, and there the parts made from them.
+// The extra setup of a node that uses wire 1.4 or 2.4: its rings, its generation object, which identifies processors by
+// address, and packet security (spec: legacy 2, 11 to 14). In: the configuration. Out: plain values for the worker
+// thread, and the components that it builds from them.
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { createLegacyGeneration } from '../../base/wire/generation-legacy.js'
@@ -20,7 +20,7 @@ import type { RingsParts } from './transport/rings.js'
 
 export type LegacyWireName = RingsTransportConfig['wire']
 
-/** What the settings of all transports have in common. */
+/** The settings that all transports share. */
 type CommonConfig = Pick<PlainTransportConfig, 'nodeId' | 'members' | 'typeOfService' | 'offload'>
 
 export function ringsTransportConfig(
@@ -37,7 +37,7 @@ export function ringsTransportConfig(
     members: common.members,
     rings: links.map((link, ring) => ({
       ...common,
-      // Member lists of 1.4 name addresses, of which only the nodes themselves know to whom they belong.
+      // Member lists of 1.4 hold only addresses; the node ids behind them are not known in advance.
       members: configuration.legacy ? othersOf(memberAddresses[ring] ?? [], link) : listedOn(members, link),
       ...ringConfig(configuration, link),
     })),
@@ -60,13 +60,13 @@ function ringConfig(
   const group = broadcast ? BROADCAST_ADDRESS : mcastAddress
   return {
     transport: transport === 'udpu' ? 'udpu' : 'udp',
-    // The address is the node's name, so it never changes.
+    // The address identifies the node, so it never changes.
     bindAddress: localAddress,
     bindExact: true,
     port: mcastPort,
     ...(transport === 'udp' && group !== undefined ? { group } : {}),
     ttl,
-    // 1.4 takes packets from everywhere.
+    // Corosync 1.4 accepts packets from any address.
     blockUnlistedIps: blockUnlistedIps && wire !== '1.4',
     downcheckMs: totem.downcheckMs,
   }
@@ -106,7 +106,7 @@ export function ringsParts(wire: WireGeneration, security: LegacySecurity | unde
   }
 }
 
-/** Throws UnavailableAlgorithmError. */
+/** Creates the packet security of a 1.4 or 2.4 ring. Throws UnavailableAlgorithmError. */
 export function datagramSecurity(security: LegacySecurity): DatagramSecurity {
   if (security.wire === '2.4') return createSecurity2x(security)
   const { accept, cipher, key } = security

@@ -1,6 +1,6 @@
-// Where programs meet services: takes what the IPC server hears to the services' library interfaces, and back (spec:
-// ipc 5.3, 12.3, 13). In: connections and requests of programs. Out: admission, calls of the gate, rates. Must not
-// know: how bytes travel, what they mean.
+// Connects the IPC server to the services' library interfaces, in both directions (spec: ipc 5.3, 12.3, 13). In: client
+// connections and requests. Out: admission decisions, calls to the library gate, request rates. Independent of the IPC
+// transport and of the meaning of requests.
 
 import type { LogSink } from '../../base/log-types.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -21,7 +21,7 @@ import type { Credentials, IpcConnection, IpcOwner, IpcRate } from '../ipc/types
 import type { RingLoop } from './loop.js'
 import type { IpcSetup } from './setup.js'
 
-/** The names by which programs find the services cannot be had. */
+/** The sockets on which clients reach the services could not be bound. */
 export class LibraryServerError extends Error {
   readonly exitCode = ExitCode.SERVICE
 
@@ -38,7 +38,7 @@ export class LibraryServerError extends Error {
 /** If the first synchronisation takes longer, clients may read the map, where corosync-explain finds the cause. */
 const FIRST_SYNC_MS = 5000
 
-/** Lets programs of this host in to the services of the node. Throws LibraryServerError without its sockets. */
+/** Serves the node's services to clients on this host. Throws LibraryServerError if the sockets cannot be bound. */
 export function servePrograms(setup: IpcSetup, node: ClusterNode, loop: RingLoop, log: LogSink): LibraryServer {
   return new LibraryServer({
     services: node.services,
@@ -63,19 +63,19 @@ export function servePrograms(setup: IpcSetup, node: ClusterNode, loop: RingLoop
   })
 }
 
-/** What this needs of the IPC server. */
+/** The part of the IPC server that LibraryServer uses. */
 export interface ProgramServer {
   open(service: string, serviceId: number): void
   setRate(service: string, rate: IpcRate): void
-  /** Requests that could not be taken are to be offered again. */
+  /** Retries the requests that could not be accepted earlier. */
   resume(): void
-  /** Tells programs of the events that they have. */
+  /** Notifies clients of their pending events. */
   announceEvents(): void
   connections(): Iterable<{ readonly pid: number; readonly serial: number }>
   readonly activeCount: number
   readonly closedCount: number
   clearStatistics(): void
-  /** Ends all connections; what was written for programs can still be read by them. */
+  /** Closes all connections. Clients can still read what was already written for them. */
   closeAll(): void
 }
 
@@ -83,14 +83,14 @@ export interface LibraryServerOptions {
   readonly services: readonly Service[]
   readonly port: GatePort
   readonly map: LiveMap
-  /** Where programs are counted. */
+  /** The statistics map that holds the per-client counters. */
   readonly stats: StatsMap
   readonly log: LogSink
-  /** Called before each request: services set timers by the time that they were last told. */
+  /** Updates the node's clock before each request, because services set timers relative to it. */
   readonly tellTime: () => void
-  /** Time in ms. */
+  /** The current time, in ms. */
   readonly clock: () => number
-  /** Made by the caller: the server and its owner need each other. */
+  /** A factory, because the server and its owner refer to each other. */
   readonly createServer: (owner: IpcOwner) => ProgramServer
 }
 
@@ -101,7 +101,7 @@ export class LibraryServer implements IpcOwner {
   readonly #denials: LogBudget
   readonly #server: ProgramServer
   readonly #counted: ProgramStats
-  /** From the end of the first synchronisation on programs are let in. */
+  /** Clients are admitted once the first synchronisation has finished. */
   #ready = false
   /** When the first synchronisation counts as stuck. */
   readonly #stuckAt: number
@@ -132,7 +132,9 @@ export class LibraryServer implements IpcOwner {
     this.synchronising()
   }
 
-  /** A configuration changes: requests wait in the programs' rings until the services agree again. */
+  /**
+   * Called when the membership changes: requests wait in the clients' ring buffers until the services are synchronised.
+   */
   synchronising(): void {
     for (const [name, { servesDuringSync }] of this.#libraries)
       if (!servesDuringSync) this.#server.setRate(name, 'off2')
@@ -144,23 +146,23 @@ export class LibraryServer implements IpcOwner {
     this.#server.resume()
   }
 
-  /** What the ring would not take may be taken now. */
+  /** Retries the requests that the ring refused earlier. */
   resume(): void {
     this.#server.resume()
   }
 
-  /** Tells programs of the events that they have. Left to the server, this comes at the end of the turn. */
+  /** Notifies clients of their pending events now. Otherwise the server does so at the end of the turn. */
   announce(): void {
     this.#server.announceEvents()
   }
 
-  /** The node is about to leave: nobody is let in any more, so that those who are here can be seen out. */
+  /** Stops admitting clients before the node leaves, so that existing clients can be shut down cleanly. */
   refuse(): void {
     this.#leaving = true
     this.#ready = false
   }
 
-  /** The node has left: programs find nobody behind their connections. */
+  /** Closes all client connections after the node has left. */
   close(): void {
     this.#server.closeAll()
   }
@@ -177,9 +179,9 @@ export class LibraryServer implements IpcOwner {
     return -Errno.EACCES
   }
 
-  /** Connected programs; each may have several connections. */
+  /** The number of connected client processes; each may have several connections. */
   get count(): number {
-    // Programs of other containers have no process id here: each of their connections counts.
+    // Clients in other containers have no visible pid, so each of their connections counts.
     return new Set([...this.#server.connections()].map(({ pid, serial }) => (pid === 0 ? -serial : pid))).size
   }
 

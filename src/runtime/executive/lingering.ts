@@ -1,34 +1,34 @@
-// Lets the token wait for a program that has just had its answer. Most ask again at once: a lock that was taken is
-// released. A request that comes while the token is here leaves with it, in place of a rotation later. In: visits of
-// the token, before it takes messages along. Out: requests, performed during the visit. Happens only when all other
-// messages are safe, and costs the ring a fraction of a rotation.
+// Holds the token briefly for a client that has just received a response. Most clients send another request at once,
+// for example to release a lock that they acquired. A request that arrives while the token is held is sent with it,
+// instead of one rotation later. In: token visits, before messages are sent. Out: requests, performed during the visit.
+// Applies only when all other messages are safe, and costs a fraction of a rotation.
 
 import { availableParallelism } from 'node:os'
 
-/** As long as a program takes that has nothing to do but ask, thread switches included. */
+/** The time that an otherwise idle client needs to send its next request, including thread switches. */
 const LINGER_MS = 0.2
-/** In one visit: a lock is given back, and the next one is asked for. */
+/** Maximum waits per token visit: enough to release one lock and request the next. */
 const ROUNDS_MAX = 2
-/** A wait for nothing costs two of the waits before it that were worth it, of which so many count. */
+/** A successful wait earns one credit, up to this limit; a wasted wait costs two. */
 const CREDIT_MAX = 16
-/** Without any left, the next chances are left out: one, two, four, up to this many. */
+/** When the credit runs out, waits are skipped with exponential backoff, up to this many. */
 const SKIPPED_MAX = 256
 
 export interface LingeringOptions {
-  /** Programs of this process have had answers since the last turn, and know it now. None has asked anything since. */
+  /** Whether in-process clients have been notified of responses since the last turn, and have sent no request since. */
   readonly haveAnswers: () => boolean
-  /** They have requests. */
+  /** Whether in-process clients have pending requests. */
   readonly haveRequests: () => boolean
-  /** They leave with the token. Returns whether that is an answer for somebody. */
+  /** Performs the pending requests so that they are sent with the token. Returns whether a client got a response. */
   readonly performRequests: () => boolean
   readonly clock: () => number
-  /** Of this machine, unless given. */
+  /** The number of CPU cores. Defaults to this machine's. */
   readonly cores?: number
 }
 
 export class Lingering {
   readonly #options: LingeringOptions
-  /** On a single core, the program could not run meanwhile. */
+  /** False on a single core, where the client could not run during the wait. */
   readonly #isUseful: boolean
   #credit = 0
   #toSkip = 0

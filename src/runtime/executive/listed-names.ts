@@ -2,7 +2,7 @@
 
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
 
-/** By node id; '' for a node without a name. */
+/** The node names by node id; '' for a node without a name. */
 export function listedNames(map: Pick<LiveMap, 'get' | 'keys'>): Map<number, string> {
   const names = new Map<number, string>()
   for (const key of map.keys('nodelist.node.')) {

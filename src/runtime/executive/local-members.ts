@@ -1,7 +1,7 @@
-// The executive's side of the library: serves the members of groups that live in this process. In: requests from each
-// member's mailbox; out: calls on the closed-process-group service, and what the service tells, written to the mailbox.
-// Never waits and never holds up the ring: what a member does not take in time waits in a queue of its own, and when
-// that is full the membership ends. Knows nothing of threads; how the user's side is rung is given to it.
+// The executive's side of the embedded library: serves the group members in this process. In: requests from each
+// member's mailbox. Out: calls to the closed-process-group service, and its events, written to the mailbox. Never
+// blocks the ring: events that a member does not read in time wait in its own queue, and the member is disconnected
+// when that is full. Independent of threads; the caller supplies the wake-up function.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Fifo } from '../../base/fifo.js'
@@ -32,11 +32,13 @@ import {
 } from './mailbox.js'
 import type { MailboxBell, MailboxBells } from './mailbox-bell.js'
 
-/** Bytes that a member of this process may leave unread before its membership ends, besides its mailbox's ring. */
+/** Unread bytes that an in-process member may have beyond its mailbox's ring before it is disconnected. */
 export const DEFAULT_MAX_QUEUED_BYTES = 64 << 20
 /** Accounted for each queued event besides its bytes. */
 const QUEUED_EVENT_OVERHEAD = 128
-/** What members send while the token is here surely leaves with it up to this length, headers included. */
+/**
+ * Messages submitted while the token is held are certain to be sent with it up to this total size, including headers.
+ */
 const LEAVING_BYTES_MAX = 640
 const HEADERS_BYTES = 200
 
@@ -52,7 +54,7 @@ interface QueuedEvent {
   readonly bytes: Uint8Array
 }
 
-/** An answer to the oldest messages that have none. */
+/** An acknowledgement of the oldest unacknowledged messages. */
 interface SendAnswer {
   readonly messages: number
   readonly unknown: readonly number[]
@@ -60,14 +62,14 @@ interface SendAnswer {
 
 const EMPTY = new Uint8Array(0)
 
-/** In the packet that leaves next, if that is certain. */
+/** The space left in the next outgoing packet, if messages are certain to be sent in it. */
 interface LeavingRoom {
   bytes: number
 }
 
 class LocalMember implements CpgListener {
   readonly id: number
-  /** In the list of members that are served next. */
+  /** True while the member is in the list of members to serve next. */
   isDue = false
   readonly #control: Int32Array
   readonly #doubtfulNodes: Uint32Array
@@ -85,13 +87,16 @@ class LocalMember implements CpgListener {
   /** How far the event at the front of the queue has been written. */
   #written = 0
   #pid = 0
-  /** The membership is over: no request is performed and nothing more is told, but what is queued still goes out. */
+  /**
+   * True once the membership is over: no more requests are performed or events added, but queued events are still
+   * delivered.
+   */
   #ended = false
   #closed = false
-  /** The members whose user's side has something new to see; shared by all. */
+  /** The members whose mailboxes have changes to publish. All members share this list. */
   readonly #changed: LocalMember[]
   #hasChanged = false
-  /** A message of its own has come back, or word that all nodes have one. */
+  /** True if one of the member's own messages was delivered back to it, or acknowledged by all nodes. */
   #isAnswered = false
 
   constructor(
@@ -116,7 +121,7 @@ class LocalMember implements CpgListener {
     this.#connection = cpg.connect(this)
   }
 
-  /** The membership is over and the service is to be told that nobody listens. */
+  /** True if the membership is over but its connection to the service is not closed yet. */
   get ended(): boolean {
     return this.#ended && !this.#closed
   }
@@ -126,7 +131,7 @@ class LocalMember implements CpgListener {
     return this.#closed && this.#queue.length === 0
   }
 
-  /** The user's side has moved to the request ring of this memory, and waits for events to follow. */
+  /** Switches to the rings in a larger memory. The user's thread has already moved to the new request ring. */
   grow(memory: SharedMemory): void {
     const { requestRing, eventRing, ringDataBytes } = mailboxLayoutOf(memory)
     this.#requests.follow(memory, requestRing, ringDataBytes)
@@ -136,7 +141,7 @@ class LocalMember implements CpgListener {
     this.#flush()
   }
 
-  /** Performs what can be performed. False when the service asks to try again later. */
+  /** Performs pending requests. Returns false if the service asks to retry later. */
   service(): boolean {
     Atomics.store(this.#control, MailboxWord.REQUESTED, 0)
     if (Atomics.load(this.#control, MailboxWord.ABANDONED) !== 0) {
@@ -176,7 +181,7 @@ class LocalMember implements CpgListener {
     return accepted
   }
 
-  /** Marks the mailbox for the user's side. Returns whether the member has had an answer. */
+  /** Flags the mailbox as changed for the user's thread. Returns whether the member received a response. */
   publishChanges(bell: MailboxBell | undefined): boolean {
     const isAnswered = this.#isAnswered
     this.#hasChanged = false
@@ -190,12 +195,12 @@ class LocalMember implements CpgListener {
     this.#hasChanged = true
   }
 
-  /** The last touch of a finished member's mailbox. */
+  /** Releases a finished member's mailbox. The executive never accesses it again. */
   release(): void {
     Atomics.store(this.#control, MailboxWord.RELEASED, 1)
   }
 
-  /** Ends the membership if it has not ended; the others see reason PROCDOWN. */
+  /** Closes the membership, if it is still open. Other members see reason PROCDOWN. */
   close(): void {
     this.#ended = true
     if (this.#closed) return
@@ -232,8 +237,7 @@ class LocalMember implements CpgListener {
     const { members, left, joined } = change
     const bytes = encodeAddresses(members, left, joined)
     this.#tell(EventKind.MEMBERSHIP, members.length, left.length, joined.length, bytes, 0, bytes.length)
-    // The end of one's own membership is the end of the stream. The connection is closed later, not under the service's
-    // feet.
+    // The member's own leave is its last event. The connection is closed later, not from within the service's callback.
     if (left.some(address => address.nodeId === this.#nodeId && address.pid === this.#pid)) this.#ended = true
   }
 
@@ -320,12 +324,13 @@ class LocalMember implements CpgListener {
     this.#queue.push({ kind: EventKind.DISCONNECTED, a: 0, b: 0, c: 0, bytes: EMPTY })
   }
 
-  /** Moves queued events to the ring, and leaves word that there are more when it is full. */
+  /** Moves queued events to the ring. If it is full, sets a flag that asks to be woken when there is space. */
   #flush(): void {
     if (this.#queue.length === 0) return
     this.#moveQueued()
     if (this.#queue.length === 0) return
-    // The user's side may have read everything since: look again after leaving word, or both sides sleep.
+    // The user's thread may have emptied the ring meanwhile, so check again after setting the flag, or both sides
+    // sleep.
     Atomics.store(this.#control, MailboxWord.EVENT_SPACE_WANTED, 1)
     this.#moveQueued()
   }
@@ -350,9 +355,9 @@ class LocalMember implements CpgListener {
 export interface LocalMembersOptions {
   readonly cpg: CpgConnector
   readonly nodeId: number
-  /** Wakes the user's thread if it does not know already. */
+  /** Wakes the user's thread, unless a wake-up is already pending. */
   readonly ringUser: () => void
-  /** Without them, `service` looks at every member. */
+  /** The queues of changed mailboxes. Without them, `service` checks every member. */
   readonly bells?: MailboxBells
   readonly maxQueuedBytes?: number
 }
@@ -376,7 +381,7 @@ export class LocalMembers {
     return this.#members.size
   }
 
-  /** To be called when the node has worked: performs what had to wait, and rings the user's side if there is news. */
+  /** Call after each turn of the node: retries deferred requests, and wakes the user's thread if mailboxes changed. */
   worked(): void {
     if (this.#due.length > 0 || this.#changed.some(hasEnded)) this.service()
     else this.notify()
@@ -400,8 +405,8 @@ export class LocalMembers {
   }
 
   /**
-   * Serves the members that have work; to be called when the executive is rung, and when what was refused may succeed
-   * now. `leaves`: the token is here, and nothing else is in flight. Returns whether members have had answers.
+   * Serves the members that have work. Call it when the executive is woken, and when refused requests may now succeed.
+   * `leaves`: the token is held, and nothing else is in flight. Returns whether any member received a response.
    */
   service(leaves = false): boolean {
     const { bells } = this.#options
@@ -431,8 +436,8 @@ export class LocalMembers {
   }
 
   /**
-   * Rings the user's side if anything has changed since the last time. Once per turn. Returns whether members have had
-   * answers.
+   * Wakes the user's thread if any mailbox changed since the last call. Called once per turn. Returns whether any
+   * member received a response.
    */
   notify(): boolean {
     if (this.#changed.length === 0) return false

@@ -1,20 +1,20 @@
-// The services of a node for the program that it lives in: what the IPC server is for programs of the host, without
-// sockets. In: messages of that program's connections. Out: calls of the services' library interfaces; answers and
-// events as messages. What the ring cannot take now waits here, in order; a connection asks one thing at a time, so it
-// never is much.
+// Serves a node's services to the process that embeds it, like the IPC server but without sockets. In: messages of that
+// process's connections. Out: calls to the services' library interfaces, and responses and events as messages. Requests
+// that the ring cannot accept yet wait here in order; each connection has one request at a time, so the backlog stays
+// small.
 
 import { Fifo } from '../../base/fifo.js'
 import { type GatePort, LibraryGate } from '../../engine/services/gate.js'
 import type { Client, LibraryInterface } from '../../engine/services/library.js'
 import type { Service } from '../../engine/services/types.js'
 
-/** From the program. Numbers of connections are its own, each used once. */
+/** A message from the client to a service. The client chooses the connection ids, and never reuses one. */
 export type ToService =
   | { readonly kind: 'open'; readonly id: number; readonly service: string }
   | { readonly kind: 'request'; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: 'close'; readonly id: number }
 
-/** To the program. */
+/** A message from a service to the client. */
 export type FromService =
   | { readonly kind: 'opened'; readonly id: number; readonly known: boolean }
   | { readonly kind: 'answer' | 'event'; readonly id: number; readonly bytes: Uint8Array }
@@ -23,9 +23,9 @@ export type FromService =
 export interface LocalProgramsOptions {
   readonly services: readonly Service[]
   readonly port: GatePort
-  /** Called before each request: services set timers by the time that they were last told. */
+  /** Updates the node's clock before each request, because services set timers relative to it. */
   readonly tellTime: () => void
-  /** False: too much waits for the program already. */
+  /** Sends a message to the client. Returns false if too many are already queued. */
   readonly tell: (message: FromService) => boolean
 }
 
@@ -71,7 +71,7 @@ export class LocalPrograms {
   readonly #libraries = new Map<string, LibraryInterface>()
   readonly #gate: LibraryGate
   readonly #clients = new Map<number, LocalClient>()
-  /** A configuration changes: only some services are served. */
+  /** True during a membership change, when only some services accept requests. */
   #synchronising = true
 
   constructor(options: LocalProgramsOptions) {
@@ -101,12 +101,12 @@ export class LocalPrograms {
     this.resume()
   }
 
-  /** What the ring would not take may be taken now. */
+  /** Retries the requests that the ring refused earlier. */
   resume(): void {
     for (const client of this.#clients.values()) if (client.waiting.length > 0) this.#serve(client)
   }
 
-  // For the clients.
+  // Sends a response or event on behalf of a LocalClient.
 
   send(client: LocalClient, kind: 'answer' | 'event', bytes: Uint8Array): void {
     if (this.#clients.get(client.serial) !== client) return

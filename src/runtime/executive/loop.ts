@@ -1,7 +1,6 @@
-// The real loop: one thread that waits in epoll, reads the ring's sockets, lets the node work and sends what came of
-// it, all synchronously. It drives one node, whose network is the transport. Whatever else the executive listens to
-// (wake-ups from other threads, IPC) is added as a descriptor with a handler. It knows nothing of what the messages
-// mean.
+// The real event loop: one thread that waits in epoll, reads the ring's sockets, runs the node and sends its output,
+// all synchronously. It drives one node, whose network is the transport. Other event sources (wake-ups from other
+// threads, IPC) are added as descriptors with handlers. It does not interpret messages.
 
 import type { LogSink } from '../../base/log-types.js'
 import { EPOLL_WAIT_MAX_MS, EventPoll } from '../../base/sys/epoll.js'
@@ -18,31 +17,33 @@ import { PlainTransport } from './transport/plain.js'
 import { type RingsParts, RingsTransport } from './transport/rings.js'
 import type { FdHandler, RingTransport, TransportEnvironment } from './transport/transport.js'
 
-/** At least this often Node gets a turn: promises, weak references and messages of its own wait for it. */
+/**
+ * The loop yields to Node.js at least this often, so that promises, weak references and thread messages are processed.
+ */
 const YIELD_INTERVAL_MS = 100
 const SLEEP_MAX_MS = 250
-/** Expirations per turn: a ring of one works by expirations alone and must not keep the sockets waiting. */
+/** Maximum timer expirations per turn. A single-node ring runs on timers alone, and must not starve the sockets. */
 const EXPIRATIONS_PER_TURN = 16
 
 export interface RingLoopOptions extends DriverOptions {
-  /** One counter in shared memory that moves on every turn, for whoever watches this thread. */
+  /** A counter in shared memory that is incremented on every turn, so that another thread can detect stalls. */
   readonly heartbeat?: Int32Array
-  /** With the transport `rings`. */
+  /** Required by the `rings` transport (wires 1.4 and 2.4). */
   readonly rings?: RingsParts
-  /** How long `run` lets the thread sleep when nothing is due, ms; 250 when left out. */
+  /** How long `run` sleeps when nothing is due, in ms. Defaults to 250. */
   readonly sleepMaxMs?: number
 }
 
-/** Something that works in the loop beside the node, a bounded amount every turn. */
+/** A component that runs in the loop alongside the node, and does a bounded amount of work per turn. */
 export interface LoopWorker {
-  /** After the descriptors and the node. True when it did something. */
+  /** Called after the descriptors and the node have been served. Returns true if it did any work. */
   work(now: number): boolean
   /**
-   * When it wants to work again at the latest; in the past when work is pending, Infinity when only a descriptor can
+   * The latest time at which `work` must run again: in the past if work is pending, Infinity if only a descriptor can
    * bring any.
    */
   nextDeadline(): number
-  /** Before the loop sleeps: may wait some microseconds for work, and do it. True when it did something. */
+  /** Called before the loop sleeps: may wait a few microseconds for work and do it. Returns true if it did any. */
   linger?(clock: () => number): boolean
   /** True when there is work that no descriptor has reported yet. */
   readonly isWanted?: boolean
@@ -52,7 +53,7 @@ export class RingLoop implements TransportEnvironment {
   readonly output: NodeOutput
   readonly transport: RingTransport
   readonly log: LogSink
-  /** The time that the node is told. */
+  /** The clock that is passed to the node. */
   readonly clock: () => number
   readonly #options: RingLoopOptions
   readonly #poll = new EventPoll()
@@ -80,7 +81,7 @@ export class RingLoop implements TransportEnvironment {
     }
   }
 
-  /** The node to drive. The first turn after this starts it, or tries to. */
+  /** Attaches the node to drive. The next turn tries to start it. */
   attach(node: DrivenNode): void {
     this.#node = node
     this.transport.attach(node, this.#options.ringId.sequence)
@@ -100,7 +101,7 @@ export class RingLoop implements TransportEnvironment {
     this.#poll.modify(fd, events, tag)
   }
 
-  /** To be called before the descriptor is closed. */
+  /** Stops watching a descriptor. Call this before closing it. */
   removeFd(fd: number): void {
     const tag = this.#tags.get(fd)
     if (tag === undefined) return
@@ -154,7 +155,7 @@ export class RingLoop implements TransportEnvironment {
     return worked
   }
 
-  /** Turns until `shouldStop` says so, letting Node work in between. Rejects with what a turn threw. */
+  /** Runs turns until `shouldStop` returns true, yielding to Node.js in between. Rejects if a turn throws. */
   run(shouldStop: () => boolean): Promise<void> {
     const { sleepMaxMs = SLEEP_MAX_MS } = this.#options
     return new Promise((resolve, reject) => {
@@ -181,7 +182,7 @@ export class RingLoop implements TransportEnvironment {
     this.transport.flush()
   }
 
-  /** Keeps the memory through which datagrams pass from being paged out; undefined, or why that is not allowed. */
+  /** Locks the datagram buffers in memory. Returns the error if that is not allowed. */
   lockMemory(): SysError | undefined {
     for (const arena of this.transport.arenas) {
       const refused = lockMemory(arena)
@@ -190,7 +191,7 @@ export class RingLoop implements TransportEnvironment {
     return undefined
   }
 
-  /** Gives back every descriptor. Nothing may be called afterwards. */
+  /** Closes all descriptors. No method may be called afterwards. */
   close(): void {
     if (this.#closed) return
     this.#closed = true

@@ -1,5 +1,6 @@
-// Tells one thread which mailboxes the other has changed, so that it never looks at idle ones. A bell is a queue of ids
-// in shared memory, with one writer and one reader. There is one for each direction. Its owner wakes the reader.
+// Notifies one thread which mailboxes the other has changed, so that it never scans idle ones. A bell is a queue of
+// mailbox ids in shared memory, with one writer and one reader. There is one for each direction. Its owner wakes the
+// reader.
 
 import type { SharedMemory } from './mailbox.js'
 
@@ -19,7 +20,7 @@ export interface MailboxBells {
   readonly toUser: MailboxBell
 }
 
-/** `memory` has BELLS_BYTES. */
+/** Creates both queues in `memory`, which must have BELLS_BYTES bytes. */
 export function mailboxBells(memory: SharedMemory): MailboxBells {
   return {
     toExecutive: new MailboxBell(new Int32Array(memory, 0, WORDS)),

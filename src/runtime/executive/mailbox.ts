@@ -28,12 +28,13 @@ export const MailboxWord = {
   /** Requests performed, modulo 2^32. */
   COMPLETED: 0,
   /**
-   * Result code of the request that failed last, 0 when the user's side has seen it. Set before COMPLETED counts it.
+   * The result code of the last failed request; reset to 0 once the user's thread has seen it. Set before COMPLETED
+   * counts the request.
    */
   FAILED: 1,
-  /** Which request that was: the value of COMPLETED before it. */
+  /** Identifies the failed request: the value of COMPLETED before it. */
   FAILED_AT: 5,
-  /** Set by the user's side when the request ring was full: it wants to be woken when there is room. */
+  /** Set by the user's thread when the request ring is full, to be woken when there is space. */
   REQUEST_SPACE_WANTED: 2,
   /** Set by the executive when the event ring was full. */
   EVENT_SPACE_WANTED: 3,
@@ -43,26 +44,29 @@ export const MailboxWord = {
   ENDED: 6,
   /** The executive will not touch the mailbox again: its memory can serve another member. */
   RELEASED: 7,
-  /** Messages sent as ANSWERED that have their answer, modulo 2^32: every node has them, or they are doubtful. */
+  /**
+   * The number of messages sent with ANSWERED that are acknowledged, modulo 2^32: every node has them, or they are in
+   * doubt.
+   */
   ANSWERED: 8,
   /**
-   * Of those, how many some nodes may lack, 0 when the user's side has seen it. Set before ANSWERED counts them. While
-   * it is set, nothing else is answered.
+   * The number of acknowledged messages that some nodes may lack; reset to 0 once the user's thread has seen it. Set
+   * before ANSWERED counts them. No further messages are acknowledged while it is set.
    */
   DOUBTFUL: 9,
-  /** Which these are: the value of ANSWERED before them. */
+  /** Identifies the messages in doubt: the value of ANSWERED before them. */
   DOUBTFUL_AT: 10,
-  /** The number of those nodes. */
+  /** The number of nodes that may lack the messages in doubt. */
   DOUBTFUL_NODES: 11,
-  /** COMPLETED after the last message sent as HASTY that leaves at once. Set before COMPLETED counts it. */
+  /** The value of COMPLETED after the last HASTY message that is sent immediately. Set before COMPLETED counts it. */
   LEAVING: 12,
   /** Set by the executive when it adds this mailbox to the bell (mailbox-bell.ts); cleared by the user's side. */
   CHANGED: 13,
-  /** The same in the other direction. */
+  /** Set by the user's thread when it adds this mailbox to the bell; cleared by the executive. */
   REQUESTED: 14,
   /** How often the executive has moved to a larger event ring. */
   MOVES: 15,
-  /** Names the mailbox in bells. Set before it is handed over. */
+  /** The id of the mailbox in the bell queues. Set before the mailbox is handed over. */
   ID: 16,
   /** The size to which the rings may grow; 0 if they do not. Set before it is handed over. */
   LARGEST_RING: 17,
@@ -71,13 +75,16 @@ export const MailboxWord = {
 /** Added to `a` of MCAST and PARTIAL: the sender wants to know when every node has the message. */
 export const ANSWERED = 0x100
 
-/** In place of that: the sender wants to know if the message leaves at once, and so has its place in the order. */
+/**
+ * An alternative to ANSWERED: the sender is notified if the message is sent immediately, which fixes its position in
+ * the total order.
+ */
 export const HASTY = 0x200
 
-/** The sender is not woken when the ring has accepted the message: it hears of that with the next event. */
+/** A flag: do not wake the sender when the ring accepts the message. It finds out with the next event. */
 export const QUIET = 1
 
-/** Requests: a, b, c and bytes. */
+/** The kinds of request. Each has three numbers (a, b, c) and a byte payload. */
 export const RequestKind = {
   /** a: pid, b: flags, JOIN_SAFELY among them; bytes: group name. */
   JOIN: 1,
@@ -85,11 +92,11 @@ export const RequestKind = {
   LEAVE: 2,
   /** a: 0, ANSWERED or HASTY; b: 0 or QUIET; bytes: the message. */
   MCAST: 3,
-  /** a: place of the piece (CpgPartial), perhaps ANSWERED; b: length of the whole; bytes: the piece. */
+  /** a: the fragment's position (CpgPartial), optionally with ANSWERED; b: the total length; bytes: the fragment. */
   PARTIAL: 4,
 } as const
 
-/** Events: a, b, c and bytes. */
+/** The kinds of event. Each has three numbers (a, b, c) and a byte payload. */
 export const EventKind = {
   /** a: node id, b: pid; bytes: the message. */
   DELIVER: 1,
@@ -101,9 +108,12 @@ export const EventKind = {
   MEMBERSHIP: 5,
   /** a: the ring's node id, b and c: low and high half of its sequence number; bytes: 4 per member. */
   RING: 6,
-  /** The executive has ended the membership, because events were not taken. The last event. */
+  /** The executive disconnected the member because it did not read its events. Always the last event. */
   DISCONNECTED: 7,
-  /** Safe delivery: other nodes may lack what follows, up to the next RING; bytes: 4 per node that comes along. */
+  /**
+   * Safe delivery: other nodes may lack the following events, up to the next RING; bytes: 4 per node that moves to that
+   * ring with this one.
+   */
   UNCERTAIN: 8,
   /** After UNCERTAIN: earlier messages may be missing from here on. */
   TORN: 9,
@@ -112,13 +122,16 @@ export const EventKind = {
 /** Longest request or event; the service's own limit on messages is below it. */
 export const MAX_RECORD_BYTES = 2 << 20
 
-/** A quarter of each ring travels in one piece; four pieces of ordinary size keep both sides busy. */
+/**
+ * The maximum ring size. A piece holds up to a quarter of the ring; four pieces of ordinary size keep both threads
+ * busy.
+ */
 export const MAILBOX_RING_BYTES_MAX = 1 << 20
 /** Enough for a group that carries a few short messages at a time. */
 export const MAILBOX_RING_BYTES_MIN = 4 << 10
 
 export interface MailboxLayout {
-  /** PROCESSOR_COUNT_MAX node ids. */
+  /** The offset of an array of PROCESSOR_COUNT_MAX node ids. */
   readonly doubtfulNodes: number
   readonly requestRing: number
   readonly eventRing: number

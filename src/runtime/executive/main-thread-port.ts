@@ -1,5 +1,5 @@
-// The executive's end of the line to the main thread: messages both ways, and the words of memory that both share. In:
-// what the executive reports and asks. Out: messages; what the main thread wants. Never waits.
+// The executive's end of the channel to the main thread: messages in both directions, and shared memory words. In: the
+// executive's reports and requests. Out: messages, and the main thread's commands. Never blocks.
 
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { clearEventFd } from '../../base/sys/eventfd.js'
@@ -9,11 +9,11 @@ import { type FromExecutive, SERVICE_WAITING_MAX, SharedWord, type StopWish, typ
 import type { MainThread } from './reconfiguration.js'
 
 export class MainThreadPort implements MainThread {
-  /** Rung by the main thread when there are messages, or members of this process have requests. */
+  /** Signalled by the main thread when there are messages, or when in-process members have requests. */
   readonly wakerFd: number
   readonly heartbeat: Int32Array
   readonly linesWaiting: Int32Array
-  /** Why the node wants to leave in order, and why it shall be gone at once; the first reason counts. */
+  /** The reasons for a graceful shutdown and for an immediate exit. The first reason of each kind is kept. */
   leaveReason: string | undefined
   killedReason: string | undefined
   readonly #port: MessagePort
@@ -46,22 +46,25 @@ export class MainThreadPort implements MainThread {
     return Atomics.load(this.#words, SharedWord.STOP) as (typeof StopWish)[keyof typeof StopWish]
   }
 
-  /** It has rung since messages were last taken. */
+  /** Whether the main thread has signalled since messages were last taken. */
   get isRung(): boolean {
     return Atomics.load(this.#words, SharedWord.TO_EXECUTIVE) !== 0
   }
 
-  /** It rings again for what comes from now on. The waker stays readable, for messages that may be there. */
+  /**
+   * Clears the signal flag, so that the main thread signals again for new work. The waker stays readable for pending
+   * messages.
+   */
   expectRing(): void {
     Atomics.store(this.#words, SharedWord.TO_EXECUTIVE, 0)
   }
 
-  /** Wakes the main thread for the members of groups that live there, if it does not know already. */
+  /** Wakes the main thread for its group members, unless a wake-up is already pending. */
   ringMembers(): void {
     if (Atomics.exchange(this.#words, SharedWord.TO_MAIN, 1) === 0) Atomics.notify(this.#words, SharedWord.TO_MAIN)
   }
 
-  /** A service tells the program. False: too much waits for the program already. */
+  /** Sends a service's message to the in-process client. Returns false if too many are already queued. */
   tellProgram(message: FromService): boolean {
     this.tell({ type: 'service', message })
     return Atomics.add(this.#words, SharedWord.SERVICE_WAITING, 1) < SERVICE_WAITING_MAX
@@ -88,7 +91,7 @@ export class MainThreadPort implements MainThread {
     this.killedReason ??= reason
   }
 
-  /** The executive has ended: a main thread that waits for that is let go. */
+  /** Marks the executive as stopped, and wakes a main thread that waits for that. */
   close(): void {
     Atomics.store(this.#words, SharedWord.STOPPED, 1)
     Atomics.notify(this.#words, SharedWord.STOPPED)

@@ -13,34 +13,37 @@ import type { TransportEnvironment } from './transport/transport.js'
 export const IP_PACKET_MAX = 65535
 /** The IP and ICMP headers. */
 const HEADER_BYTES = { 4: 28, 6: 48 } as const
-/** Offsets in a request: a random number that tells it from those of other programs, the search, the round's size. */
+/**
+ * Offsets in an echo request: a random mark that distinguishes it from other processes' requests, the search id and the
+ * round's size.
+ */
 const MARK = 0
 const SEARCH = 4
 const ROUND = 8
 const FIELDS_BYTES = 12
 
 export interface MtuProbe {
-  /** Numeric. */
+  /** The numeric IP address to probe. */
   readonly address: string
   /** The interface index for a link-local address. */
   readonly scope: number
   readonly search: number
   readonly roundBytes: number
-  /** IP size. */
+  /** The size of the IP packet. */
   readonly bytes: number
 }
 
 export type ProbeAnswered = (search: number, roundBytes: number, bytes: number) => void
 
 export interface MtuProber {
-  /** A probe that cannot be sent is one that is not answered. */
+  /** Sends a probe. Send errors are ignored, and show as a missing reply. */
   send(probe: MtuProbe, answered: ProbeAnswered): void
   close(): void
 }
 
 export class MtuEcho implements MtuProber {
   readonly #host: Pick<TransportEnvironment, 'addFd' | 'removeFd'>
-  /** Null where this process may not open one. */
+  /** The ICMP sockets by address family; null if this process may not open one. */
   readonly #sockets = new Map<4 | 6, EchoSocket | null>()
   #mark = 0
 

@@ -1,12 +1,16 @@
-// Tells a path that drops large packets from one that loses packets at random, and finds its MTU. Each round sends a
-// pair of probes: one of the size in question, then one of a size that is known to pass. A size counts as too large
-// only after its companions got many replies. In: answers. Out: the next pair, finally a result. No I/O.
+// Distinguishes a path that drops large packets from one that loses packets at random, and finds its MTU. Each round
+// sends two probes: one of the size under test, then a companion of a size that is known to pass. A size counts as too
+// large only after its companions got many replies. In: replies. Out: the next pair of probes, and finally a result. No
+// I/O.
 
 /** IP size of the first companion: every path carries it. */
 export const SMALL_PROBE_BYTES = 96
-/** Answered companions that prove a size too large. At any rate of random loss, chance explains that 1 time in 2^16. */
+/**
+ * The number of companion replies that prove a size too large. At any rate of random loss, the chance of a false proof
+ * is 1 in 2^16.
+ */
 const PROOF_ANSWERS = 16
-/** The same between the first size and the last, where a mistake is corrected by the final proof. */
+/** The number of companion replies needed at intermediate sizes, where the final proof corrects any mistake. */
 const STEP_ANSWERS = 2
 /** The search gives up after this many rounds in a row without any answer. */
 const SILENT_ROUNDS_MAX = 30
@@ -37,7 +41,7 @@ export class MtuSearch {
     this.#size = fullBytes
   }
 
-  /** Undefined once there is a result. */
+  /** The probe sizes for the next round; undefined once there is a result. */
   nextRound(): ProbePair | undefined {
     if (this.#silentRounds++ >= SILENT_ROUNDS_MAX) this.result ??= 'unanswered'
     return this.result === undefined ? { bytes: this.#size, companionBytes: this.#good } : undefined

@@ -21,17 +21,17 @@ import type { RingTransport } from './transport/transport.js'
 const SYNC_MS = 3000
 /** Token visits with a request for the same message, and no loss of the token in between, that make a stall. */
 const STALL_REQUESTS = 6
-/** The same, and their least duration, for a stall that is reported without a measurement. */
+/** The number of requests, and their minimum duration, after which a stall is reported without a measurement. */
 const LASTING_REQUESTS = 24
 const LASTING_MS = 2000
-/** Messages whose requests are counted; a token holds at most 30 requests. */
+/** Maximum number of messages whose retransmit requests are counted; a token holds at most 30 requests. */
 const REQUESTS_MAX = 128
 const ROUND_MS = 50
 /** Paths that are probed at the same time, so that the probes fit the buffers of a socket. */
 const SEARCHES_MAX = 8
-/** Between measurements, while a stall lasts or a path is too small. */
+/** The interval between measurements, while a stall lasts or a path's MTU is too small. */
 export const MEASURE_AGAIN_MS = 15_000
-/** Between two looks at knet's measurements, which are taken when the loop is awake anyway. */
+/** The interval between reads of knet's measurements. They are read only when the loop is awake anyway. */
 const LINKS_MS = 2000
 /** Nodes that have been members are remembered up to this number, for rings without a nodelist. */
 const MEMBERS_MAX = 384
@@ -75,7 +75,7 @@ export class MtuWatch implements LoopWorker {
   #searches: readonly Search[] = []
   #paths: readonly MtuPath[] = []
   #echoPasses = false
-  /** When each subject of a warning was last seen in one. */
+  /** When each node, or the stall, was last the subject of a warning. */
   readonly #warnedAt = new Map<number | 'stall', number>()
   #deadline = Number.POSITIVE_INFINITY
 
@@ -278,7 +278,7 @@ export class MtuWatch implements LoopWorker {
     if (this.#paths.length > 0) this.#warn(now)
   }
 
-  /** One line when the trouble begins, and when it spreads to further nodes. */
+  /** Logs one warning when the problem begins, and another when it spreads to further nodes. */
   #warn(now: number): void {
     const explanation = explainMtu(this.report())
     if (explanation === undefined) return

@@ -1,6 +1,6 @@
-// Addresses of names and names of addresses, as the system has them. Each look-up is a process of its own (getent),
-// all at the same time: Node.js runs only two at a time, so names that a silent name server holds up would delay the
-// others, those in /etc/hosts too. A process can also be ended when its time is up.
+// Forward and reverse name lookups through the system resolver. Each lookup is a separate getent process, and all run
+// concurrently: Node.js runs only two at a time, so an unresponsive name server would delay other names, even those in
+// /etc/hosts. A process can also be killed on timeout.
 
 import { execFile } from 'node:child_process'
 import { lookup, lookupService } from 'node:dns/promises'
@@ -10,11 +10,11 @@ export const LOOKUP_TIMEOUT_MS = 10_000
 
 export interface Limits {
   readonly timeoutMs?: number
-  /** Ends the look-up early, as if its time were up. */
+  /** Aborts the lookup, with the same result as a timeout. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** Exit status of getent for a name that nobody knows. */
+/** The exit status of getent for an unknown name. */
 const UNKNOWN = 2
 
 /** The addresses of a name, in the order of the resolver; none when it is unknown or the answer is late. */
@@ -37,7 +37,7 @@ export async function nameOfAddress(address: string, limits: Limits = {}): Promi
   return found === undefined || found.hostname === address ? undefined : found.hostname
 }
 
-/** The words of each line of the answer; undefined where getent cannot be asked in this way. */
+/** Runs getent and returns the words of each output line; undefined if getent is missing or rejects the arguments. */
 function getent(args: readonly string[], limits: Limits): Promise<string[][] | undefined> {
   const { timeoutMs = LOOKUP_TIMEOUT_MS, signal } = limits
   return new Promise(resolve => {

@@ -22,7 +22,7 @@ export interface SnapshotSources {
   readonly transport: RingTransport
   readonly intervals: IntervalHistogram
   readonly delays: IntervalHistogram
-  /** Connected programs of this host. */
+  /** The number of connected client processes on this host. */
   readonly programs: number
   readonly forming: FormingRing | undefined
   /** Time of day, ms. */
@@ -89,7 +89,7 @@ export function takeSnapshot({
   }
 }
 
-/** The list of the configuration; without one, the members. */
+/** The nodes in the nodelist, or the current members if there is no nodelist. */
 function listedNodes({ map, membership }: ClusterNode): { nodeId: number; name: string }[] {
   const listed = map.keys('nodelist.node.').flatMap(key => {
     if (!key.endsWith('.nodeid')) return []

@@ -1,5 +1,5 @@
-// What the main thread and the executive's worker share and say to each other. Events of groups do not pass here but
-// through mailboxes (mailbox.ts); these are the rare things: lines of the log, rings, the end.
+// The shared memory and messages between the main thread and the executive's worker. Group events use mailboxes instead
+// (mailbox.ts); this channel carries infrequent things such as log lines, ring changes and the exit.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
@@ -17,13 +17,13 @@ import type { ExecutiveSetup } from './setup.js'
 export const SharedWord = {
   /** Advances at every turn of the executive's loop. */
   HEARTBEAT: 0,
-  /** What the main thread wants: nothing, an orderly end, an end at once. */
+  /** The main thread's stop request: none, graceful or immediate. */
   STOP: 1,
-  /** Set when the executive has ended; the main thread may be waiting for it. */
+  /** Set when the executive has stopped; the main thread may be waiting for it. */
   STOPPED: 2,
-  /** The executive has been rung and has not looked yet. */
+  /** Set while a wake-up of the executive is pending. */
   TO_EXECUTIVE: 3,
-  /** The main thread has been rung and has not looked yet. */
+  /** Set while a wake-up of the main thread is pending. */
   TO_MAIN: 4,
   /** Lines of the log that the main thread has not written yet. */
   LINES_WAITING: 5,
@@ -32,7 +32,7 @@ export const SharedWord = {
 } as const
 export const SHARED_BYTES = 64
 
-/** Beyond this a program that does not take what services tell it loses the connection. */
+/** An in-process client with more unread responses and events than this is disconnected. */
 export const SERVICE_WAITING_MAX = 65_536
 
 export const StopWish = { NONE: 0, LEAVE: 1, AT_ONCE: 2 } as const
@@ -40,46 +40,46 @@ export const StopWish = { NONE: 0, LEAVE: 1, AT_ONCE: 2 } as const
 export interface WorkerData {
   readonly setup: ExecutiveSetup
   readonly shared: SharedArrayBuffer
-  /** See mailbox-bell.ts. */
+  /** Shared memory for the queues of changed mailboxes (mailbox-bell.ts). */
   readonly bells: SharedArrayBuffer
-  /** Where to leave what a recording is made of. */
+  /** Shared memory into which the executive writes the data for a recording. */
   readonly recording?: SharedArrayBuffer
-  /** Event descriptor that wakes the executive; the main thread's, which closes it afterwards. */
+  /** The eventfd that wakes the executive. The main thread owns it, and closes it after the worker exits. */
   readonly wakerFd: number
 }
 
-/** To the executive. */
+/** A message from the main thread to the executive. */
 export type ToExecutive =
   | { readonly type: 'member'; readonly memory: SharedMemory }
-  /** Larger rings for that mailbox. */
+  /** Hands over larger rings for the mailbox with this id. */
   | { readonly type: 'memberGrown'; readonly id: number; readonly memory: SharedMemory }
-  /** The program asks a service. */
+  /** A message from the in-process client to a service. */
   | { readonly type: 'program'; readonly message: ToService }
-  /** Answers to what it asked. */
+  /** Replies to the executive's requests. */
   | { readonly type: 'configuration'; readonly read: ConfigurationRead }
   | { readonly type: 'logFilesReopened'; readonly worked: boolean }
   | { readonly type: 'logFilter'; readonly filter: LogFilterState }
-  /** Of the hosts asked about for this record, those that answer. */
+  /** The nodes whose hosts responded to the probe for this membership record. */
   | { readonly type: 'hostsAnswered'; readonly record: number; readonly nodeIds: readonly number[] }
-  /** A `snapshot` is wanted. */
+  /** Requests a `snapshot` message. */
   | { readonly type: 'snapshotWanted' }
 
-/** To the main thread. */
+/** A message from the executive to the main thread. */
 export type FromExecutive =
   | { readonly type: 'log'; readonly record: LogRecord }
   | { readonly type: 'ring'; readonly ring: RingIdentity; readonly members: readonly number[] }
   /** The membership has changed, and why. */
   | { readonly type: 'membership'; readonly record: MembershipRecord }
-  /** Which of these hosts answer, though their daemons do not? */
+  /** Asks which of these hosts still respond, although their daemons do not. */
   | { readonly type: 'hostsWanted'; readonly record: number; readonly hosts: readonly LostHost[] }
   | { readonly type: 'snapshot'; readonly snapshot: NodeSnapshot }
   /** The notice to send if this process dies; undefined withdraws it. */
   | { readonly type: 'deathNotice'; readonly notice: PreparedNotice | undefined }
-  /** A service tells the program. */
+  /** A message from a service to the in-process client. */
   | { readonly type: 'service'; readonly message: FromService }
   /** An administrator wants flight data to be written. */
   | { readonly type: 'flightDataWanted' }
-  /** Questions and wishes: see MainThreadTasks. */
+  /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }
   | { readonly type: 'reopenLogFiles' }
   | { readonly type: 'loggingChanged'; readonly entries: readonly MapEntry[] }

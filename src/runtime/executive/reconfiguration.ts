@@ -1,7 +1,6 @@
-// What changes a running executive: orders of administrators, a file read again, values that programs write into the
-// map (spec: services 6 and 7.5, config 13). In: calls of the configuration service, changes of the map, answers
-// of the main thread. Out: other members, timers and log settings; questions to the main thread. Never waits for an
-// answer.
+// Applies changes to a running executive: administrative commands, configuration reloads, and values that clients write
+// to the map (spec: services 6 and 7.5, config 13). In: calls from the configuration service, map changes, replies from
+// the main thread. Out: new members, timers and log settings, and requests to the main thread. Never blocks.
 
 import type { LogSink } from '../../base/log-types.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
@@ -32,33 +31,32 @@ const RECREATE =
   'Cannot configure new interface definitions: To reconfigure an interface it must be deleted and recreated. A working interface needs to be available to corosync at all times'
 
 /**
- * How long those that are no longer listed are still heard, in ms, while this node has something to say about it: with
- * them cut off the ring breaks, and what waits for the token would wait for the next ring. A few rotations of a slow
- * ring.
+ * How long removed nodes stay reachable while this node still has messages to send, in ms: a few rotations of a slow
+ * ring. Disconnecting them breaks the ring, so queued messages would have to wait for the next ring.
  */
 const PARTING_MS = 250
 
-/** What is asked of the main thread. */
+/** The tasks that the executive delegates to the main thread. */
 export interface MainThread {
-  /** The configuration file; the answer goes to `CfgService.configurationRead`. */
+  /** Reads the configuration file; the result goes to `CfgService.configurationRead`. */
   readConfiguration(): void
-  /** The log files; the answer goes to `CfgService.logFilesReopened`. */
+  /** Reopens the log files; the result goes to `CfgService.logFilesReopened`. */
   reopenLogFiles(): void
-  /** All keys below `logging.`, which have changed. */
+  /** Reports a change of the logging settings, with all keys below `logging.`. */
   loggingChanged(entries: readonly MapEntry[]): void
-  /** The node shall leave in order. */
+  /** Requests a graceful shutdown of the node. */
   leaveWanted(reason: string): void
-  /** The node shall be gone. */
+  /** Requests an immediate exit of the node. */
   killed(reason: string): void
 }
 
-/** What this needs of the transport. */
+/** The part of the transport that reconfiguration uses. */
 export type ReconfiguredTransport = Pick<
   RingTransport,
   'holdInput' | 'setMembers' | 'tune' | 'linkStatus' | 'loadSecurity' | 'activateSecurity' | 'cleanUpSecurity'
 >
 
-/** What this needs of the node. */
+/** The part of the node that reconfiguration uses. */
 export interface ReconfiguredNode {
   readonly ring: RingView
   readonly layer: { readonly sent: boolean }
@@ -68,16 +66,16 @@ export interface ReconfiguredNode {
 export interface ReconfigurationOptions {
   readonly map: LiveMap
   readonly transport: ReconfiguredTransport
-  /** The time that the node is told. */
+  /** The clock that is passed to the node. */
   readonly clock: () => number
   readonly log: LogSink
   readonly facts: TuningFacts
   /** Every configured node at the start. */
   readonly members: readonly TransportMember[]
-  /** How packets are sealed at the start. */
+  /** The packet encryption keys at startup. */
   readonly keys?: PacketKeys | undefined
   readonly main: MainThread
-  /** What explains that a node goes. */
+  /** Records an administrative command that removes a node, for the membership explanation. */
   readonly ordered: (order: Order) => void
 }
 
@@ -95,14 +93,14 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
   #node: ReconfiguredNode | undefined
   /** Every configured node, with its addresses. */
   #members: ReadonlyMap<number, readonly string[]>
-  /** Those that are not in it are to be cut off; undefined while nobody is. */
+  /** A pending disconnection of nodes that were removed from the nodelist; undefined if there is none. */
   #parting: Parting | undefined
-  /** Of packets; those loaded last. */
+  /** The packet encryption keys that were loaded last. */
   #keys: PacketKeys | undefined
-  /** 1 or 2 in turn, as the C daemon counts them in its log. */
+  /** The index of the current keys. It alternates between 1 and 2, as in the C daemon's log. */
   #keysIndex = 1
   #loggingTold: string
-  /** Of the totem section, before programs change the map. */
+  /** The numeric values of the file's totem section, before clients change the map. */
   #fileNumbers: Readonly<Record<string, number>>
   #loggingChanged = false
 
@@ -122,7 +120,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     })
   }
 
-  /** The node, once it is made. */
+  /** Attaches the node, once it has been created. */
   attach(node: ReconfiguredNode): void {
     this.#node = node
   }
@@ -162,7 +160,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     )
   }
 
-  /** A node keeps the address of a link as long as it has that link, and the link its protocol. */
+  /** Returns the reason for refusal if the address or protocol of an existing link would change. */
   #changedLink(configuration: ValidConfiguration): string | undefined {
     const { log, map, facts } = this.#options
     let refused: string | undefined
@@ -186,7 +184,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     return refused
   }
 
-  /** Timers follow when the flag falls. */
+  /** Applies a new nodelist. Timers are updated later, when the reload flag is cleared. */
   apply(configuration: ValidConfiguration): void {
     const { transport, clock, map, facts, ordered } = this.#options
     this.#fileNumbers = this.#totemNumbers()
@@ -248,7 +246,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     return true
   }
 
-  /** Once per turn, however many keys a program writes. */
+  /** Reports logging changes at most once per turn, however many keys a client writes. */
   #tellLogging(): boolean {
     if (!this.#loggingChanged) return false
     this.#loggingChanged = false
@@ -260,7 +258,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     return true
   }
 
-  /** The map is being changed as a whole: nothing is taken from it before that is done. */
+  /** True while a reload rewrites the map. No settings are read from it until that is done. */
   get #reloading(): boolean {
     return this.#options.map.getNumber(RELOAD_TOTEM_KEY, 'u8') === 1
   }
@@ -296,7 +294,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
     const { map } = this.#options
     return map.keys(LOGGING_PREFIX).flatMap(key => {
       const value = map.get(key)
-      // Other types than texts count as missing.
+      // Values that are not strings count as missing.
       return value?.type === 'str' ? [{ key, value }] : []
     })
   }
@@ -307,7 +305,7 @@ export class Reconfiguration implements CfgEnvironment, LoopWorker {
   }
 }
 
-/** What the log calls packets without keys. */
+/** The algorithm names that are logged for unencrypted packets. */
 const CLEAR = { model: 'nss', cipher: 'none', hash: 'none' } as const
 
 function sameKeys(a: PacketKeys | undefined, b: PacketKeys | undefined): boolean {

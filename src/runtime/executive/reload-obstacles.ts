@@ -1,6 +1,7 @@
-// Finds what a running transport could not apply from a valid configuration, before a reload changes anything. In: the
-// map in force, the new configuration. Out: the reason, as a sentence for the log and for corosync-cfgtool. A setting
-// that is already in force is never an obstacle: the daemon started with it, and must still accept other changes.
+// Finds settings in a valid configuration that the running transport could not apply, before a reload changes anything.
+// In: the current map, the new configuration. Out: the reason, as a sentence for the log and for corosync-cfgtool. A
+// setting that is already in force never blocks a reload: the daemon started with it, and must still accept other
+// changes.
 
 import { linkKey } from '../../engine/config/links.js'
 import type { MapValue } from '../../engine/config/map.js'
@@ -57,7 +58,10 @@ function knetOf(map: ReadableMap, facts: TuningFacts): KnetTuning | undefined {
   return tuning.ok ? tuning.knet : undefined
 }
 
-/** Without the part of the warning that names a fallback, which a refused reload does not use. */
+/**
+ * The first newly rejected value's warning, without the part that names a fallback, which a refused reload does not
+ * use.
+ */
 function rejectedValue(before: KnetTuning | undefined, after: KnetTuning): string | undefined {
   const added = after.warnings.filter(warning => !before?.warnings.includes(warning))
   return added.flatMap(warning => REJECTED_VALUE.exec(warning)?.[1] ?? [])[0]

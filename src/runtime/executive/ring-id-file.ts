@@ -24,7 +24,7 @@ export class RingIdFileError extends Error {
 
 export class RingIdFile {
   readonly path: string
-  /** What was stored when the file was opened; 0 for a new or unreadable file. */
+  /** The sequence number that was stored when the file was opened; 0 for a new or unreadable file. */
   readonly sequence: number
   readonly #fd: number
   readonly #buffer = new ArrayBuffer(RING_SEQUENCE_LENGTH)

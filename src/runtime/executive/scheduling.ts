@@ -1,7 +1,6 @@
-// Realtime scheduling for the executive's thread, by the engine's rules (spec: config 14.3): round robin with
-// the highest priority; where that fails, the highest ordinary priority. Runs on the thread that it is about. In: the
-// wish, and the calls. Out: log lines for what could not be had. Memory is not locked here: see
-// docs/reference/daemon.md.
+// Sets realtime scheduling for the executive's thread, as the C engine does (spec: config 14.3): round robin at the
+// highest priority, or the highest ordinary priority if that fails. Runs on that thread. In: the configuration and the
+// system calls. Out: warnings for requests that failed. Memory is not locked here: see docs/reference/daemon.md.
 
 import { existsSync, writeFileSync } from 'node:fs'
 import type { LogSink } from '../../base/log-types.js'
@@ -18,7 +17,7 @@ const ROUND_ROBIN_PRIORITY = 99
 export interface SchedulingCalls {
   setRoundRobin(): SystemCallFailure | undefined
   setNice(nice: number): SystemCallFailure | undefined
-  /** For the process; false when there is no such group or it may not be written. */
+  /** Moves the process to the root cgroup. Returns false if that does not exist or is not writable. */
   moveToRootCgroup(): boolean
 }
 

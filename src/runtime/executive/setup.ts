@@ -1,5 +1,5 @@
-// What an executive is made from: plain values that travel to a worker thread, read off a configuration. In: the
-// configuration of the file. Out: the node's and the transport's parameters. Decides nothing by itself.
+// The executive's setup: plain values, derived from a configuration, that can be sent to a worker thread. In: the
+// configuration. Out: the parameters of the node and the transport. Makes no decisions itself.
 
 import { createGeneration3 } from '../../base/wire/generation3.js'
 import { BROADCAST_ADDRESS } from '../../engine/config/addresses.js'
@@ -24,25 +24,25 @@ export interface ExecutiveSetup {
   /** The configuration map at start. */
   readonly map: readonly (readonly [string, MapValue])[]
   readonly totem: TotemParameters
-  /** What timers depend on besides the map. */
+  /** The inputs for computing timers, in addition to the map. */
   readonly tuning: TuningFacts
   readonly transport: TransportConfig
-  /** Only with the wire generations 1.4 and 2.4. */
+  /** Set only for the wire generations 1.4 and 2.4. */
   readonly legacyWire?: LegacyWireConfiguration | undefined
-  /** Where the ring id is kept; undefined for nowhere. */
+  /** The directory that stores the ring id; undefined if it is not persisted. */
   readonly stateDir: string | undefined
   readonly logFilter: LogFilterState
-  /** The daemon's: realtime scheduling, locked memory. The library leaves the thread as it is. */
+  /** Daemon only: realtime scheduling and locked memory. The embedded library leaves the thread unchanged. */
   readonly scheduling?: SchedulingConfiguration
-  /** The daemon's: programs of this host are served. */
+  /** Daemon only: serves IPC clients on this host. */
   readonly ipc?: IpcSetup
-  /** What a member in this process may leave untaken, in bytes. */
+  /** The maximum unread bytes of an in-process group member. */
   readonly maxQueuedBytes?: number
 }
 
 export interface IpcSetup {
   readonly transport: IpcTransport
-  /** In front of the names of services. */
+  /** The prefix of the services' socket names. */
   readonly prefix: string
 }
 
@@ -126,7 +126,10 @@ export function nodeConfig(setup: ExecutiveSetup): NodeConfig {
   return { nodeId, memberNodeIds, totem, wire }
 }
 
-/** A node that remembers nothing counts its rings from the time of day: ids grow from life to life all the same. */
+/**
+ * Without a state directory, the ring sequence is derived from the time of day, so that ring ids still increase across
+ * restarts.
+ */
 const SEQUENCE_PER_SECOND = 4
 
 export function openRingIdStore(setup: ExecutiveSetup): RingIdStore & { close(): void } {

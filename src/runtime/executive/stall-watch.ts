@@ -1,8 +1,11 @@
-// Watches the executive's heartbeat, a counter that moves at every turn of its loop. One that stands still for longer
-// than the threshold is a stall: the ring will lose its token if it lasts.
-// Pure: in the time and the counter, out what to report. Each stall is counted once, when it is noticed.
+// Watches the executive's heartbeat, a counter that is incremented at every loop turn. If it stops for longer than the
+// threshold, the executive has stalled, and the ring loses its token if that lasts. Pure. In: the time and the counter.
+// Out: reports. Each stall is counted once, when it is detected.
 
-/** The executive sleeps for half the threshold at most in good order (design: never wait without a timeout). */
+/**
+ * The minimum stall threshold. A healthy executive sleeps for at most half the threshold, and never waits without a
+ * timeout.
+ */
 export const STALL_THRESHOLD_MIN_MS = 500
 /** How many stalls are remembered, newest first. */
 export const STALLS_KEPT = 10
@@ -14,18 +17,16 @@ export type StallReport =
 export interface Stall {
   /** When it was noticed, in the caller's clock. */
   readonly at: number
-  /** How long it had lasted by then, or in all once it is over. */
+  /** The stall's duration when it was detected, or its total duration once it is over. */
   forMs: number
 }
 
-/** Half a token timeout: by then something has to be wrong, and the ring still holds. */
+/** The stall threshold is half a token timeout: long enough to indicate a fault, but before the ring breaks. */
 export function stallThresholdMs(tokenTimeoutMs: number): number {
   return Math.max(tokenTimeoutMs / 2, STALL_THRESHOLD_MIN_MS)
 }
 
-/**
- * How long the executive may sleep when nothing is due: every waking costs an idle node more than what it does then.
- */
+/** How long the executive may sleep when nothing is due. On an idle node, waking up costs more than the work itself. */
 export function sleepMaxMs(tokenTimeoutMs: number): number {
   return stallThresholdMs(tokenTimeoutMs) / 2
 }
@@ -44,7 +45,7 @@ export class StallWatch {
     this.#lastBeat = beat
   }
 
-  /** To be called a few times per threshold. */
+  /** Checks the heartbeat. Call this a few times per threshold period. */
   observe(now: number, beat: number): StallReport | undefined {
     const stillMs = now - this.#lastMove
     if (beat !== this.#lastBeat) {

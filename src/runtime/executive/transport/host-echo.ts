@@ -1,5 +1,5 @@
-// Asks the hosts of other nodes whether they are there, by ICMP echo. A kernel answers also while its daemon is paused.
-// In: node ids. Out: when each host answered last. A socket is opened when it is first needed.
+// Pings the hosts of other nodes with ICMP echo. A kernel replies even while its daemon is paused. In: node ids. Out:
+// the time of each host's last reply. Sockets are opened on first use.
 
 import { randomBytes } from 'node:crypto'
 import { EchoSocket } from '../../../base/sys/echo-socket.js'
@@ -10,7 +10,7 @@ import { parseIp } from '../../../engine/config/ip.js'
 import { scopeOf } from '../../net/host-addresses.js'
 import type { TransportEnvironment } from './transport.js'
 
-/** A request holds random bytes that tell it from those of other programs, then the node id. */
+/** A request holds random bytes that distinguish it from other processes' requests, then the node id. */
 const MARK_BYTES = 8
 const DATA_BYTES = MARK_BYTES + 4
 
@@ -18,9 +18,9 @@ export class HostEcho {
   readonly #host: TransportEnvironment
   readonly #ownNodeId: number
   readonly #addressesOf: (nodeId: number) => readonly string[]
-  /** Null where this process may not open one. */
+  /** The ICMP sockets by address family; null if this process may not open one. */
   readonly #sockets = new Map<4 | 6, EchoSocket | null>()
-  /** Of the nodes that were asked. */
+  /** The time of the last reply from each node that was pinged. */
   readonly #answeredAt = new Map<number, number>()
   #data: Uint8Array | undefined
 
@@ -30,7 +30,7 @@ export class HostEcho {
     this.#addressesOf = addressesOf
   }
 
-  /** At every address of the node. */
+  /** Pings every address of the node. */
   ask(nodeId: number): void {
     this.#data ??= randomBytes(DATA_BYTES)
     writeU32(this.#data, MARK_BYTES, nodeId, true)

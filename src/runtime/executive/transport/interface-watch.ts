@@ -21,7 +21,7 @@ export class InterfaceWatch {
     })
   }
 
-  /** As they were last, when the kernel refuses the list: links are looked at again soon. */
+  /** Lists the interface addresses. If the kernel refuses, returns the previous list; links are checked again soon. */
   list(): readonly InterfaceAddress[] {
     this.changed = false
     try {

@@ -1,13 +1,13 @@
-// What the kernel says of paths: hosts without a listener, routes that are gone, packets that are too large (spec: knet
-// 7.4). In: sockets that report errors, sends that failed. Out: one piece of news per path, for when the endpoint is
-// not in the middle of something.
+// Collects the kernel's errors about knet paths: closed ports, missing routes and oversized packets (spec: knet 7.4).
+// In: sockets that report errors, failed sends. Out: one report per path, deferred until the endpoint is not in the
+// middle of an operation.
 
 import { Errno } from '../../../base/sys/errno.js'
 import { ERRORS_PER_TURN, ErrorQueue } from '../../../base/sys/error-queue.js'
 import type { KnetEndpointApi } from '../../../engine/knet/types.js'
 import type { KnetPaths } from '../../net/knet-paths.js'
 
-/** News of a path: it leads nowhere; anything else is its MTU. */
+/** The report for a path that has no route. Any other value is the path's MTU. */
 const NO_ROUTE = -1
 
 export class KnetErrors {
@@ -15,7 +15,7 @@ export class KnetErrors {
   readonly #linksOf: (fd: number) => readonly number[]
   readonly #queue = new ErrorQueue()
   readonly #news = new Map<number, number>()
-  /** Paths at whose end nobody listens, once for each refusal: they count when they repeat. */
+  /** Paths whose destination port is closed, listed once per refusal, because only repeated refusals count. */
   readonly #refused: number[] = []
   #localMtu = 0
 
@@ -29,7 +29,7 @@ export class KnetErrors {
     return this.#news.size > 0 || this.#refused.length > 0
   }
 
-  /** Takes what a socket has to say of datagrams sent earlier; false when it has nothing of that kind. */
+  /** Reads a socket's error queue. Returns false if it held no error about an earlier datagram. */
   take(fd: number): boolean {
     const queue = this.#queue
     let earlier = false
@@ -43,7 +43,7 @@ export class KnetErrors {
       if (path === undefined) continue
       if (queue.isRefusal) this.#refused.push(path)
       else if (queue.errno !== Errno.EMSGSIZE) this.#news.set(path, NO_ROUTE)
-      // Not every router says what would pass. The next look at the path finds that out.
+      // Not every router reports its MTU. In that case, the next path MTU discovery finds it.
       else if (queue.mtu > 0) this.#news.set(path, queue.mtu)
     }
     return earlier

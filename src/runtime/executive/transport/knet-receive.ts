@@ -1,5 +1,5 @@
-// The way in of knet on real sockets: takes what waits, takes joined datagrams apart, and hands each to the endpoint
-// with the text of its source. Who may send what is the endpoint's business.
+// The receive path of knet on real sockets: reads pending messages, splits coalesced datagrams, and passes each to the
+// endpoint with its source address as text. The endpoint does the access control.
 
 import { ReceiveBatch } from '../../../base/sys/datagrams.js'
 import { Errno } from '../../../base/sys/errno.js'
@@ -24,7 +24,7 @@ export interface KnetReceiverOptions {
   readonly host: TransportEnvironment
   /** Death notices are not knet packets: their sender has no key. */
   readonly deathNotice: (now: number, buf: Uint8Array, off: number) => void
-  /** Nothing more is to be read now. */
+  /** Whether input is paused, so that reading must stop. */
   readonly holding: () => boolean
 }
 
@@ -37,12 +37,12 @@ export class KnetReceiver {
     this.#options = options
   }
 
-  /** Memory that the way in touches at every turn. */
+  /** The receive buffer, which is accessed at every turn. */
   get arena(): NativeMemory {
     return this.#batch.slab
   }
 
-  /** Reads the socket whenever something waits there, until the loop is told to forget it. */
+  /** Reads the socket whenever it is readable, until it is removed from the loop. */
   listen(fd: number): void {
     const { host, errors } = this.#options
     host.addFd(fd, Epoll.IN, (_now, events) => {
@@ -51,7 +51,7 @@ export class KnetReceiver {
     })
   }
 
-  /** At most `rounds` system calls. */
+  /** Reads pending datagrams, with at most `rounds` system calls. */
   read(fd: number, rounds: number): void {
     const { stats, errors, holding } = this.#options
     const batch = this.#batch
@@ -59,7 +59,7 @@ export class KnetReceiver {
       stats.receiveCalls++
       const count = batch.receive(fd)
       if (count === 0 || count === -Errno.EAGAIN) return
-      // An error of a datagram sent before stands in the way of those received.
+      // A queued error about an earlier send makes the receive call fail.
       if (count < 0) errors.take(fd)
       else this.#hand(count)
       if ((count >= 0 && count < batch.size) || holding()) return

@@ -1,6 +1,5 @@
-// The sockets of knet: one for each address and port of this node, shared by the links that have both in common (spec:
-// knet 6.1). In: the near ends of paths. Out: bound sockets, at once or when they can be had. Says in the log what is
-// wrong.
+// The sockets of knet: one for each local address and port, shared by links that have both in common (spec: knet 6.1).
+// In: the local ends of paths. Out: bound sockets, immediately or after retries. Logs bind failures.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { SysError } from '../../../base/sys/errno.js'
@@ -10,9 +9,9 @@ import { parseIp } from '../../../engine/config/ip.js'
 import { KNET_PATHS_MAX, type LocalEnd } from '../../net/knet-paths.js'
 import { RECEIVE_BUFFER_BYTES, TOKEN_PRIORITY } from '../../net/transport.js'
 
-/** An address that is taken, by a daemon that is still ending perhaps, is tried again this often. */
+/** The retry interval for an address that is in use, for example by a daemon that is still exiting. */
 const OPEN_PAUSE_MS = 1000
-/** IPTOS_LOWDELAY */
+/** The value of IPTOS_LOWDELAY. */
 const LOW_DELAY = 0x10
 
 export interface KnetSocketsOptions {
@@ -20,7 +19,7 @@ export interface KnetSocketsOptions {
   readonly offload: boolean
   readonly log: LogSink
   readonly opened: (socket: KnetSocket) => void
-  /** To be taken out of the poll; it is closed afterwards. */
+  /** Called just before a socket is closed, to remove it from the poll set. */
   readonly closing: (socket: KnetSocket) => void
 }
 
@@ -48,7 +47,7 @@ export class KnetSockets {
     this.#options = options
   }
 
-  /** When `arrange` wants to be called again because a socket could not be had. */
+  /** When `arrange` must be called again to retry a socket that could not be opened. */
   nextTry(): number {
     return this.#nextTry
   }
@@ -62,7 +61,7 @@ export class KnetSockets {
     return [...this.#places.values()].some(({ socket }) => socket?.hasUnread)
   }
 
-  /** What is needed from now on. Sockets that still are stay. */
+  /** Opens and closes sockets to match these local ends. Sockets that are still needed stay open. */
   arrange(now: number, ends: readonly LocalEnd[]): void {
     const places = new Map<string, Place>()
     for (const end of ends) {
@@ -80,7 +79,7 @@ export class KnetSockets {
     this.#openAll(now)
   }
 
-  /** Tries those that are not open. */
+  /** Tries to open the sockets that are not open yet. */
   #openAll(now: number): void {
     this.#nextTry = Number.POSITIVE_INFINITY
     this.fds.fill(-1)
@@ -163,7 +162,7 @@ export class KnetSockets {
       socket.setInt(SOL_IPV6, SocketOption.IPV6_DONTFRAG, 1)
       if (typeOfService !== 0) socket.trySetInt(SOL_IPV6, SocketOption.IPV6_TCLASS, typeOfService)
     }
-    // Last: the kernel derives a priority from IP_TOS.
+    // Set the priority last, because setting IP_TOS overwrites it.
     socket.trySetInt(SOL_SOCKET, SocketOption.SO_PRIORITY, TOKEN_PRIORITY)
     if (offload) socket.trySetInt(SOL_UDP, SocketOption.UDP_GRO, 1)
   }

@@ -1,5 +1,5 @@
-// The statistics of knet: stats.knet.* (spec: knet 12.3). In: the endpoint's counters. Out: keys of the map of
-// statistics, which come and go with hosts and links and are announced to whoever tracks them.
+// The statistics of knet: stats.knet.* (spec: knet 12.3). In: the endpoint's counters. Out: keys in the statistics map,
+// which are added and removed with hosts and links, with notifications to trackers.
 
 import type { MapValue } from '../../../engine/config/map.js'
 import type { KnetEndpointApi, KnetHandleStats, KnetLinkStats, KnetLinkView } from '../../../engine/knet/types.js'
@@ -8,7 +8,7 @@ import type { StatsMap } from '../../../engine/services/cmap/stats-map.js'
 const U64_MAX = 2n ** 64n - 1n
 const U32_MAX = 0xffffffff
 
-/** What is counted of each kind of packet. */
+/** The kinds of packet that are counted separately. */
 const KINDS = ['data', 'ping', 'pong', 'pmtu'] as const
 type Kind = (typeof KINDS)[number]
 const WAYS = ['tx', 'rx'] as const
@@ -45,7 +45,7 @@ const FIELDS: readonly Field[] = [
   counter('latency_samples', u32),
   counter('down_count', u32),
   counter('up_count', u32),
-  // These two the C daemon does not have.
+  // The C daemon does not have these two counters.
   counter('jitter', u32),
   counter('loss', u32),
 ]
@@ -66,7 +66,7 @@ export class KnetStats {
     this.linksChanged()
   }
 
-  /** Hosts or links have come or gone. */
+  /** Updates the keys after hosts or links were added or removed. */
   linksChanged(): void {
     const prefixes = new Set<string>()
     for (const host of this.#endpoint.hosts()) {
@@ -82,7 +82,7 @@ export class KnetStats {
     this.#shown = prefixes
   }
 
-  /** Whoever is told that a key goes is told its last value: the link is gone by then. */
+  /** Keeps each link's last view: trackers receive a removed key's final value, when the link no longer exists. */
   #define(prefix: string, nodeId: number, link: KnetLinkView): void {
     let last = link
     for (const [name, read] of FIELDS) {
@@ -107,7 +107,7 @@ function u32(value: number): MapValue {
   return { type: 'u32', value: Math.min(Math.round(value), U32_MAX) }
 }
 
-/** The minimum of nothing is the largest number. */
+/** Converts a counter to u64. Infinity, the minimum of no samples, becomes the largest u64. */
 function u64(value: number): MapValue {
   return { type: 'u64', value: Number.isFinite(value) ? BigInt(Math.round(value)) : U64_MAX }
 }

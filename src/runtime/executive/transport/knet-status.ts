@@ -1,5 +1,5 @@
-// What knet knows of links and nodes, for programs (spec: knet 12.1 and 12.2). In: the endpoint's view of its hosts,
-// the addresses of nodes by link. Out: texts and records as the C daemon gives them. Changes nothing.
+// Reports the status of knet's links and nodes to clients (spec: knet 12.1 and 12.2). In: the endpoint's view of its
+// hosts, the addresses of nodes by link. Out: texts and records in the C daemon's format. Read-only.
 
 import type { NodeLinkStatus, NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
 import { parseIp } from '../../../engine/config/ip.js'
@@ -26,8 +26,8 @@ export class KnetStatus implements LinkStatusSource {
   }
 
   /**
-   * One text per link of this node, one character per host. The links of a host are told one behind the other: one that
-   * lacks a link shows its next one there, and `d` at the end.
+   * One status string per local link, with one character per host. A host's links are listed without gaps: if it lacks
+   * a link, its next one appears in that position, and `d` at the end.
    */
   ringStatus(): RingStatusText[] {
     const { nodeId, endpoint, addressesOf } = this.#options

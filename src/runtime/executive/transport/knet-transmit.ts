@@ -1,6 +1,7 @@
-// The way out of knet on real sockets: datagrams that the endpoint put together wait in a slab and leave as runs, one
-// system call per run and path. In: datagrams with their paths. Out: datagrams on the sockets of their links, what the
-// kernel says of paths. What the kernel has no room for is sent later; the protocol above recovers from what fails.
+// The send path of knet on real sockets: the endpoint's datagrams are collected in a slab and sent in runs, with one
+// system call per run and path. In: datagrams with their paths. Out: datagrams on their links' sockets, and the
+// kernel's errors about paths. Datagrams for which the kernel has no room are sent later; the protocol above recovers
+// from other failures.
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -14,11 +15,11 @@ import type { TransportStats } from '../../net/stats.js'
 import { QueuedSender, QueuedTransmitter } from './queued-sender.js'
 
 /**
- * When so much waits it leaves: peers open it while this node seals the next, and the memory stays in the processor's
- * cache.
+ * Flush once this many bytes are queued, so that peers decrypt one batch while this node encrypts the next, and the
+ * memory stays in the CPU cache.
  */
 const WAITING_BYTES = 128 * 1024
-/** That, and a run of datagrams that is not broken off. */
+/** The slab holds WAITING_BYTES plus one more run of datagrams, so that no run is split. */
 const SLAB_BYTES = 2 * WAITING_BYTES
 const RUNS_MAX = 1024
 
@@ -35,9 +36,12 @@ export interface KnetTransmitterOptions {
   readonly failures: PathFailures
 }
 
-/** What becomes of sends that fail. */
+/** Handlers for failed sends. */
 export interface PathFailures {
-  /** Takes what the kernel has to say of earlier datagrams; false when it has nothing, so that this very one failed. */
+  /**
+   * Reads queued errors about earlier datagrams. Returns false if there are none, which means that the current send
+   * itself failed.
+   */
   takeErrors(fd: number): boolean
   /** The MTU that the kernel named last when it refused a datagram of this socket; 0 for none. */
   takeLocalMtu(): number
@@ -48,7 +52,7 @@ export interface PathFailures {
 
 export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
   readonly bytes: Uint8Array
-  /** Memory that the way out touches at every turn. */
+  /** The send buffers, which are accessed at every turn. */
   readonly arenas: readonly NativeMemory[]
   readonly #options: KnetTransmitterOptions
   readonly #runs: SendRuns
@@ -82,7 +86,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     })
   }
 
-  /** Paths or sockets changed. */
+  /** Call this after paths or sockets have changed. */
   forget(): void {
     this.sender.forget()
   }
@@ -116,7 +120,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
       const segment = segments[r]!
       const datagrams = frames[r]!
       const kind = this.#kinds[r]!
-      // A token goes in the same call as the data before it, and last: by then everybody has those.
+      // A token is sent in the same call as the data before it, and last, so that all nodes get the data first.
       const joined = runs.takesNext(r) && this.#kinds[r + 1] === kind ? this.#onlyPath(r + 1, paths) : -1
       for (let i = 0; i < paths.length; i++) {
         if (paths[i] !== joined) sender.sendRun(paths[i]!, start, length, segment, datagrams, kind)
@@ -131,7 +135,7 @@ export class KnetTransmitter extends QueuedTransmitter implements KnetOutput {
     const fd = fds[path]!
     if (fd < 0) return 'failed'
     failures.takeLocalMtu()
-    // Behind whatever waits, where it was put together; the next datagram may take its place.
+    // The probe was built after the queued datagrams; the next datagram may overwrite it.
     const errno = this.sender.probe(fd, path, this.#runs.end, length)
     if (errno === 0) return 'sent'
     if (errno !== Errno.EMSGSIZE && errno !== Errno.EPERM) return 'failed'
