@@ -1,6 +1,6 @@
-// The edge between the daemon's main thread and its executive (the worker thread that runs the ring): what the
-// executive reports and what it can be asked. The embedded library shares the executive; only what a process must know
-// of it stands here. Life and death of the executive: docs/internals/architecture.md.
+// The interface between the daemon's main thread and its executive (the worker thread that runs the ring): the
+// executive's reports and the commands that it accepts. The embedded library uses the same executive. Its lifecycle is
+// described in docs/internals/architecture.md.
 
 import type { ConfigurationRead, MapEntry } from '../../engine/services/cfg/types.js'
 import type { LogFilterState } from '../log/filter.js'
@@ -8,36 +8,36 @@ import type { LogRecord } from '../log/record.js'
 import type { MembershipRecord } from '../observe/membership-record.js'
 import type { NodeSnapshot } from '../observe/snapshot.js'
 
-/** How the executive ended. Reported once, after which nothing else comes. */
+/** How the executive exited. Reported once, as the last message. */
 export type ExecutiveEnd =
-  /**
-   * It has left the ring and closed everything: it was asked to, or the node had a reason of its own not to stay (it
-   * has been logged).
-   */
+  /** The node left the ring and closed everything, on request or for a reason of its own, which has been logged. */
   | { readonly kind: 'left'; readonly reason?: string | undefined }
-  /** An administrator ended it from another node or here: at once, without a word to the others. It has been logged. */
+  /**
+   * An administrator killed the node, locally or remotely. It exited at once, without notifying other nodes. This has
+   * been logged.
+   */
   | { readonly kind: 'killed'; readonly reason: string }
-  /** It stopped by itself and says why; `code` is the exit code that the condition has (spec: config 15.2). */
+  /** The executive stopped on a fatal error; `code` is that condition's exit code (spec: config 15.2). */
   | { readonly kind: 'fatal'; readonly code: number; readonly message: string }
-  /** The worker ended without a word: an exception nobody caught, or the thread is gone. */
+  /** The worker exited without a report: an uncaught exception, or the thread was terminated. */
   | { readonly kind: 'died'; readonly error: Error | undefined; readonly exitCode: number }
 
-/** What the executive has the main thread do, since it never waits itself. Called on the main thread. */
+/** Tasks that the executive delegates because it never blocks. Called on the main thread. */
 export interface MainThreadTasks {
   /**
-   * The node has to leave in order, for a reason that has been logged: `leave` follows when everything else is ready.
+   * The node must shut down gracefully, for a reason that has been logged. Call `leave` when everything else is ready.
    */
   leaveWanted(reason: string): void
   readConfiguration(): Promise<ConfigurationRead>
-  /** Whether they could be opened again. */
+  /** Reopens the log files. Returns whether that succeeded. */
   reopenLogFiles(): boolean
-  /** All keys below `logging.`, which have changed. What the log takes from now on; undefined when nothing changes. */
+  /** Called with all keys below `logging.` after a change. Returns the new log filter; undefined if it is unchanged. */
   loggingChanged(entries: readonly MapEntry[]): LogFilterState | undefined
 }
 
-/** What the executive tells the main thread. Called on the main thread. */
+/** Receives the executive's reports. Called on the main thread. */
 export interface ExecutiveListener {
-  /** Left out by programs that embed the engine: it has no files, and leaves as soon as it wants to. */
+  /** Omitted by applications that embed the engine, which then has no files and leaves without waiting. */
   readonly tasks?: MainThreadTasks
   log(record: LogRecord): void
   /** A synchronisation was completed: the node provides its services. Once per membership. */
@@ -50,11 +50,11 @@ export interface ExecutiveListener {
 }
 
 export interface ExecutiveHandle {
-  /** A counter that the executive advances at every turn, shared memory; standing still is a stall. */
+  /** A counter in shared memory that the executive increments at every turn. If it stops, the executive has stalled. */
   readonly heartbeat: Int32Array
-  /** How things are. Does not resolve while the executive stands still. */
+  /** Takes a snapshot of the node's state. Does not resolve while the executive is stalled. */
   snapshot(): Promise<NodeSnapshot>
-  /** Asks it to leave the ring in order; `ended` follows. Asking again changes nothing. */
+  /** Asks the executive to leave the ring gracefully; `ended` follows. Idempotent. */
   leave(): void
   /**
    * For `exit` handlers: sets the stop flag, wakes it, waits at most `timeoutMs` blocking; true when it has stopped.

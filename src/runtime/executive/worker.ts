@@ -1,5 +1,5 @@
-// The worker thread of the executive: takes its setup, runs the executive on it, and says how it ended. In: workerData.
-// Out: messages to the main thread. The ways it ends: docs/internals/architecture.md.
+// The executive's worker thread: runs the executive with the given setup, and reports how it exited. In: workerData.
+// Out: messages to the main thread. The ways it can exit are in docs/internals/architecture.md.
 
 import { parentPort, workerData } from 'node:worker_threads'
 import { setNice, setRoundRobin, setThreadName } from '../../base/sys/thread.js'
@@ -10,7 +10,7 @@ import { MainThreadPort } from './main-thread-port.js'
 import type { FromExecutive, WorkerData } from './protocol.js'
 import { applyScheduling, moveToRootCgroup } from './scheduling.js'
 
-/** Fifteen bytes at most: what ps -L and top -H show. */
+/** The thread name shown by ps -L and top -H; at most 15 bytes. */
 const THREAD_NAME = 'corosync-ring'
 
 const data = workerData as WorkerData
@@ -35,7 +35,7 @@ function fatal(error: unknown): FromExecutive {
   return { type: 'fatal', code, message: error.message }
 }
 
-// Whatever the outcome, a main thread that is waiting for this one is let go.
+// Whatever the outcome, wake a main thread that is waiting for this one.
 run()
   .catch(fatal)
   .then(last => main.tell(last))

@@ -1,5 +1,5 @@
-// A connection over datagram sockets, the program's end (spec: ipc 8): one socket for requests and answers, one for
-// events, a file with the level of flow control. In: names from the handshake. Out: messages. One datagram is one
+// The client side of a connection over datagram sockets (spec: ipc 8): one socket for requests and responses, one for
+// events, and a file with the flow control level. In: names from the handshake. Out: messages. One datagram is one
 // message.
 
 import { closeSync, constants, fstatSync, openSync, rmdirSync, unlinkSync } from 'node:fs'
@@ -52,7 +52,10 @@ export class DatagramClientTransport implements ClientTransport {
   readonly #eventFd: number
   readonly #watch: DatagramWatch
 
-  /** `readable`: there are events. Throws IpcError, SysError or an error of node:fs; nothing is left then. */
+  /**
+   * `readable` is called when there are events. Throws IpcError, SysError or a node:fs error, after releasing
+   * everything.
+   */
   constructor(connected: Connected, readable: () => void) {
     const base = connected.response
     this.#controlPath = connected.request
@@ -124,7 +127,7 @@ export class DatagramClientTransport implements ClientTransport {
     closeFd(this.#requestFd)
     closeFd(this.#eventFd)
     sharedArena().giveBack(this.#control)
-    // The program removes the files in any case (spec: ipc 10.5); the server may have done so already.
+    // The client always removes the files (spec: ipc 10.5); the server may have done so already.
     for (const remove of [() => unlinkSync(this.#controlPath), () => rmdirSync(dirname(this.#controlPath))]) {
       try {
         remove()

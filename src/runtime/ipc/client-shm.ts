@@ -1,6 +1,6 @@
-// A connection over shared memory, the program's end (spec: ipc 7, 9, 18.2): three rings in files that the server has
-// made, mapped into one slot of the arena. In: names from the handshake. Out: messages. Bytes on the stream socket say
-// that there is something; the semaphores in the rings count it.
+// The client side of a connection over shared memory (spec: ipc 7, 9, 18.2): three ring buffers in files that the
+// server created, mapped into one slot of the arena. In: names from the handshake. Out: messages. Bytes on the stream
+// socket signal new messages; the semaphores in the rings count them.
 
 import { closeSync, constants, fstatSync, openSync, rmdirSync, unlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -12,15 +12,15 @@ import type { ClientSendResult, ClientTransport, ShownMessage } from './client-t
 import { IpcError } from './errors.js'
 import { type RingFault, type RingPlace, ShmRingReader, ShmRingWriter } from './shm-ring.js'
 
-/** Both sides have the ring open. Anything else: the server has let go of it. */
+/** The reference count while both sides have the ring open. Any other value means that the server has closed it. */
 const REFERENCES_CONNECTED = 2
 const REFERENCES_WORD = RingHeader.refCount >> 2
 const LEVEL_WORD = RingHeader.level >> 2
 const WORD_SIZE_WORD = RingHeader.wordSize >> 2
-/** What other programs of libqb's leave of a header. */
+/** The smallest header file that other libqb processes leave. */
 const HEADER_MIN_BYTES = 8248
 
-/** Tells the server that a request is there. */
+/** Notifies the server of a new request. */
 export type Knock = () => ClientSendResult
 
 export class ShmClientTransport implements ClientTransport {
@@ -34,7 +34,7 @@ export class ShmClientTransport implements ClientTransport {
   readonly #files: string[] = []
   readonly #knock: Knock
 
-  /** Throws IpcError, SysError or an error of node:fs; nothing is left then. */
+  /** Maps the three rings. Throws IpcError, SysError or a node:fs error, after releasing everything. */
   constructor(connected: Connected, knock: Knock) {
     const { maxMessage } = connected
     this.maxMessage = maxMessage
@@ -139,7 +139,7 @@ export class ShmClientTransport implements ClientTransport {
   }
 }
 
-/** A ring that the program reads. */
+/** A ring buffer that the client reads. */
 class ShownRing implements ShownMessage {
   readonly #ring: ShmRingReader
   readonly buf: Uint8Array
@@ -182,14 +182,14 @@ function withFile(path: string, minBytes: number, use: (fd: number) => void): vo
   }
 }
 
-/** The files of a server that has died, and their directory. */
+/** Removes the files of a server that has died, and their directory. */
 function removeFiles(files: readonly string[]): void {
   for (const file of files) quietly(() => unlinkSync(file))
   const [first] = files
   if (first !== undefined) quietly(() => rmdirSync(dirname(first)))
 }
 
-/** What is gone already, or belongs to somebody else, is not ours to remove. */
+/** Ignores removal errors: the file is already gone, or belongs to another user. */
 function quietly(remove: () => void): void {
   try {
     remove()

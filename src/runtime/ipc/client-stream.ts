@@ -22,14 +22,14 @@ const MAX_MESSAGE_LIMIT = 16 << 20
 export interface StreamOwner {
   /** Bytes have arrived; their number has no meaning. */
   bytes(): void
-  /** The other side has gone. */
+  /** Called when the server has closed the connection. */
   closed(error: IpcError): void
 }
 
 export class ClientStream {
   readonly #socket: Socket
   readonly #fd: number
-  /** 0 if the process is not visible from here. */
+  /** The server's pid; 0 if the process is not visible from here. */
   readonly serverPid: number
   readonly #received = Buffer.alloc(ConnectionResponse.bytes)
   #receivedBytes = 0
@@ -39,7 +39,10 @@ export class ClientStream {
   #settle: (response: Connected | IpcError) => void = () => {}
   #failure: Error | undefined
 
-  /** Throws IpcError if no server is listening. `directory`: of sockets in the file system; otherwise abstract. */
+  /**
+   * Throws IpcError if no server is listening. `directory` holds the sockets; if undefined, the abstract namespace is
+   * used.
+   */
   constructor(service: string, prefix: string, directory: string | undefined, hold?: LoopHold) {
     const address = serviceAddress(service, prefix, directory)
     try {
@@ -49,7 +52,7 @@ export class ClientStream {
       throw asIpcError(error, `cannot connect to '${address.name}'`)
     }
     const buffer = Buffer.alloc(ConnectionResponse.bytes)
-    // The types of node know this option only for sockets that node connects itself.
+    // The Node.js type definitions declare `onread` only for sockets that Node.js connects itself.
     const options: SocketConstructorOpts & { onread: unknown } = {
       fd: this.#fd,
       onread: { buffer, callback: (count: number) => this.#read(buffer, count) },
@@ -79,7 +82,7 @@ export class ClientStream {
     throw response
   }
 
-  /** From now on, reports bytes and the end to the owner. */
+  /** Reports incoming bytes and the close to the owner from now on. */
   handOver(owner: StreamOwner): void {
     this.#owner = owner
     if (this.#socket.destroyed) this.#closed()
@@ -113,7 +116,9 @@ export class ClientStream {
     return true
   }
 
-  /** Whether the end comes in order or by a reset says nothing: unread bytes make the difference (spec: ipc 10.2). */
+  /**
+   * A clean close and a reset are treated alike: they differ only in whether bytes were left unread (spec: ipc 10.2).
+   */
   #closed(): void {
     const error = new IpcError(Errno.ENOTCONN, 'the daemon closed the connection', { cause: this.#failure })
     if (this.#owner === undefined) this.#settle(error)

@@ -1,6 +1,6 @@
 // The interface of the client's transport to a server. Shared memory and datagram sockets implement it.
 
-/** A message shown in place, valid until `release` of the same call's source. */
+/** A view of a received message, valid until the matching `releaseAnswer` or `releaseEvent` call. */
 export interface ShownMessage {
   readonly buf: Uint8Array
   off: number
@@ -15,8 +15,8 @@ export interface ClientTransport {
   /** The server's level of flow control; 0 while it takes all requests. */
   readonly level: number
   /**
-   * Hands a request of two parts over, copied. `busy`: there is no room at present, or the server's level of flow
-   * control is between 1 and `threshold`; nothing has happened then.
+   * Copies and sends a request of two parts. Returns `busy`, without sending, if there is no room or the server's flow
+   * control level is between 1 and `threshold`.
    */
   send(
     head: Uint8Array,
@@ -26,9 +26,12 @@ export interface ClientTransport {
     bodyLength: number,
     threshold: number,
   ): ClientSendResult
-  /** After `busy`: blocks the thread for at most so long; whether there may be room now. False where nothing tells. */
+  /**
+   * After `busy`: blocks for at most `waitUs` microseconds, and returns whether there may be room now. False if the
+   * transport cannot tell.
+   */
   awaitRoom(waitUs: number): boolean
-  /** The answer, if it is there; blocks the thread for at most so many microseconds (0: not at all). */
+  /** Returns the response, if available, blocking for at most `waitUs` microseconds (0: no blocking). */
   takeAnswer(waitUs: number): ShownMessage | undefined
   releaseAnswer(): void
   /** The oldest event, if there is one. */

@@ -1,10 +1,10 @@
-// A program's connection to one service of a daemon on this host, compatible with libqb (spec: ipc 4, 9 to 12, 18.2):
-// the handshake, requests one after the other, responses in the same order, events. In: complete messages, header
-// first. Out: the same. Must not know: what the messages mean.
+// A client's connection to one service of a local daemon, compatible with libqb (spec: ipc 4, 9 to 12, 18.2): the
+// handshake, sequential requests, responses in the same order, and events. In and out: complete messages, header first.
+// Does not interpret them.
 //
-// Nothing blocks. An answer has no descriptor to wait for, only a semaphore: the thread looks at it for some
-// microseconds (most answers are there by then), sleeps on it for some more, and then looks again at growing intervals,
-// in between which the program runs.
+// Nothing blocks for long. A response is signalled by a semaphore, not a descriptor: the thread spins on it for a few
+// microseconds (enough for most responses), sleeps on it briefly, and then polls at growing intervals while the
+// application runs.
 
 import { Fifo } from '../../base/fifo.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -35,7 +35,7 @@ export interface IpcClientOptions extends IpcAddress {
 export interface IpcClientListener {
   /** An event, header first; valid for the length of the call. */
   event(buf: Uint8Array, off: number, len: number): void
-  /** The connection was lost, or the server closed it. Nothing follows. */
+  /** The connection was lost, or the server closed it. No further calls follow. */
   lost(error: IpcError): void
 }
 
@@ -45,19 +45,21 @@ const MAX_WAITING = 65_536
 /** Maximum size of the waiting requests, in bytes. */
 const MAX_WAITING_BYTES = 256 << 20
 
-/** How long the thread looks at the semaphore for an answer before it sleeps, and how long it sleeps. */
+/** How long the thread spins on the semaphore for a response, and how long it then sleeps on it. */
 const SPIN_MS = 0.03
 const SLEEP_US = 300
-/** Between looks at what is not there yet: first, and at most. */
+/** The initial and maximum interval when polling for a response or for room. */
 const POLL_MIN_MS = 1
 const POLL_MAX_MS = 10
-/** Requests taken in one turn of the event loop: a program that awaits one after the other must not starve it. */
+/** Maximum requests per event loop turn, so that a client that awaits one after another does not starve the loop. */
 const REQUESTS_PER_TURN = 64
 const REQUEST_BYTES_PER_TURN = 256 << 10
-/** Events handed over in one turn. */
+/** Maximum events delivered per event loop turn. */
 const EVENTS_PER_TURN = 256
 const EVENT_BYTES_PER_TURN = 4 << 20
-/** A server that has closed the connection may be about to end: how often and how long it is looked after. */
+/**
+ * A server that closed the connection may be about to exit: how often, and at what interval, its process is checked.
+ */
 const GONE_LOOKS = 4
 const GONE_LOOK_MS = 10
 
@@ -68,7 +70,7 @@ interface Waiting {
   readonly body: Uint8Array
   readonly bodyOffset: number
   readonly bodyLength: number
-  /** Levels of flow control up to this one hold it up. */
+  /** The request waits while the flow control level is between 1 and this value. */
   readonly threshold: number
   readonly answered: boolean
   readonly resolve: (answer: Uint8Array) => void
@@ -82,7 +84,7 @@ export class IpcClient {
   readonly #listener: IpcClientListener
   readonly #waiting = new Fifo<Waiting>()
   #waitingBytes = 0
-  /** Sent, and not answered yet. */
+  /** The request that was sent and awaits its response. */
   #outstanding: Waiting | undefined
   #end: IpcError | undefined
   #timer: NodeJS.Timeout | undefined
@@ -135,9 +137,9 @@ export class IpcClient {
   }
 
   /**
-   * Sends a request, which may have a body that stands elsewhere, and resolves with the answer, a copy. Requests are
-   * performed in the order of the calls. Neither part may change before the promise is settled. `threshold`: up to
-   * which level of flow control the request has to wait (spec: ipc 12.1).
+   * Sends a request, with an optional body in a separate buffer, and resolves with a copy of the response. Requests are
+   * performed in call order. Neither part may change before the promise is settled. `threshold`: the highest flow
+   * control level at which the request has to wait (spec: ipc 12.1).
    */
   request(
     head: Uint8Array,
@@ -290,14 +292,14 @@ export class IpcClient {
     const request = this.#outstanding
     this.#outstanding = undefined
     this.#pollMs = POLL_MIN_MS
-    // Events that the server sent before the answer come before it.
+    // Deliver the events that the server sent before the response first.
     this.#drain()
     request?.resolve(bytes)
   }
 
   /** Passes the available events to the listener. */
   #drain(): void {
-    // An event may make the listener ask something, and the answer leads back here while the event is still shown.
+    // The listener may send a request, whose response re-enters this method while the event is still being handled.
     if (this.#drainPlanned || this.#draining) return
     this.#draining = true
     const all = this.#drainSome()
@@ -381,7 +383,7 @@ function openSharedMemory(connected: Connected, stream: ClientStream): ShmClient
   return new ShmClientTransport(connected, () => (stream.knock() ? 'sent' : 'lost'))
 }
 
-/** Few daemons are configured for this, and tools that start in no time should not load it. */
+/** Loaded on demand: few daemons use datagram sockets, and tools should start fast. */
 async function openDatagrams(): Promise<OpenTransport> {
   const { DatagramClientTransport } = await import('./client-datagram.js')
   return (connected, _stream, eventsThere) => new DatagramClientTransport(connected, eventsThere)

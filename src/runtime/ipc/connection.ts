@@ -1,7 +1,7 @@
-// One program's connection to one service, over any transport: passes requests to the owner, and responses and events
-// to the program; it queues events while the program does not read. It never blocks: the server gives it turns. In:
-// turns, readiness of its descriptors. Out: calls of the owner. Only the server's `reap` releases it, so that the
-// memory of a request stays valid while the request is being handled.
+// One client's connection to one service, over any transport: passes requests to the owner, and responses and events to
+// the client, and queues events while the client does not read. It never blocks: the server schedules it in turns. In:
+// turns, descriptor readiness. Out: calls to the owner. Only the server's `reap` releases it, so that a request's
+// memory stays valid while it is being handled.
 
 import { Epoll } from '../../base/sys/layout.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
@@ -16,8 +16,8 @@ import { newStatistics } from './statistics.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcStatistics } from './types.js'
 
 /**
- * The kernel reports that a program has read bytes, and a program of libqb reads an event before its byte. Other
- * programs may do it the other way round, so a full endpoint is also looked at by the clock (spec: ipc 13.4).
+ * The kernel reports when a client has read bytes, and a libqb client reads an event before its byte. Other clients may
+ * use the opposite order, so a full endpoint is also retried on a timer (spec: ipc 13.4).
  */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
@@ -26,11 +26,14 @@ const RETRY_MAX_MS = 20
  * in at most this many calls instead of one, so that the report comes before the endpoint is empty.
  */
 const CALLS_WHILE_WAITING = 4
-/** A program whose own multicasts are refused may make all other requests (spec: ipc 12.1). */
+/**
+ * The flow control level at which a client's multicasts are refused, but its other requests are accepted (spec: ipc
+ * 12.1).
+ */
 const LEVEL_WITHOUT_MULTICASTS = 2
 /**
- * Parts of what a program may leave unread: its own multicasts are refused from the first on, and accepted below the
- * second. They are near each other, because a program may read a single event before it tries again.
+ * Fractions of a client's allowance of unread events: its multicasts are refused from the first, and accepted again
+ * below the second. They are close together, because a client may read a single event before it retries.
  */
 const REFUSE_AT = 1 / 2
 const ACCEPT_BELOW = 7 / 16
@@ -44,27 +47,27 @@ export interface ConnectionOwner {
   eventAllowance(waitingBytes: number): number
   /** Counts waiting events, of all connections. */
   countWaiting(bytes: number): void
-  /** The program has left so much unread that its multicasts are refused. */
+  /** Called when the client has so many unread events that its multicasts are refused. */
   refusing(connection: Connection, bytes: number): void
-  /** False when enough has been written for programs in this turn; what is left can wait for the next. */
+  /** False once this turn's write budget is used up; remaining events wait for the next turn. */
   readonly mayWrite: boolean
   /** Counts the bytes of a shared or waiting event. */
   written(bytes: number): void
-  /** The program has got an answer. */
+  /** Called after a response was sent to the client. */
   answered(connection: Connection): void
-  /** The program was told of events. */
+  /** Called after the client was notified of events. */
   announced(connection: Connection): void
   /** The connection may have requests. */
   ready(connection: Connection): void
-  /** It has events to announce. */
+  /** Called when the connection has events to announce. */
   owing(connection: Connection): void
-  /** It has events that wait for room. */
+  /** Called when the connection has events that wait for room. */
   waiting(connection: Connection): void
-  /** A program is about to get an answer: all events until now are to be announced first. */
+  /** Announces all pending events to a client process, before it receives a response. */
   announce(pid: number): void
-  /** A file that the program wanted to share cannot be used. */
+  /** Called when a file that the client wanted to share cannot be used. */
   refusedFile(connection: Connection, reason: string): void
-  /** Its descriptors are closed; to be told to the owner and forgotten. */
+  /** Called once the connection's descriptors are closed, so that the server notifies the owner and drops it. */
   ended(connection: Connection, reason: string | undefined): void
 }
 
@@ -77,7 +80,10 @@ export class Connection implements IpcConnection, ExpectedProgram {
   readonly gid: number
   readonly statistics: IpcStatistics
   readonly state: ServiceState
-  /** In the server's list of those with requests, with events to announce, with a next request to come. */
+  /**
+   * Whether the connection is in the server's lists of those with requests, with events to announce, and with an
+   * expected request.
+   */
   isReady = false
   isOwing = false
   isExpected = false
@@ -87,23 +93,23 @@ export class Connection implements IpcConnection, ExpectedProgram {
   readonly #events = new EventQueue()
   /** Bytes of `#events` that the host has counted. */
   #countedBytes = 0
-  /** There may be requests; stays set while the rate forbids to look. */
+  /** True if there may be requests. Stays set while the service's rate forbids reading them. */
   #hasRequests = false
   /** The owner could not accept a request, which waits in the endpoint until `resume`. */
   #held = false
-  /** The loop tells of requests that have a descriptor of their own. */
+  /** Whether the loop watches the endpoint's request descriptor. */
   #listening = true
-  /** Bytes that the program has to be sent, one per event in its ring. */
+  /** Notification bytes still to be sent to the client, one per event in its ring. */
   #owedBytes = 0
-  /** The stream is full, the loop tells when it is not. */
+  /** True while the stream socket is full; the loop reports when it is writable again. */
   #streamFull = false
-  /** The program has to read events before it can be sent more. */
+  /** True while the client must read events before more can be sent. */
   #channelFull = false
-  /** The loop reports once whenever the program has read bytes. */
+  /** True while the loop reports, edge-triggered, that the client has read bytes. */
   #watching = false
-  /** The program's own multicasts are refused until it has read events. */
+  /** True while the client's multicasts are refused until it reads its events. */
   #refusing = false
-  /** The host knows of it since events began to wait. */
+  /** True if the server was notified of the refusal since events began to queue. */
   #refusalTold = false
   #retryAt = Number.POSITIVE_INFINITY
   #retryMs = 0
@@ -145,14 +151,14 @@ export class Connection implements IpcConnection, ExpectedProgram {
     return this.#open
   }
 
-  /** When a turn is due even though nothing happens; infinite while no event waits. */
+  /** When sending queued events must be retried; Infinity while none are queued. */
   get retryAt(): number {
     return this.#retryAt
   }
 
   respond(buf: Uint8Array, off: number, len: number): void {
     if (!this.#open) return
-    // A program may look for events as soon as it has its answer, and only once.
+    // A client may check for events only once, as soon as it has its response.
     this.#host.announce(this.pid)
     if (!this.#open) return
     const result = this.#endpoint.respond(buf, off, len)
@@ -161,7 +167,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
       this.#host.answered(this)
     } else if (result === 'failed') this.#end(this.#endpoint.fault)
     else {
-      // A lost answer would shift every later one. A program that waits for each answer never gets here.
+      // A lost response would shift every later one. A client that waits for each response never gets here.
       this.statistics.sendRetries++
       this.#end('does not read its responses')
     }
@@ -202,7 +208,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     return this.#open && !this.#held && this.state.quota > 0 && this.#endpoint.hasRequest
   }
 
-  /** There is a request, whether the loop has reported it or not. */
+  /** Marks the connection as having a request, even if the loop has not reported it. */
   requestSeen(): void {
     this.#hasRequests = true
     this.#host.ready(this)
@@ -213,7 +219,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     if (!this.#hasRequests || this.#held) return false
     const endpoint = this.#endpoint
     const { owner } = this.#host
-    // The quota is asked for again each time: a request may lead to a lower rate.
+    // Read the quota on each iteration, because a request may lower the rate.
     for (let i = 0; i < this.state.quota; i++) {
       if (!this.#open) return false
       if (!endpoint.next()) {
@@ -241,7 +247,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     return this.#open && this.state.quota > 0
   }
 
-  /** Sends waiting events, as far as the program has made room and the turn permits. */
+  /** Sends queued events, as far as the client has room and this turn's budget allows. */
   sendWaiting(now: number): void {
     const events = this.#events
     let progress = false
@@ -322,12 +328,12 @@ export class Connection implements IpcConnection, ExpectedProgram {
     if (this.#hasRequests) this.#host.ready(this)
   }
 
-  /** Ends without a word in the log: the service is closed. */
+  /** Closes the connection without logging, because the service is closing. */
   shutDown(): void {
     this.#end(undefined)
   }
 
-  /** Instead of the owner's hearing of this connection: the program has gone during the handshake. */
+  /** Closes the connection without notifying the owner, because the client disconnected during the handshake. */
   abandon(): void {
     this.#open = false
     this.#leaveLoop()
@@ -344,7 +350,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.#endpoint.close()
   }
 
-  /** False: the event has found no room, and has to wait. */
+  /** Tries to send an event. Returns false if there is no room, so that it must be queued. */
   #sent(
     head: Uint8Array,
     headOff: number,
@@ -368,7 +374,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
   #startQueue(): void {
     this.statistics.queueing = 1
     this.#retryMs = 0
-    // Due at once; from then on by the clock.
+    // The first retry is due at once; later ones follow a timer.
     this.#retryAt = Number.NEGATIVE_INFINITY
     this.#host.waiting(this)
   }
@@ -407,7 +413,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.statistics.sent++
     this.statistics.dispatched++
     if (!this.#endpoint.notifiesByStream) return
-    // The byte follows the event, and those of one turn go together.
+    // The notification byte is sent after the event, and those of one turn are batched.
     this.#owedBytes++
     if (!this.isOwing) this.#host.owing(this)
   }
@@ -417,7 +423,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     this.#watch()
   }
 
-  /** Has the loop report that the program has read bytes, while something waits for that. */
+  /** Asks the loop to report when the client reads bytes, as long as output is blocked. */
   #watch(): void {
     const wanted = this.#streamFull || this.#channelFull
     if (wanted === this.#watching) return
@@ -453,16 +459,16 @@ export class Connection implements IpcConnection, ExpectedProgram {
       if (!this.#open) return
     }
     if ((events & (Epoll.IN | Epoll.HUP | Epoll.ERR)) === 0) return
-    // Read away at once, whatever the rate: a program whose bytes are not read spins (spec: ipc 9).
+    // Always drain notifications, whatever the rate: a client whose bytes are not read spins (spec: ipc 9).
     const received = discardNotifications(this.#fd)
     const ended = (events & Epoll.HUP) !== 0
-    // The end of the stream, or ECONNRESET when the program left events unread.
+    // The end of the stream, or ECONNRESET if the client left events unread.
     if (received <= 0 ? ended || !isRetry(received) : ended && this.#watching) {
       this.#farewell()
       return
     }
     if (received <= 0) return
-    // More may be there, and what is reported once is not reported again.
+    // More bytes may be pending, and edge-triggered polling would not report them again.
     if (received === NOTIFICATION_BYTES_MAX && this.#watching) this.#listenToStream()
     this.#requestReady()
   }
@@ -476,7 +482,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     if (this.#open) this.#watch()
   }
 
-  /** The program has gone. What it had sent before is still taken, as much as one turn takes. */
+  /** Handles a client that has disconnected. Its pending requests are still processed, up to one turn's quota. */
   #farewell(): void {
     this.#hasRequests = true
     this.takeRequests()
@@ -489,7 +495,7 @@ export class Connection implements IpcConnection, ExpectedProgram {
     else this.#listen(false)
   }
 
-  /** What is not going to be read must not keep the loop awake. */
+  /** Stops watching the request descriptor while requests are not read, so that it does not keep waking the loop. */
   #listen(wanted: boolean): void {
     const { requestFd } = this.#endpoint
     if (requestFd < 0 || wanted === this.#listening) return

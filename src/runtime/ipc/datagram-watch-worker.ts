@@ -4,7 +4,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { EventPoll } from '../../base/sys/epoll.js'
 import { WAKE_TAG, WatchWord, type WatchWorkerData } from './datagram-watch.js'
 
-/** It is asked to stop by a word in shared memory, which nobody waits long for. */
+/** The maximum time between checks of the stop flag in shared memory. */
 const WAIT_MAX_MS = 250
 
 const { epoll, words } = workerData as WatchWorkerData

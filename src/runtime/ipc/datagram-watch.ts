@@ -12,23 +12,21 @@ import { closeFd } from '../../base/sys/thread-fd.js'
 export interface WatchWorkerData {
   /** Descriptor of the set of sockets to wait for. */
   readonly epoll: number
-  /** WatchWord. */
+  /** Shared memory with the words listed in WatchWord. */
   readonly words: SharedArrayBuffer
 }
 
 export const WatchWord = {
-  /** Set to 1, the helper ends. */
+  /** Set to 1 to stop the watcher thread. */
   STOP: 0,
-  /** Set by the helper when it has come up. */
+  /** Set by the watcher thread once it has started. */
   UP: 1,
 } as const
 const WATCH_BYTES = 8
 
-/** Tag of the descriptor that wakes the helper; as a message: it has come up. */
+/** The tag of the descriptor that wakes the watcher thread. As a message, it means that the thread has started. */
 export const WAKE_TAG = 0
-/**
- * How long a process that exits waits for a helper that is coming up: cut off in the middle of that, it would abort.
- */
+/** How long an exiting process waits for a watcher thread that is still starting, which would abort if interrupted. */
 const UP_MS = 1000
 
 class Helper {
@@ -111,14 +109,14 @@ export class DatagramWatch {
     })
   }
 
-  /** The socket was found empty: tell when that changes. */
+  /** Call this once the socket is empty, to be notified when it is readable again. */
   rearm(): void {
     if (!this.#told) return
     this.#told = false
     this.#helper.rearm(this.#fd, this.#tag)
   }
 
-  /** Before the socket is closed. */
+  /** Stops watching. Call this before closing the socket. */
   close(): void {
     this.#helper.remove(this.#fd, this.#tag)
     if (!this.#helper.idle) return

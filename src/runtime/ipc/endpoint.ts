@@ -16,13 +16,13 @@ export interface IpcEndpointOptions {
   readonly program: Credentials
   /** Agreed size of messages, in each direction. */
   readonly maxMessage: number
-  /** Flow-control level at the start. */
+  /** The initial flow-control level. */
   readonly level: number
   readonly serial: number
 }
 
 export interface IpcEndpoint {
-  /** The handshake response, with which the program finds the endpoint. */
+  /** The handshake response, which tells the client where the endpoint is. */
   readonly connected: Connected
   /** The request that `next` showed; valid until `reclaim` or `unread`. */
   readonly bytes: Uint8Array
@@ -34,7 +34,7 @@ export interface IpcEndpoint {
   readonly eventFd: number
   /** Whether each event is announced by a byte on the stream. */
   readonly notifiesByStream: boolean
-  /** Whether `next` seems to have a request, as shared memory says: no system call. */
+  /** Whether shared memory indicates a pending request. Makes no system call. */
   readonly hasRequest: boolean
   /** True: there is a request. False: there is none, or the endpoint is broken (see `fault`). */
   next(): boolean

@@ -1,4 +1,4 @@
-// Failures of connections as a program sees them.
+// Connection errors on the client side.
 
 import { Errno } from '../../base/sys/errno.js'
 

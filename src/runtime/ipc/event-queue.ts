@@ -1,8 +1,8 @@
-// Events that wait in memory while a program does not read (spec: ipc 13.4). In: events of two parts, copied, and
-// events that many programs share, kept as they are. Out: the oldest, in one piece. Copied events lie back to back in
-// blocks, so that a queue of many small ones makes little garbage. Large blocks are used again by all queues of the
-// thread, and the memory of those beyond a few goes back to the system at once: V8 would keep it until much else has
-// been allocated, and the C library's heap for good.
+// Queues events in memory while a client does not read (spec: ipc 13.4). In: two-part events, which are copied, and
+// events shared by many clients, which are kept by reference. Out: the oldest event, contiguous. Copied events are
+// packed into blocks, so that many small ones create little garbage. Large blocks are reused by all queues of the
+// thread, and all but a few are returned to the system at once: V8 would keep them until much else has been allocated,
+// and the C library's heap forever.
 
 import { Fifo } from '../../base/fifo.js'
 import { copyBytes } from '../../base/wire/copy.js'
@@ -18,9 +18,9 @@ const BLOCK_BYTES = 1 << 16
  */
 const BLOCKS = 256
 const FIRST_BLOCK_BYTES = 1 << 10
-/** Before each event: its length. */
+/** Each event is preceded by its length, in this many bytes. */
 const PREFIX_BYTES = 4
-/** In place of a length: the event is the next of the shared ones. */
+/** A length value that marks a shared event, which is taken from the list of shared events. */
 const SHARED = 0xffffffff
 
 /** Large blocks kept for later: the kernel needs far more time for new memory than a copy of an event does. */
@@ -36,7 +36,7 @@ const createResizable = ArrayBuffer as unknown as new (
 interface Block {
   readonly bytes: Uint8Array
   readonly view: DataView
-  /** Of a large block: the memory that can be given back. */
+  /** Set for a large block: the buffer that can be released to the system. */
   readonly buffer: ResizableBuffer | undefined
   /** Bytes written. */
   filled: number
@@ -76,7 +76,7 @@ function giveBack(block: Block): void {
 export class EventQueue {
   /** Events in the queue. */
   length = 0
-  /** Their bytes, and those already read of a block that is partly read. */
+  /** The bytes of the queued events, including those already read from a partly read block. */
   bytes = 0
   readonly #blocks = new Fifo<Block>()
   readonly #shared = new Fifo<Uint8Array>()
@@ -127,7 +127,7 @@ export class EventQueue {
     return true
   }
 
-  /** Lets go of the event that `peek` showed. */
+  /** Removes the event that `peek` returned. */
   shift(): void {
     const block = this.#blocks.peek()
     if (block === undefined) return

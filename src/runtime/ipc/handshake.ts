@@ -1,6 +1,6 @@
-// New connections whose request has not arrived yet (spec: ipc 4.1): collects the request and the credentials of the
-// program. In: accepted descriptors. Out: for each, its request or its end. The server decides which programs may
-// connect.
+// New connections whose handshake request has not arrived yet (spec: ipc 4.1): reads the request and the client's
+// credentials. In: accepted descriptors. Out: for each, its request, or it is closed. The server decides which clients
+// may connect.
 
 import { Epoll } from '../../base/sys/layout.js'
 import { closeFd } from '../../base/sys/thread-fd.js'
@@ -21,9 +21,9 @@ import {
 import type { ServiceState } from './service-state.js'
 import type { Credentials, IpcLoop } from './types.js'
 
-/** A program sends its request at once. Until then it occupies a descriptor of the daemon. */
+/** Clients send their request at once. The timeout limits how long an idle one occupies a descriptor. */
 export const HANDSHAKE_TIMEOUT_MS = 5000
-/** Beyond this number the oldest is closed, so that silent programs cannot lock out the others. */
+/** Maximum pending handshakes. Beyond it the oldest is closed, so that idle clients cannot lock out others. */
 export const HANDSHAKES_MAX = 256
 
 /** A program has sent its request. The listener now owns the descriptor. */
@@ -38,7 +38,7 @@ export class Handshakes {
   readonly #loop: IpcLoop
   readonly #listener: HandshakeListener
   readonly #receiver = new CredentialReceiver(ConnectionRequest.bytes)
-  /** By descriptor; in the order of arrival, which is that of the deadlines. */
+  /** The pending handshakes by descriptor, in order of arrival, which is also the order of their deadlines. */
   readonly #pending = new Map<number, Pending>()
   readonly #max = connectionBound(HANDSHAKES_MAX)
 
@@ -62,7 +62,7 @@ export class Handshakes {
     this.#pending.set(fd, { state, deadline: now + HANDSHAKE_TIMEOUT_MS })
   }
 
-  /** Infinite if no program is waiting. */
+  /** The earliest handshake deadline; Infinity if none is pending. */
   nextDeadline(): number {
     for (const { deadline } of this.#pending.values()) return deadline
     return Number.POSITIVE_INFINITY
@@ -106,8 +106,8 @@ export class Handshakes {
 let response: SocketBuffer | undefined
 
 /**
- * The answer, in one write: programs that find only a part of it give up (spec: ipc 4.1). False when the program has
- * gone.
+ * Sends the handshake response in one write, because clients give up on a partial one (spec: ipc 4.1). Returns false if
+ * the client has disconnected.
  */
 export function answerHandshake(fd: number, outcome: Connected | { readonly error: number }): boolean {
   response ??= new SocketBuffer(ConnectionResponse.bytes)

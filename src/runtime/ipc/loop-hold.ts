@@ -1,5 +1,5 @@
-// Whether the sockets of a program's connections keep it running. They do, unless it says otherwise. In: sockets. Must
-// not know: what they are for.
+// Controls whether the sockets of a client's connections keep the process alive, which they do by default. In: sockets.
+// Does not know what they are for.
 
 import type { Socket } from 'node:net'
 
@@ -13,7 +13,7 @@ export class LoopHold {
     if (!this.#isHeld) socket.unref()
   }
 
-  /** True: the program runs on while there are connections. */
+  /** If true, the process stays alive while there are open connections. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     for (const socket of this.#sockets) {

@@ -1,5 +1,5 @@
-// Names by which programs find a daemon and its endpoints (spec: ipc 3 and 4.5). In: service, prefix, what the host's
-// libqb is told. Out: addresses and paths. Knows no sockets.
+// The names by which clients find a daemon and its endpoints (spec: ipc 3 and 4.5). In: service, prefix, the host's
+// libqb settings. Out: addresses and paths. Opens no sockets.
 
 import { existsSync } from 'node:fs'
 import type { UnixAddress } from '../../base/sys/unix-socket.js'
@@ -33,7 +33,10 @@ export function connectionDirectory(directory: string, serverPid: number, client
 export const RING_NAMES = ['request', 'response', 'event'] as const
 export type RingName = (typeof RING_NAMES)[number]
 
-/** What the program is told with datagram sockets: the file with the counters, and the start of the sockets' names. */
+/**
+ * The names sent to a client of datagram sockets: the control file with the counters, and the prefix of the socket
+ * names.
+ */
 export function controlName(directory: string, service: string): string {
   return `${directory}/qb-control-${service}`
 }
@@ -42,7 +45,7 @@ export function socketsName(directory: string, service: string): string {
   return `${directory}/qb-${service}`
 }
 
-/** What the program is told of a ring; it adds `-header`. */
+/** The name of a ring as sent to the client, which appends `-header`. */
 export function ringFileName(directory: string, ring: RingName, service: string): string {
   return `${directory}/qb-${ring}-${service}`
 }

@@ -1,7 +1,7 @@
-// The next requests of programs that have just got an answer or an event. A program that makes one call after the other
-// sends the next request within microseconds; a thread that sleeps takes longer than that to wake. So requests are
-// looked for in shared memory, without a system call, and awaited for a moment while the machine has a core to spare.
-// In: programs that were given something, the time. Out: programs with a request.
+// Polls for the next request of clients that have just received a response or event. A client that makes sequential
+// calls sends the next one within microseconds, less than a sleeping thread needs to wake. So requests are polled in
+// shared memory, without a system call, and the thread spins briefly while the machine has a spare core. In: clients
+// that were just served, the time. Out: clients with a request.
 
 import { SpareCore } from '../../base/sys/spare-core.js'
 
@@ -15,14 +15,14 @@ export const STAY_MS = 0.05
  */
 const PERIOD_MS = 100
 const AWAITING_MS = 80
-/** Each wait in vain doubles the number of answers after which there is no wait, up to this. */
+/** Each wasted wait doubles the number of responses after which the wait is skipped, up to this limit. */
 const PASSES_MAX = 256
-/** Programs looked at. The loop reports the requests of all others. */
+/** Maximum number of clients polled. The loop reports the requests of all others. */
 export const EXPECTED_MAX = 16
 
-/** A connection, as far as it matters here. */
+/** The part of a connection that polling needs. */
 export interface ExpectedProgram {
-  /** In the list of those whose next request is expected. */
+  /** True while the connection is in the list of those whose next request is expected. */
   isExpected: boolean
   /** Whether a request seems to be there, which the loop may not have reported yet. */
   readonly hasRequest: boolean
@@ -32,26 +32,26 @@ export class NextRequests<Program extends ExpectedProgram> {
   readonly #core: Pick<SpareCore, 'isThere'>
   #programs: Program[] = []
   #spare: Program[] = []
-  /** A program has got an answer since the last wait. */
+  /** True if a client has received a response since the last wait. */
   #isAwaited = false
-  /** Times in a row that nothing came. */
+  /** The number of consecutive waits without a request. */
   #misses = 0
-  /** Waits still to be left out. */
+  /** The number of waits still to be skipped. */
   #passes = 0
 
   constructor(core: Pick<SpareCore, 'isThere'> = new SpareCore()) {
     this.#core = core
   }
 
-  /** After an answer: the next request may be there before a sleeping thread could wake. */
+  /** Expects a request after a response, and waits for it: it may arrive before a sleeping thread could wake. */
   expectAfterAnswer(program: Program): void {
     this.#isAwaited = true
     this.expect(program)
   }
 
   /**
-   * After an event. What follows is a multicast, as a rule, for which the ring needs its token: that wakes the thread
-   * anyway, so nothing is won by waiting.
+   * Expects a request after an event, without waiting for it. It is usually a multicast, which needs the token, and the
+   * token wakes the thread anyway.
    */
   expect(program: Program): void {
     if (program.isExpected || this.#programs.length >= EXPECTED_MAX) return
@@ -65,7 +65,7 @@ export class NextRequests<Program extends ExpectedProgram> {
     return false
   }
 
-  /** Tells whose requests are there. They are expected again when they are given something. */
+  /** Reports the clients that have a request. They are expected again after their next response or event. */
   collect(ready: (program: Program) => void): void {
     const programs = this.#programs
     if (programs.length === 0) return
@@ -82,8 +82,8 @@ export class NextRequests<Program extends ExpectedProgram> {
   }
 
   /**
-   * Before the thread sleeps: waits a moment for requests. `serve` takes those that are there. Returns true when one
-   * came; if it got no answer, the ring has work.
+   * Spins briefly for requests before the thread sleeps; `serve` handles those that arrive. Returns true if one did; if
+   * it got no response, the ring has work.
    */
   await(clock: () => number, serve: (now: number) => void): boolean {
     let came = false
@@ -114,7 +114,7 @@ export class NextRequests<Program extends ExpectedProgram> {
     return now % PERIOD_MS < AWAITING_MS && this.#core.isThere(now)
   }
 
-  /** The loop reports them from now on. */
+  /** Stops polling all clients; the loop reports their requests from now on. */
   #forget(): void {
     this.#isAwaited = false
     for (const program of this.#programs) program.isExpected = false

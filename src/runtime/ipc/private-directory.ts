@@ -42,15 +42,15 @@ export class PrivateDirectory {
   }
 
   /**
-   * A new file with room for `size` bytes, zeros. The descriptor is the caller's to close. Throws the error of node:fs,
-   * or SysError (ENOSPC) when there is no room.
+   * Creates a zero-filled file of `size` bytes; the caller closes the descriptor. Throws a node:fs error, or SysError
+   * (ENOSPC) if there is no room.
    */
   createFile(path: string, size: number, owner: Credentials): number {
     const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL, FILE_MODE)
     this.#files.push(basename(path))
     try {
       ftruncateSync(fd, size)
-      // Now rather than as a SIGBUS when a page is touched for which there is no memory.
+      // Allocate now, so that lack of space is an error here instead of a SIGBUS on first access.
       let refused: number
       do refused = native().posix_fallocate(fd, 0, size)
       while (refused === Errno.EINTR)
@@ -70,7 +70,7 @@ export class PrivateDirectory {
     allowed(() => chownSync(this.path, owner.uid, owner.gid))
   }
 
-  /** Removes the files, the latest ring first, data before header, and the directory. What is gone is no error. */
+  /** Removes the files (latest ring first, data before header) and the directory. Missing files are ignored. */
   remove(): void {
     let fd: number
     try {
@@ -88,7 +88,7 @@ export class PrivateDirectory {
     try {
       rmdirSync(this.path)
     } catch {
-      // Gone, or the program keeps something in it.
+      // The directory is already gone, or the client left files in it.
     }
   }
 }
@@ -98,7 +98,7 @@ function identity(fd: number): string {
   return `${dev}:${ino}`
 }
 
-/** A daemon of an ordinary user serves its own user only, and cannot give files away. */
+/** Ignores EPERM: an unprivileged daemon cannot change file ownership, and serves only its own user. */
 function allowed(change: () => void): void {
   try {
     change()

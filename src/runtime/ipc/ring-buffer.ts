@@ -1,8 +1,7 @@
-// A ring of bytes between one writer and one reader, which may be two threads that share the memory. In: messages as
-// (kind, three words, bytes); out: the same messages, whole and in order. A message of up to a quarter of the ring lies
-// in it in one piece and is read in place; a longer one travels in chunks while the reader makes room, and is put
-// together on the reader's side. Neither side ever waits: who waits for what, and who wakes whom, is decided by the
-// owner.
+// A single-producer, single-consumer ring buffer, which two threads may share. In: messages as (kind, three words,
+// bytes). Out: the same messages, whole and in order. A message of up to a quarter of the ring is stored contiguously
+// and read in place; a longer one is sent in chunks as the reader makes room, and reassembled by the reader. Neither
+// side ever blocks: the owner handles waiting and wake-ups.
 
 import { copyBytes } from '../../base/wire/copy.js'
 
@@ -76,8 +75,8 @@ export class RingWriter {
   }
 
   /**
-   * Writes a message, or goes on with one, from its byte `from` (0 at first). Returns how far it got: `len` when the
-   * message is complete; less when the ring was full on the way; -1 when nothing at all could be written.
+   * Writes a message, or continues one from its byte `from` (initially 0). Returns the position reached: `len` if the
+   * message is complete, less if the ring filled up, and -1 if nothing could be written.
    */
   write(
     kind: number,
@@ -139,7 +138,7 @@ export class RingWriter {
 
 const NOTHING = new Uint8Array(0)
 
-/** `peek` shows the oldest message in the fields, `consume` lets go of it. */
+/** The reading side of the ring. `peek` exposes the oldest message in the fields, and `consume` releases it. */
 export class RingReader {
   #control!: Int32Array
   #words!: Uint32Array
@@ -147,9 +146,9 @@ export class RingReader {
   #size = 0
   /** The rings to which the writer has moved, oldest first. */
   readonly #following: (readonly [ArrayBuffer | SharedArrayBuffer, number, number])[] = []
-  /** Longest message that is accepted; anything else means that the ring is not what it claims to be. */
+  /** The longest message that is accepted; a longer one means that the ring is corrupt. */
   readonly #maxMessage: number
-  /** Bytes of the chunk shown, 0 when the message was assembled outside the ring or none is shown. */
+  /** The size of the chunk that `peek` exposes; 0 if there is none, or the message was reassembled outside the ring. */
   #shown = 0
   #ready = false
   #assembly = NOTHING
@@ -182,7 +181,7 @@ export class RingReader {
     this.#size = dataBytes
   }
 
-  /** True when a whole message is there. Chunks of one that is not complete are taken in, which makes room. */
+  /** Returns true if a whole message is available. Chunks of an incomplete message are copied out, which makes room. */
   peek(): boolean {
     if (this.#ready) return true
     for (;;) {

@@ -1,6 +1,6 @@
-// knet on real sockets: an endpoint with its peers, up to eight links to each, and what the kernel says of them (spec:
-// knet 5, 6 and 10). In: packets of the node, readable sockets, members and settings that change. Out: datagrams,
-// packets for the node.
+// The knet transport on real sockets: an endpoint with its peers, up to eight links to each, and the kernel's errors
+// about them (spec: knet 5, 6 and 10). In: the node's packets, readable sockets, changes of members and settings. Out:
+// datagrams, packets for the node.
 
 import { NativeMemory } from '../../../base/sys/native.js'
 import { SOCKADDR_SIZE } from '../../../base/sys/sockaddr.js'
@@ -31,7 +31,7 @@ import { KnetStatus } from './knet-status.js'
 import { KnetTransmitter } from './knet-transmit.js'
 import type { ListedRefusal, MeasuredLink, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
-/** Calls to empty a socket after a pause: more than its buffer holds, less than a flood brings. */
+/** Maximum receive calls to drain a socket after a pause: enough to empty its buffer, but bounded during a flood. */
 const DISCARD_ROUNDS_MAX = 512
 /**
  * How long input waits for a configuration, in ms: longer than reading files takes, shorter than links take to go down.
@@ -40,7 +40,7 @@ const HOLD_MAX_MS = 100
 
 export class KnetTransport implements RingTransport {
   readonly stats = new TransportStats()
-  /** The sockets may be there or not: the node goes on alone, and finds the others when links come up. */
+  /** Always 'up', with or without sockets: the node runs alone, and finds its peers when links come up. */
   readonly linkState: LinkStateName = 'up'
   readonly cutsAreMutual = true
   readonly endpoint: KnetEndpoint
@@ -61,7 +61,7 @@ export class KnetTransport implements RingTransport {
   readonly #receiver: KnetReceiver
   readonly #errors: KnetErrors
   readonly #open = new Map<number, KnetSocket>()
-  /** Sockets are not read before; Infinity while they are. */
+  /** Input is paused until this time; Infinity while it is not paused. */
   #heldUntil = Number.POSITIVE_INFINITY
   #node: DrivenNode | undefined
   #ringSequence = 0
@@ -158,8 +158,8 @@ export class KnetTransport implements RingTransport {
   }
 
   /**
-   * What waits is read all the same, at the next turn, because links live by it; packets for the node are dropped.
-   * Their number is not known before.
+   * Discards pending input at the next turn. It is still read, because links depend on their heartbeats, but packets
+   * for the node are dropped. Returns 0, because their number is not known yet.
    */
   discardInput(): number {
     this.#discarding = true
@@ -305,7 +305,9 @@ export class KnetTransport implements RingTransport {
 
   // ---- members, links, keys --------------------------------------------------------------------------------------
 
-  /** Totem does not wait for links: it begins alone and merges with the others when they can be heard. */
+  /**
+   * Totem does not wait for links: it starts as a single-node ring and merges with other nodes once they are reachable.
+   */
   #start(now: number): void {
     this.#started = true
     this.#arrange(now)
@@ -313,7 +315,7 @@ export class KnetTransport implements RingTransport {
   }
 
   #arrange(now: number): void {
-    // Those that are left out still get what was meant for them.
+    // Flush first, so that removed peers still receive what was queued for them.
     this.#transmitter.flush()
     const local = this.#localLinks()
     for (const [link, after] of local.entries()) {
@@ -356,7 +358,7 @@ export class KnetTransport implements RingTransport {
     return createCompression({ model: 'none', level: 0, threshold: 0, ...compression, log })
   }
 
-  // ---- the way in ------------------------------------------------------------------------------------------------
+  // ---- receiving -------------------------------------------------------------------------------------------------
 
   #listen(socket: KnetSocket): void {
     this.#open.set(socket.fd, socket)

@@ -1,5 +1,6 @@
-// Refusals on the sockets of udp and udpu: a member's host says that no daemon listens there. In: a socket that reports
-// errors. Out: node ids, one for each refusal, once the datagrams that came earlier have been read.
+// Collects ICMP port-unreachable errors on udp and udpu sockets, which show that no daemon listens on a member's host.
+// In: a socket that reports errors. Out: one node id per refusal, after the datagrams that arrived earlier have been
+// read.
 
 import { Errno } from '../../../base/sys/errno.js'
 import { ERRORS_PER_TURN, ErrorQueue } from '../../../base/sys/error-queue.js'
@@ -22,7 +23,7 @@ export class PlainErrors {
     return this.#refusing.length > 0
   }
 
-  /** Takes what a socket has to say of datagrams sent earlier; false when it has nothing of that kind. */
+  /** Reads a socket's error queue. Returns false if it held no error about an earlier datagram. */
   take(fd: number): boolean {
     const queue = this.#queue
     let earlier = false
@@ -37,8 +38,8 @@ export class PlainErrors {
   }
 
   /**
-   * Whether a send has failed in the place of an earlier datagram. A socket with a full receive buffer keeps only the
-   * number of that error.
+   * Whether a send failed because of an error about an earlier datagram. A socket with a full receive buffer keeps only
+   * that error's number.
    */
   wasEarlier(fd: number, errno: number): boolean {
     return this.take(fd) || errno === Errno.ECONNREFUSED || errno === Errno.EHOSTUNREACH

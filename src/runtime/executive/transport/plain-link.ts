@@ -1,6 +1,6 @@
-// One interface of udp or udpu and what depends on it: its state, its sockets, the addresses of the others, the way out
-// and the way in (spec: totem 7). 3.x has one such link, the older generations up to two rings. In: packets, news of
-// interfaces. Out: datagrams, packets for whoever is attached.
+// One udp or udpu link: its interface state, sockets, peer addresses, and send and receive paths (spec: totem 7). 3.x
+// has one such link; older generations have up to two rings. In: packets, interface changes. Out: datagrams, and
+// packets for the attached receiver.
 
 import type { LogLevel } from '../../../base/log-types.js'
 import { SysError } from '../../../base/sys/errno.js'
@@ -24,15 +24,15 @@ export interface PlainLinkOptions {
   readonly config: PlainTransportConfig
   readonly host: TransportEnvironment
   readonly stats: TransportStats
-  /** Takes what explains why a node does not join. */
+  /** Records rejected packets, which explain why a node does not join. */
   readonly refusals: Refusals
   /** The node may start although the interface is missing. */
   readonly mayStartDown: boolean
   /** Addresses are learned from join messages. */
   readonly learn: boolean
-  /** `errors` collects the hosts that refuse datagrams. */
+  /** If true, `errors` collects the hosts that refuse datagrams. */
   readonly keepsErrors: boolean
-  /** The interface is there for the first time, or missing where that is allowed. */
+  /** Called when the interface first appears, or is found missing where that is allowed. */
   readonly started: (now: number) => void
   /** The interface went down, came up or changed its address after the start. */
   readonly changed: (now: number) => void
@@ -97,18 +97,18 @@ export class PlainLink {
     return this.#sockets?.group?.hasUnread === true || this.#sockets?.token.hasUnread === true
   }
 
-  /** Who takes the packets that arrive. */
+  /** Sets the receiver of incoming packets. */
   attach(taker: DatagramTaker): void {
     this.receiver.attach(taker)
   }
 
-  /** The host's addresses as they are now. Throws TransportError when the ring cannot be reached. */
+  /** Updates the link from the host's current addresses. Throws TransportError if the ring is unreachable. */
   update(now: number, interfaces: readonly InterfaceAddress[]): void {
     this.state.update(now, interfaces)
     if (this.#failure !== undefined) throw this.#failure
   }
 
-  /** Those that have no address are left out. */
+  /** Replaces the list of members. Members without an address are skipped. */
   setMembers(members: readonly TransportMember[]): void {
     const { nodeId: own, transport } = this.#config
     const { log } = this.#host

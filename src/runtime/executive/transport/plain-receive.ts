@@ -1,6 +1,6 @@
-// The way in: takes what waits in the ring's sockets, checks where it comes from, takes joined datagrams apart and
-// hands each to the node. With udp a token is acted on only after the multicasts that were sent before it (spec: totem
-// 7.2).
+// The receive path of udp and udpu: reads the ring's sockets, checks source addresses, splits coalesced datagrams and
+// passes each to the node. With udp, a token is processed only after the multicasts that were sent before it (spec:
+// totem 7.2).
 
 import type { GenerationLog } from '../../../base/generation-log.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
@@ -19,24 +19,25 @@ import type { TransportEnvironment } from './transport.js'
 
 /** Messages taken per system call; each may hold up to 64 datagrams. */
 const BATCH_MESSAGES = 16
-/** Tokens come one at a time; a few places more for repeated ones. */
+/** Tokens arrive one at a time; the extra slots are for retransmitted ones. */
 const TOKEN_BATCH_MESSAGES = 4
 /** Calls per readable socket and turn, so that other work gets its share. */
 const ROUNDS_PER_TURN = 4
 /**
- * Calls to empty the multicast socket before a token, and datagrams: more than a window of messages, less than a flood.
+ * Maximum calls and datagrams when draining the multicast socket before a token: more than a window of messages, but
+ * bounded during a flood.
  */
 const DRAIN_ROUNDS_MAX = 512
 const DRAIN_DATAGRAMS_MAX = 16384
-/** When input is thrown away, this many bytes of each datagram are looked at (none). */
+/** The bytes read of each discarded datagram. They are not inspected. */
 const DISCARD_SLOT_BYTES = 64
 const DISCARD_MESSAGES = 64
 const DISCARD_ROUNDS_MAX = 1024
-/** So many packets of strangers are noted in this time; a flood of them costs no more than that. */
+/** At most this many packets from unknown senders are recorded per interval, which bounds the cost of a flood. */
 const STRANGERS_MAX = 100
 const STRANGERS_MS = 100
 
-/** Who takes the packets that arrive: the node, or what stands between it and its rings. */
+/** The receiver of incoming packets: the node, or the redundant ring layer below it. */
 export type DatagramTaker = Pick<DrivenNode, 'receive'>
 
 export interface ReceiverOptions {
@@ -48,9 +49,9 @@ export interface ReceiverOptions {
   /** Addresses are learned from join messages (udp without a nodelist). */
   readonly learn: boolean
   readonly stats: TransportStats
-  /** Takes what explains why a node does not join. */
+  /** Records rejected packets, which explain why a node does not join. */
   readonly refusals: Refusals
-  /** Undefined where the sockets keep no errors. */
+  /** The socket error collector; undefined if the sockets do not queue errors. */
   readonly errors?: PlainErrors | undefined
 }
 
@@ -69,7 +70,7 @@ export class Receiver {
   #taker: DatagramTaker | undefined
   #sockets: RingSockets | undefined
   #own: Uint8Array | undefined
-  /** Where handing in stands, so that the rest can be discarded from inside the node. */
+  /** The position in the batch being delivered, so that the node can discard the rest from within its callback. */
   #handing: ReceiveBatch | undefined
   #message = 0
   #messages = 0
@@ -87,7 +88,7 @@ export class Receiver {
     this.#rejections = new RateLimitedLog(options.host.log, 'debug', 'TOTEM')
   }
 
-  /** Memory that the way in touches at every turn. */
+  /** The receive buffers, which are accessed at every turn. */
   get arenas(): readonly NativeMemory[] {
     return this.#tokens === undefined ? [this.#main.slab] : [this.#main.slab, this.#tokens.slab]
   }
@@ -157,15 +158,15 @@ export class Receiver {
   }
 
   /**
-   * Takes the multicasts that wait. They may have been sent before a token that came another way. With udpu other
-   * packets wait in the same socket, and come too.
+   * Reads the pending multicasts, which may have been sent before a token that arrived on another path. With udpu,
+   * other packets share the socket and are read too.
    */
   drain(): void {
     const sockets = this.#sockets
     if (sockets !== undefined) this.#read((sockets.group ?? sockets.token).fd, DRAIN_ROUNDS_MAX)
   }
 
-  /** Throws away what was read but not handed in, and what the sockets hold; the number of datagrams. */
+  /** Discards datagrams that were read but not delivered, and those still in the sockets. Returns their number. */
   discard(): number {
     this.#discardings++
     let count = 0
@@ -184,7 +185,10 @@ export class Receiver {
     return count
   }
 
-  /** The datagram handed in last, which the node has not let go of yet, is a join of that node; 0: a leave message. */
+  /**
+   * Called by the node while it processes a join from `nodeId` (0 for a leave message), to learn or check the sender's
+   * address.
+   */
   joinReceived(nodeId: number): void {
     const batch = this.#handing
     if (batch === undefined || nodeId === 0) return
@@ -195,15 +199,15 @@ export class Receiver {
       if (nodeId !== own) book.learn(nodeId, sources, off)
       return
     }
-    // A node that joins under the id of another confuses every ring. The C daemon takes its packets, and so do we, but
-    // it is noted.
+    // A node that joins with another node's id disrupts the ring. Its packets are accepted, as by the C daemon, but
+    // recorded.
     const listed = book.bySource(sources, off)
     if (listed === undefined || listed.nodeId === nodeId) return
     refusals.note(host.clock(), nodeId === own ? 'own id' : 'address', listed.address.text, nodeId)
   }
 
   #drop(fd: number): number {
-    // Never the batch that is being handed in: the node still looks at its bytes.
+    // Use a separate batch: the node is still reading the one being delivered.
     this.#discards ??= new ReceiveBatch(DISCARD_MESSAGES, DISCARD_SLOT_BYTES)
     const batch = this.#discards
     let dropped = 0
@@ -223,7 +227,7 @@ export class Receiver {
       this.#stats.receiveCalls++
       const count = batch.receive(fd)
       if (count === 0 || count === -Errno.EAGAIN) return
-      // An error of a datagram sent before stands in the way of those received.
+      // A queued error about an earlier send makes the receive call fail.
       if (count < 0) continue
       this.#hand(batch, count)
       if (count < batch.size || discardings !== this.#discardings || this.#sockets === undefined) return

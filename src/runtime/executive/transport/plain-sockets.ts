@@ -16,17 +16,17 @@ import {
 } from '../../net/transport.js'
 
 export interface RingSockets {
-  /** Bound to own address and port: tokens from others; with udpu everything, in and out. */
+  /** Bound to this node's address and port. Receives tokens; with udpu, it sends and receives everything. */
   readonly token: UdpSocket
   /** Sends everything; with udpu the same as `token`. */
   readonly sender: UdpSocket
-  /** udp: what is sent to the group. */
+  /** With udp: receives the packets sent to the multicast group. */
   readonly group: UdpSocket | undefined
   /** Granted bytes of the receive buffer. */
   readonly receiveRoom: number
 }
 
-/** Makes the sockets, or says why not (naming address and port) and leaves none behind. */
+/** Opens the sockets. On failure, closes them all and returns a message that names the address and port. */
 export function openRingSockets(
   config: PlainTransportConfig,
   at: InterfaceAddress,
@@ -110,12 +110,12 @@ function setTypeOfService(socket: UdpSocket, value: number): void {
   else socket.trySetInt(SocketOption.SOL_IPV6, SocketOption.IPV6_TCLASS, value)
 }
 
-/** Old kernels cannot coalesce; then every datagram comes singly. */
+/** Enables UDP_GRO. On old kernels this fails, and datagrams arrive one by one. */
 function coalesce(socket: UdpSocket, config: PlainTransportConfig): void {
   if (config.offload) socket.trySetInt(SocketOption.SOL_UDP, SocketOption.UDP_GRO, 1)
 }
 
-/** The granted bytes of the receiver's buffer. */
+/** Enlarges the socket buffers. Returns the granted size of the receive buffer. */
 function sizeBuffers(receiver: UdpSocket, sender: UdpSocket, log: LogSink): number {
   const granted = receiver.growReceiveBuffer(RECEIVE_BUFFER_BYTES)
   sender.growSendBuffer(SEND_BUFFER_BYTES)

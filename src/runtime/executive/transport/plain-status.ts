@@ -1,5 +1,5 @@
-// What udp and udpu know of links and nodes: one link, nodes of the configuration or of the address book, and nothing
-// measured (spec: services 6.1). In: the node's ring, the loop. Out: status and addresses, for programs and for the
+// The link and node status of udp and udpu: one link, the nodes in the configuration or address book, and no
+// measurements (spec: services 6.1). In: the node's ring, the loop. Out: status and addresses, for clients and for the
 // map.
 
 import type { NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
@@ -7,15 +7,15 @@ import { parseIp } from '../../../engine/config/ip.js'
 import type { LinkStatusSource } from '../../../engine/services/cfg/types.js'
 import type { SingleRing } from '../../../engine/totem/single-ring.js'
 
-/** What this needs of the loop. */
+/** The part of the transport that the status needs. */
 export interface LinkView {
   /** The interface is bound. */
   readonly linkUp: boolean
-  /** Addresses of a node, this one or another, in the order of its links, in numbers. */
+  /** The numeric addresses of any node, in link order. */
   addressesOf(nodeId: number): readonly string[]
 }
 
-/** What this needs of the ring. */
+/** The part of the ring that the status needs. */
 export type RingView = Pick<SingleRing, 'members' | 'frameRoom'>
 
 export class PlainLinkStatus implements LinkStatusSource {
@@ -23,7 +23,7 @@ export class PlainLinkStatus implements LinkStatusSource {
   readonly #link: LinkView
   readonly #ring: () => RingView
 
-  /** `ring` is asked for when it is needed: it may not have been made yet. */
+  /** `ring` is a function, because the ring may not exist yet. */
   constructor(nodeId: number, link: LinkView, ring: () => RingView) {
     this.#nodeId = nodeId
     this.#link = link
@@ -34,7 +34,7 @@ export class PlainLinkStatus implements LinkStatusSource {
     return this.#link.addressesOf(this.#nodeId).map((address, link) => ({ name: `${link} ${address}`, status: 'OK' }))
   }
 
-  /** C daemons show the address of the node where that of this one should stand; tools print it as they find it. */
+  /** Like the C daemon, reports the queried node's address in the source field; tools print it unchanged. */
   nodeStatus(nodeId: number): NodeStatus {
     const { members, frameRoom } = this.#ring()
     const reachable = members.includes(nodeId)

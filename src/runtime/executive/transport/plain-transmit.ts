@@ -1,6 +1,6 @@
-// The way out of the executive: frames wait in a slab and leave as runs, one system call per run and destination, at
-// the end of a turn and before every token. What the kernel has no room for is sent later. Failed sends are counted;
-// the protocol recovers.
+// The send path of udp and udpu: frames are collected in a slab and sent in runs, with one system call per run and
+// destination, at the end of a turn and before every token. Frames for which the kernel has no room are sent later.
+// Failed sends are counted; the protocol recovers from them.
 
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -16,7 +16,7 @@ const SLAB_BYTES = 2 * 1024 * 1024
 const RUNS_MAX = 1024
 
 export class Transmitter extends QueuedTransmitter {
-  /** Memory that the way out touches at every turn. */
+  /** The send buffers, which are accessed at every turn. */
   readonly arenas: readonly NativeMemory[]
   readonly #runs: SendRuns
   readonly #slab: NativeMemory
@@ -25,7 +25,7 @@ export class Transmitter extends QueuedTransmitter {
   readonly #clock: () => number
   readonly #failures: RateLimitedLog
   #fd = -1
-  /** Places of the receivers of a multicast: every other member, or the group. */
+  /** The address book indexes of a multicast's destinations: every other member, or the multicast group. */
   #targets: readonly number[] = []
 
   constructor(
@@ -35,11 +35,11 @@ export class Transmitter extends QueuedTransmitter {
     stats: TransportStats,
     log: LogSink,
     clock: () => number,
-    /** See RunSenderOptions. */
+    /** Whether a send failed because of an earlier datagram, and can be retried. */
     mayRetry: (fd: number, errno: number) => boolean = () => false,
   ) {
     super()
-    // Behind the runs: a place for a token that does not fit, and the sender's.
+    // After the runs, the slab has one slot for a token that does not fit, and one for the QueuedSender.
     const slab = new NativeMemory(SLAB_BYTES + 2 * DATAGRAM_SIZE_MAX)
     this.arenas = [slab]
     this.#runs = new SendRuns(slab.bytes.subarray(0, SLAB_BYTES), RUNS_MAX)
@@ -61,7 +61,7 @@ export class Transmitter extends QueuedTransmitter {
     this.#failures = new RateLimitedLog(log, 'debug', 'TOTEM')
   }
 
-  /** The socket to send from, and to which places; -1 while the link is down. */
+  /** Sets the socket to send from (-1 while the link is down) and the multicast destinations. */
   use(fd: number, targets: readonly number[]): void {
     this.#runs.clear()
     this.sender.forget()
@@ -78,7 +78,7 @@ export class Transmitter extends QueuedTransmitter {
     this.#runs.add(buf, off, len)
   }
 
-  /** Everything multicast before leaves first, in the same system call where the receiver is the same. */
+  /** Sends a unicast after all earlier multicasts, in the same system call if the destination is the same. */
   unicast(place: number, buf: Uint8Array, off: number, len: number): void {
     if (this.#fd < 0) {
       this.#stats.unsentLinkDown++
@@ -89,7 +89,7 @@ export class Transmitter extends QueuedTransmitter {
     const at = runs.fits(len) ? runs.putBehind(buf, off, len) : this.#putAside(buf, off, len)
     const joined = at < SLAB_BYTES && runs.extendsLast(len) && this.#targets.includes(place)
     for (let t = 0; t < this.#targets.length; t++) {
-      // The one that gets the token comes last: by then everything has left.
+      // The token's recipient is served last, so that all other data has been sent by then.
       if (!joined || this.#targets[t] !== place) this.#sendRuns(this.#targets[t]!, runs.count, 0)
     }
     if (joined) this.#sendRuns(place, runs.count, len)

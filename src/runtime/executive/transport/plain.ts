@@ -1,5 +1,6 @@
-// udp and udpu of 3.x on real sockets: one link, bound to an interface that may come and go (spec: totem 7). In:
-// packets of the node, readable sockets, news of interfaces. Out: datagrams, packets for the node, its start.
+// The udp and udpu transports of 3.x on real sockets: one link, bound to an interface that may go up and down (spec:
+// totem 7). In: the node's packets, readable sockets, interface changes. Out: datagrams, packets for the node, and the
+// call that starts it.
 
 import { GenerationLog } from '../../../base/generation-log.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
@@ -182,7 +183,7 @@ export class PlainTransport implements RingTransport {
     this.#refusals.note(now, 'version', from, 0)
   }
 
-  /** None besides those that the node counts. */
+  /** This transport has no statistics besides the node's own. */
   defineStats(): void {}
   publish(): void {}
 

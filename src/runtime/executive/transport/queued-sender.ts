@@ -1,6 +1,6 @@
-// Sends runs of datagrams with back-pressure: what the kernel has no room for waits in a backlog
-// (runtime/net/send-backlog.ts), and the loop never blocks for it. In: places of a slab, paths. Out: datagrams in the
-// order in which they were given, except that knet's heartbeats and probes overtake waiting data.
+// Sends runs of datagrams with back-pressure: datagrams for which the kernel has no room wait in a backlog
+// (runtime/net/send-backlog.ts), so the loop never blocks. In: ranges of a slab, paths. Out: datagrams in the order
+// given, except that knet's heartbeats and probes overtake queued data.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { DatagramSender } from '../../../base/sys/datagrams.js'
@@ -27,7 +27,7 @@ export interface QueuedSenderOptions {
   readonly sender: Pick<DatagramSender, 'send' | 'unsentBytes'>
   /** The memory that `sender` sends from. */
   readonly slab: Uint8Array
-  /** A place of DATAGRAM_SIZE_MAX bytes in the slab that is reserved for this class. */
+  /** The offset of DATAGRAM_SIZE_MAX bytes in the slab that are reserved for this class. */
   readonly spare: number
   /** The socket of a path; -1 while it has none. */
   readonly fdOf: (path: number) => number
@@ -35,7 +35,7 @@ export interface QueuedSenderOptions {
   readonly stats: TransportStats
   readonly log: LogSink
   readonly clock: () => number
-  /** See RunSenderOptions. */
+  /** Whether a send failed because of an earlier datagram, and can be retried. */
   readonly mayRetry: (fd: number, errno: number) => boolean
   readonly failed: (path: number, errno: number, datagrams: number, kind: SentKind) => void
   /** The kernel had no room, and the datagram waits. */
@@ -48,7 +48,10 @@ export class QueuedSender {
   readonly #backlog: SendBacklog<Run>
   /** The kind of the run that is being sent. */
   #kind: SentKind = 'data'
-  /** The run of this batch that went to the backlog last, and its place in the slab. Its paths share the copy. */
+  /**
+   * A copy of the run last added to the backlog in this batch, and its offset in the slab. All its paths share the
+   * copy.
+   */
   #copy = new Uint8Array(0)
   #copyStart = -1
   #singlyUntil = 0
@@ -83,7 +86,7 @@ export class QueuedSender {
     return this.#backlog.retryAt
   }
 
-  /** Paths or sockets changed. */
+  /** Call this after paths or sockets have changed. */
   forget(): void {
     this.#sender.forget()
   }
@@ -102,7 +105,7 @@ export class QueuedSender {
     this.#backlog.retry(now)
   }
 
-  /** `length` bytes at `start` of the slab, in datagrams of `segment` bytes, the last perhaps shorter. */
+  /** Sends `length` bytes at `start` of the slab, in datagrams of `segment` bytes; the last may be shorter. */
   sendRun(path: number, start: number, length: number, segment: number, datagrams: number, kind: SentKind): void {
     const isBehind = kind === 'data' && this.#backlog.hasOrdered
     const taken = isBehind ? 0 : this.#sendNow(path, start, length, segment, datagrams, kind)
@@ -130,7 +133,7 @@ export class QueuedSender {
     return 0
   }
 
-  /** Before the sockets are closed for good: blocks while the backlog drains, for FINISH_MS at most. */
+  /** Call this before the sockets are finally closed: blocks while the backlog drains, for at most FINISH_MS. */
   finish(): void {
     const sleeper = new Int32Array(new SharedArrayBuffer(4))
     const until = this.#options.clock() + FINISH_MS

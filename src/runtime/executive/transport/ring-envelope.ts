@@ -1,6 +1,6 @@
-// The packet security of the generations 1.4 and 2.4 around whole datagrams, below redundant rings and above the
-// sockets (spec: legacy 11 and 12). In: packets of the node, datagrams. Out: sealed packets, opened ones; of those that
-// cannot be opened counts, log lines and the probable cause (spec: legacy 18).
+// The packet security of wires 1.4 and 2.4, applied to whole datagrams between the redundant ring layer and the sockets
+// (spec: legacy 11 and 12). In: the node's packets, datagrams. Out: encrypted and decrypted packets; for rejected ones,
+// counts, log lines and the probable cause (spec: legacy 18).
 
 import { GenerationLog } from '../../../base/generation-log.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -13,9 +13,9 @@ import type { DatagramSecurity } from '../../crypto/datagram-security.js'
 
 /** How often a sender of another generation is named in the log. */
 const FOREIGN_LOG_MS = 60_000
-/** Senders that are told apart in that time; further ones are only counted. */
+/** Maximum number of senders that are logged per interval; further ones are only counted. */
 const FOREIGN_SENDERS_MAX = 64
-/** Larger than all that an envelope adds. */
+/** An upper bound on the bytes that the security envelope adds. */
 const ENVELOPE_MAX = 256
 
 export interface RingEnvelopeOptions {
@@ -63,7 +63,7 @@ export class RingEnvelope {
     this.length = security.seal(sealed, 0, len)
   }
 
-  /** Opens a datagram in place. False when it is not of this ring. */
+  /** Authenticates and decrypts a datagram in place. Returns false if it does not belong to this ring. */
   open(now: number, buf: Uint8Array, off: number, len: number, from: string): boolean {
     const { security, wire } = this.#options
     const { opened } = this
@@ -85,7 +85,7 @@ export class RingEnvelope {
     return true
   }
 
-  /** Refused datagrams are counted there, with a key for each generation that has sent some. */
+  /** Publishes the counts of rejected datagrams, with one key for each generation that has sent any. */
   defineStats(stats: StatsMap): void {
     this.#stats = stats
     for (const guess of this.#refused.keys()) this.#define(guess)
@@ -102,7 +102,7 @@ export class RingEnvelope {
     const count = this.#refused.get(guess) ?? 0
     this.#refused.set(guess, count + 1)
     if (count === 0) this.#define(guess)
-    // Of 1.4 only packets without security can be told from noise, of 2.4 all.
+    // Only unencrypted packets of 1.4 are recognizable, whereas all packets of 2.4 are.
     const keyed = security !== undefined && (wire === '2.4' ? guess === wire : guess.startsWith('1.4 '))
     const cause = keyed ? 'key' : security !== undefined && guess === wire ? 'unsealed' : 'version'
     refusals.note(now, cause, from, 0)

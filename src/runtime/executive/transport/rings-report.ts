@@ -1,5 +1,5 @@
-// The state of redundant rings for people and monitors: lines of the log, readings, keys of the map (spec: legacy
-// 13.8). In: what happened to a ring. Out: texts. Decides nothing.
+// Reports the state of redundant rings as log lines, readings and map keys (spec: legacy 13.8). In: ring events. Out:
+// texts. Makes no decisions.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { RingStatus, RrpEvent } from '../../../engine/rrp/types.js'
@@ -37,7 +37,7 @@ export class RingsReport {
     })
   }
 
-  /** From now on the map says which rings are FAULTY. */
+  /** Starts publishing in the map which rings are FAULTY. */
   publish(map: LiveMap): void {
     this.#map = map
     for (const [ring] of this.#options.config.rings.entries()) this.#tell(ring)

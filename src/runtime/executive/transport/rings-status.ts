@@ -1,5 +1,5 @@
-// What programs are told about redundant rings (spec: legacy 13.8). In: the state of the rings, the members. Out: texts
-// as 1.4 and 2.4 give them, and the requests of 3.x answered for the same rings.
+// Reports the status of redundant rings to clients (spec: legacy 13.8). In: the state of the rings, the members. Out:
+// status texts in the format of 1.4 and 2.4, and responses to the status requests of 3.x.
 
 import type { NodeLinkStatus, NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
 import { parseIp } from '../../../engine/config/ip.js'
@@ -11,7 +11,7 @@ export interface RingsStatusOptions {
   readonly rings: () => readonly RingReading[]
   /** Numeric addresses of a node by ring, '' where none is known. */
   readonly addressesOf: (nodeId: number) => readonly string[]
-  /** Asked for when it is needed: it may not have been made yet. */
+  /** Returns the ring. A function, because the ring may not exist yet. */
   readonly ring: () => RingView
   readonly reenable: () => void
 }

@@ -1,6 +1,6 @@
-// The generations 1.4 and 2.4 on real sockets: one ring, or two that carry the same messages (spec: legacy 13 and 14).
-// In: packets of the node, datagrams, news of interfaces. Out: sealed datagrams on the rings that the redundant ring
-// protocol chooses, opened packets for the node. The node starts when each ring is up or known to be down.
+// The transport of wires 1.4 and 2.4 on real sockets: one ring, or two redundant ones (spec: legacy 13 and 14). In: the
+// node's packets, datagrams, interface changes. Out: encrypted datagrams on the rings that the redundant ring protocol
+// chooses, decrypted packets for the node. The node starts once each ring is up or known to be down.
 
 import type { NativeMemory } from '../../../base/sys/native.js'
 import { ipFromBytes } from '../../../engine/config/ip.js'
@@ -25,13 +25,13 @@ import { RingsReport } from './rings-report.js'
 import { RingsStatus } from './rings-status.js'
 import type { ListedRefusal, RingTransport, TransportEnvironment, TransportTuning } from './transport.js'
 
-/** What this transport needs besides plain data. */
+/** The parts of this transport's setup that are not plain data. */
 export interface RingsParts {
-  /** Packet security of the generation; undefined where packets travel as they are. */
+  /** The generation's packet security; undefined if packets are sent in clear text. */
   readonly security: DatagramSecurity | undefined
   /**
-   * The address of a node on a ring, in network order, as its messages say; undefined while it is unknown. The bytes
-   * stay as they are.
+   * The address of a node on a ring, in network order, as learned from its messages; undefined while it is unknown. The
+   * returned bytes never change.
    */
   readonly addressOf: (nodeId: number, ring: number) => Uint8Array | undefined
 }
@@ -91,7 +91,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     this.#ringSequence = ringSequence
   }
 
-  /** One ring is enough to be heard. */
+  /** The link state is 'up' if any ring is up. */
   get linkState(): LinkStateName {
     const states = this.#links.map(link => link.state.state)
     return states.find(state => state === 'up') ?? states[0]!
@@ -101,7 +101,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     return this.#links.flatMap(link => link.arenas)
   }
 
-  // ---- the way out -----------------------------------------------------------------------------------------------
+  // ---- sending ---------------------------------------------------------------------------------------------------
 
   multicast(buf: Uint8Array, off: number, len: number): void {
     const rings = this.#usable(this.#rings.multicastRings())
@@ -113,7 +113,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     }
   }
 
-  /** Everything multicast before leaves first, on whichever ring. */
+  /** Sends a unicast after flushing all earlier multicasts, on every ring. */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void {
     const rings = this.#usable(this.#rings.tokenRings(nodeId))
     for (let ring = 0; ring < this.#links.length; ring++) {
@@ -134,7 +134,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     for (let ring = 0; ring < this.#links.length; ring++) this.#links[ring]!.transmitter.flush()
   }
 
-  /** The packet that was sealed last. */
+  /** Sends the most recently sealed packet to a node. */
   #sendTo(ring: number, nodeId: number): void {
     const address = this.#parts.addressOf(nodeId, ring)
     if (address === undefined) {
@@ -145,7 +145,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
     transmitter.unicast(book.placeOf(address), this.#envelope.bytes, this.#envelope.off, this.#envelope.length)
   }
 
-  /** A ring whose interface is down here loses everything; another one takes its place. */
+  /**
+   * Filters a bit mask of rings: a ring whose local interface is down would lose every packet, so another one replaces
+   * it.
+   */
   #usable(rings: number): number {
     let up = 0
     for (let ring = 0; ring < this.#links.length; ring++) if (this.#links[ring]!.state.state === 'up') up |= 1 << ring
@@ -154,7 +157,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     return up === 0 ? rings : up
   }
 
-  // ---- the way in ------------------------------------------------------------------------------------------------
+  // ---- receiving -------------------------------------------------------------------------------------------------
 
   #receive(now: number, ring: number, buf: Uint8Array, off: number, len: number, from: string): void {
     const { opened } = this.#envelope
@@ -169,7 +172,10 @@ export class RingsTransport implements RingTransport, RingsOutput {
     this.#rings.receive(now, ring, buf, at, length, from)
   }
 
-  /** Before a token: what was sent earlier may wait on the other ring. `except`: the ring that is being read. */
+  /**
+   * Drains the rings before a token is processed, because earlier messages may wait on the other ring. `except`: the
+   * ring being read.
+   */
   #drain(except = -1): void {
     this.#draining = true
     for (let ring = 0; ring < this.#links.length; ring++) {
@@ -209,7 +215,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
       for (const link of this.#links) link.update(now, interfaces)
     }
     if (this.#rings.nextDeadline() > now) return
-    // What expires may be a token.
+    // An expiring timer may release a held token, so read earlier messages first.
     this.#drain()
     this.#rings.expire(now)
   }
@@ -231,7 +237,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
     if (this.#links.every(link => link.state.state !== 'starting')) this.#node!.start(now, this.#ringSequence)
   }
 
-  /** The node forms its ring anew only where no other ring has carried it meanwhile. */
+  /** An interface change makes the node form a new ring only if no other redundant ring is up. */
   #ringChanged(now: number, ring: number): void {
     const others = this.#links.filter((_, number) => number !== ring)
     if (others.every(link => link.state.state !== 'up')) this.#node!.interfaceChanged(now)
@@ -247,7 +253,7 @@ export class RingsTransport implements RingTransport, RingsOutput {
 
   // ---- configuration and administrators --------------------------------------------------------------------------
 
-  /** The members of 1.4 are those that the node started with. */
+  /** Updates the members. With wire 1.4, the member list is fixed at startup. */
   setMembers(members: readonly TransportMember[]): void {
     const { wire, nodeId: own } = this.#config
     if (wire === '1.4') return

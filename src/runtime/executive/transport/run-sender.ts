@@ -1,6 +1,5 @@
-// Sends runs of equal-sized datagrams, one system call each where the kernel can cut them apart, one by one where it
-// cannot. In: places of a slab, places of an address table. Out: datagrams, counters; failures to whoever knows what
-// they mean.
+// Sends runs of equal-sized datagrams: with one system call per run if the kernel can segment them, otherwise one by
+// one. In: ranges of a slab, indexes of an address table. Out: datagrams, counters, and failures through callbacks.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { DatagramSender } from '../../../base/sys/datagrams.js'
@@ -10,13 +9,13 @@ import type { TransportStats } from '../../net/stats.js'
 
 export interface RunSenderOptions {
   readonly sender: Pick<DatagramSender, 'send' | 'unsentBytes'>
-  /** The kernel may cut runs apart. */
+  /** Whether to use UDP segmentation offload. */
   readonly offload: boolean
   readonly stats: TransportStats
   readonly log: LogSink
-  /** Datagrams that the kernel did not take. */
+  /** Called for datagrams that the kernel rejected. */
   readonly failed: (place: number, errno: number, datagrams: number) => void
-  /** The kernel has taken datagrams of this size. */
+  /** Called when the kernel has accepted datagrams of this size. */
   readonly sent: (place: number, size: number) => void
   /** Whether a failure was about a datagram sent earlier, and this one can be tried again. */
   readonly mayRetry: (fd: number, errno: number) => boolean
@@ -40,7 +39,7 @@ export function isFull(errno: number): boolean {
 }
 
 export class RunSender {
-  /** Send datagrams one by one for now, even where the kernel can cut runs apart. */
+  /** Send datagrams one by one for now, even if the kernel can segment runs. */
   singly = false
   readonly #options: RunSenderOptions
   readonly #segmentation = new SegmentationMemory()
@@ -51,14 +50,14 @@ export class RunSender {
     this.#options = options
   }
 
-  /** The routes or interfaces changed: what could not be cut apart may be now. */
+  /** Call this after routes or interfaces changed, so that segmentation is tried again. */
   forget(): void {
     this.#segmentation.forget()
   }
 
   /**
-   * `length` bytes at `start` of the slab, in datagrams of `segment` bytes, the last perhaps shorter. Returns how many
-   * bytes were sent or have failed: all of them, unless one waits.
+   * Sends `length` bytes at `start` of the slab, in datagrams of `segment` bytes; the last may be shorter. Returns the
+   * bytes that were sent or have failed: all of them, unless a datagram has to wait.
    */
   sendRun(fd: number, place: number, start: number, length: number, segment: number, datagrams: number): number {
     const { offload, stats, log, failed } = this.#options
@@ -74,7 +73,7 @@ export class RunSender {
         failed(place, errno, datagrams)
         return length
       }
-      // Datagrams that do not fit one packet of the interface, or an interface that cannot: singly from now on.
+      // The segments exceed the interface's MTU, or the interface cannot segment: send one by one from now on.
       this.#segmentation.refuse(place, segment)
       stats.segmentationRefused++
       log(
@@ -98,7 +97,7 @@ export class RunSender {
     return !this.#isQueueLong
   }
 
-  /** False if the datagram waits. */
+  /** Sends one datagram. Returns false if it has to wait for room. */
   #sendOne(fd: number, place: number, offset: number, length: number): boolean {
     const errno = this.send(fd, place, offset, length, 0)
     if (errno === 0) this.#sent(place, 1, length, length)
@@ -107,7 +106,7 @@ export class RunSender {
     return true
   }
 
-  /** One system call, or a few where the first report failures of earlier datagrams; 0, or the number of the error. */
+  /** Makes one send call, and retries if it reports an error about an earlier datagram. Returns 0 or the errno. */
   send(fd: number, place: number, offset: number, length: number, segment: number): number {
     const { sender, stats, mayRetry } = this.#options
     for (let tries = 1; ; tries++) {

@@ -1,6 +1,6 @@
-// What stands between the loop and a network: the loop waits and shares out time, a transport has the sockets. One for
-// udp and udpu, one for knet. In: packets of the node, readable sockets, the passing of time. Out: packets for the
-// node.
+// The interface between the event loop and a network: the loop waits and schedules work, and a transport owns the
+// sockets. There is one for udp and udpu, and one for knet. In: the node's packets, readable sockets, the time. Out:
+// packets for the node.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { NativeMemory } from '../../../base/sys/native.js'
@@ -22,14 +22,14 @@ import type { RingView } from './plain-status.js'
 /** Called with the time of the turn and the epoll events of the descriptor. */
 export type FdHandler = (now: number, events: number) => void
 
-/** What a transport needs of the loop. */
+/** The part of the loop that a transport uses. */
 export interface TransportEnvironment {
   readonly log: LogSink
-  /** The time that the node is told. */
+  /** The clock that is passed to the node. */
   readonly clock: () => number
   /** Listens to a descriptor (level-triggered; `Epoll.IN` and so on). */
   addFd(fd: number, events: number, handler: FdHandler): void
-  /** To be called before the descriptor is closed. */
+  /** Stops watching a descriptor. Call this before closing it. */
   removeFd(fd: number): void
 }
 
@@ -39,13 +39,13 @@ export type TransportTuning = Extract<Tuning, { readonly ok: true }>
 export interface ListedRefusal extends KnetRefusal {
   /** The node that has this address in the list. */
   readonly listedAs: number | undefined
-  /** See Refusal. */
+  /** True if the packets were accepted despite the problem; see Refusal. */
   readonly accepted?: boolean
 }
 
-/** The `loss` of a reading explains changes of membership, so that outages do not count. */
+/** A link's measurements. `loss` is used to explain membership changes, so it excludes outages. */
 export interface MeasuredLink extends LinkReading {
-  /** For people and monitors: 1000 while the link is down. */
+  /** The loss shown to users and monitoring, which is 1000 while the link is down. */
   readonly shownLoss: number
   /** The link drops IP packets above this size without an ICMP error; 0 or absent if it is not known to. */
   readonly blackHoleMtu?: number
@@ -53,18 +53,18 @@ export interface MeasuredLink extends LinkReading {
 
 export interface RingTransport extends NodeNetwork {
   readonly stats: TransportStats
-  /** Whether this node can be heard at all. */
+  /** Whether this node can send and receive at all. */
   readonly linkState: LinkStateName
-  /** Memory that datagrams pass through at every turn. */
+  /** The datagram buffers, which are accessed at every turn. */
   readonly arenas: readonly NativeMemory[]
   /** Where this node's death notice goes. Absent on the wires of 1.4 and 2.4, which have none. */
   readonly noticeLinks?: NoticeLinks
   /** The node to drive. The transport starts it, at the next `expire` or when its interface is there. */
   attach(node: DrivenNode, ringSequence: number): void
 
-  /** The node is in a new ring, with so many members. Only redundant rings need to know. */
+  /** Called when the node has joined a new ring with this many members. Only redundant rings use it. */
   ringFormed(members: number): void
-  /** Everything that waits leaves now. Called at the end of every turn. */
+  /** Sends all queued packets. Called at the end of every turn. */
   flush(): void
 
   /**
@@ -72,37 +72,37 @@ export interface RingTransport extends NodeNetwork {
    * reached.
    */
   expire(now: number): void
-  /** When `expire` is wanted; in the past when something is due. */
+  /** When `expire` must be called next; in the past if something is due. */
   nextDeadline(): number
 
-  /** Whom there is to talk to from now on, this node among them or not. */
+  /** Replaces the list of peers, which may or may not include this node. */
   setMembers(members: readonly TransportMember[]): void
   /**
-   * The configuration is being read again, and may bring keys that peers use sooner than this node has them: what they
-   * send waits, for a moment at most. Nothing happens where packets have no keys.
+   * Pauses input briefly during a configuration reload, because peers may start using new keys before this node has
+   * loaded them. Does nothing on transports without keys.
    */
   holdInput(): void
   releaseInput(): void
   tune(tuning: TransportTuning): void
-  /** Other keys of packets, in the phases of KnetEndpointApi. Nothing happens where packets have none. */
+  /** Changes the packet keys, in the phases of KnetEndpointApi. Does nothing on transports without keys. */
   loadSecurity(crypto: CryptoConfiguration | undefined): void
   activateSecurity(): void
   cleanUpSecurity(): void
   /** Addresses of a node in the order of its links, as text; none when it is unknown. */
   addressesOf(nodeId: number): readonly string[]
-  /** What programs are told about links. `ring` is asked for when it is needed: it may not have been made yet. */
+  /** The link status for clients. `ring` is a function, because the ring may not exist yet. */
   linkStatus(ring: () => RingView): LinkStatusSource
   /** Redundant rings of older generations; undefined where there are links instead. */
   rings(): readonly RingReading[] | undefined
-  /** What changes of membership are explained by: nothing where links are not measured. */
+  /** The link measurements that explain membership changes; empty if links are not measured. */
   readings(): readonly MeasuredLink[]
   refusals(): readonly ListedRefusal[]
-  /** The ring got a packet of another protocol. */
+  /** Records that the ring received a packet of another protocol. */
   foreign(now: number, from: string): void
-  /** Puts counters of its own among the statistics that programs read. */
+  /** Adds the transport's counters to the statistics map. */
   defineStats(stats: StatsMap): void
-  /** Keeps keys of its own in the configuration map up to date. Nothing happens where there are links. */
+  /** Keeps the transport's keys in the configuration map up to date. Only redundant rings have any. */
   publish(map: LiveMap): void
-  /** Gives back every descriptor. */
+  /** Closes all descriptors. */
   close(): void
 }
