@@ -86,7 +86,7 @@ class MemoryDirectory implements StorageFiles {
 }
 
 export class MemoryDisk {
-  /** It takes the place of the ring id file. */
+  /** The last ring sequence number, which a real node keeps in its ring id file. */
   ringSequence = 0
   readonly #directories = new Map<string, MemoryDirectory>()
 

@@ -5,7 +5,7 @@ import { Fifo } from '../base/fifo.js'
 import type { ClusterNode } from '../engine/node/node.js'
 import type { DrivenNode, NodeNetwork } from '../engine/node/types.js'
 
-/** The token of a busy ring may never rest, and the event loop must still turn. */
+/** The maximum number of rounds per turn, so that a busy ring cannot starve the event loop. */
 const ROUNDS_PER_TURN = 10_000
 
 export interface AttachedEngine {
@@ -18,11 +18,11 @@ interface Port extends AttachedEngine {
 }
 
 export class MemoryNetwork {
-  /** Grows whenever an engine has work, or the library calls one. */
+  /** A counter that increases whenever an engine has work, or the library calls one. */
   activity = 0
   #nowMs = 0
   readonly #ports = new Map<number, Port>()
-  /** Nodes with the same side reach each other. Nodes without one form a side of their own. */
+  /** The side of the partition that each node is on. All unlisted nodes form one more side. */
   #sides: ReadonlyMap<number, number> = new Map()
   #isAwake = false
 
@@ -39,7 +39,7 @@ export class MemoryNetwork {
     this.#ports.delete(nodeId)
   }
 
-  /** Without groups, all nodes reach each other. */
+  /** Partitions the network into these groups. With no groups, all nodes reach each other. */
   split(groups: readonly (readonly number[])[]): void {
     this.#sides = new Map(groups.flatMap((group, side) => group.map(nodeId => [nodeId, side])))
   }
@@ -82,13 +82,16 @@ export class MemoryNetwork {
     return Math.max(0, Math.ceil(dueMs - this.#nowMs))
   }
 
-  /** Stops at the next deadline, so no engine is ever late. An idle ring thus skips most rotations of its token. */
+  /**
+   * Advances the time, but not past the next deadline, so no engine is ever late. An idle ring thus skips most token
+   * rotations.
+   */
   pass(ms: number): void {
     this.#nowMs += Math.min(ms, this.dueInMs)
     this.#run()
   }
 
-  /** An engine was called from outside, and may have work. */
+  /** Schedules a run of the engines after an outside call, which may have created work. */
   wake(): void {
     this.activity++
     if (this.#isAwake) return
@@ -109,7 +112,8 @@ export class MemoryNetwork {
   #round(): boolean {
     let hasWorked = false
     for (const { inbox, driven } of this.#ports.values()) {
-      // A node receives its own datagrams in `expire`. If the token overtook them, the ring could rest with work to do.
+      // A node receives its own datagrams in `expire`. If the token overtook them, the ring could go idle with work
+      // pending.
       if (driven.nextDeadline() <= this.#nowMs) driven.expire(this.#nowMs)
       else {
         const next = inbox.shift()

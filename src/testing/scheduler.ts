@@ -8,12 +8,15 @@ import { VirtualClock } from './virtual-clock.js'
 
 /** The longest chain of turns between an engine's event and the library's reaction is three. */
 const QUIET_TURNS = 5
-/** An application that never rests must not stop the clock. */
+/** The maximum number of turns to wait for idleness, so that a busy application cannot stop the clock. */
 const BUSY_TURNS_MAX = 200
 
 const realSetImmediate = globalThis.setImmediate
 
-/** The nodes would wait forever. Fake timers of Jest, Vitest and Sinon have a `clock`. */
+/**
+ * Throws if setImmediate is faked, because the nodes would wait forever. Fake timers of Jest, Vitest and Sinon have a
+ * `clock`.
+ */
 export function checkRealImmediates(): void {
   const current: unknown = globalThis.setImmediate
   if (typeof current === 'function' && current === realSetImmediate && !('clock' in current)) return

@@ -14,23 +14,23 @@ import { TestNode, type TestSite } from './test-node.js'
 
 const DEFAULT_NODES = 3
 const NODES_MAX = 16
-/** Far more than any ring change takes. */
+/** The time limit for forming rings, which is far more than any ring change takes. */
 const RING_LIMIT_MS = 120_000
-/** Services that recover from their disks poll them before they grant locks. */
+/** The extra time for recovery, because services poll their disks before they grant locks. */
 const RECOVERY_MS = 200
 const DEFAULT_LIMIT_MS = 600_000
-/** The other services start at their first use, which halves the time that a test takes. */
+/** The services that start with the cluster. The others start on first use, which halves the time that a test takes. */
 const FIRST_SERVICES = ['locks', 'maps', 'queues', 'events']
 
 export interface TestClusterOptions {
-  /** The number of nodes, 1 to 16 (3). Their ids count from 1. */
+  /** The number of nodes, from 1 to 16. Default: 3. Node ids start at 1. */
   readonly nodes?: number
   /** Receives the log lines of all nodes. */
   readonly log?: (record: LogRecord, nodeId: number) => void
 }
 
 export interface AdvanceOptions {
-  /** The most time that may pass on the clock of the cluster (10 minutes). */
+  /** The maximum time that may pass on the cluster's clock. Default: 10 minutes. */
   readonly limitMs?: number
 }
 
@@ -100,13 +100,16 @@ export class TestCluster {
     return this.#site.scheduler.timeOfDay()
   }
 
-  /** Resolves when other calls have moved the clock that far, and never after `close`. For the application's delays. */
+  /**
+   * A delay on the cluster's clock, for application code. Resolves when other calls have advanced it by `ms`; never
+   * after `close`.
+   */
   async sleep(ms: number): Promise<void> {
     checkAmount('ms', ms)
     await new Promise<void>(resolve => this.#site.scheduler.after(ms, resolve))
   }
 
-  /** Lets that much time pass, and resolves when the nodes are idle. With 0, it only waits for that. */
+  /** Advances the clock by `ms`, and resolves when the nodes are idle. With 0, it only waits until they are idle. */
   async advance(ms: number): Promise<void> {
     this.#checkUsable()
     checkDuration('ms', ms)

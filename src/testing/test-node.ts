@@ -19,7 +19,7 @@ import { type MemoryDisk, MemoryDiskStorage } from './memory-disk.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { Scheduler } from './scheduler.js'
 
-/** How long a node that leaves waits for the last messages of its services. */
+/** How long a leaving node waits for the final messages of its services. */
 const DRAIN_MS = 1000
 const LOG_RANK = levelRank('info')
 /** An idle token stops after this many rotations. The default of 30 only costs time here. */
@@ -32,10 +32,10 @@ export interface TestSite {
   readonly scheduler: Scheduler
   /** The names of the services that all nodes run. */
   readonly services: Set<string>
-  /** A node has begun to use these services. Their first start needs all nodes. */
+  /** Called when a node starts using these services, because their first start needs all nodes. */
   addServices(names: readonly string[]): void
   readonly log: ((record: LogRecord, nodeId: number) => void) | undefined
-  /** A node has left the ring by itself. Resolves when the others have noticed. */
+  /** Called when a node has left the ring gracefully. Resolves when the other nodes have noticed. */
   left(): Promise<void>
 }
 
@@ -68,7 +68,7 @@ export class TestNode {
     return this.#engine !== undefined
   }
 
-  /** Resolves when their code is loaded, which takes real time. */
+  /** Starts the services. Resolves when their code is loaded, which takes real time. */
   async startServices(names: readonly string[]): Promise<void> {
     if (!this.isRunning) return
     holdServices(this.cluster, names)
@@ -124,7 +124,7 @@ export class TestNode {
 
   async #leave(error: Error | undefined): Promise<void> {
     const { network, scheduler } = this.#site
-    // The engine may be the caller.
+    // Yield first, because the caller may be the engine itself.
     await Promise.resolve()
     if (this.#engine === undefined) return
     const { node, driven } = this.#engine

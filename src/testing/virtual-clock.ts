@@ -3,7 +3,7 @@
 
 import type { Timer } from '../library/core/timers.js'
 
-/** As in Node.js. A timer that sets itself again at once can therefore not stop the clock. */
+/** The minimum delay, as in Node.js. It keeps a timer that re-arms itself immediately from stopping the clock. */
 const MIN_DELAY_MS = 1
 
 interface PendingTimer {
@@ -13,14 +13,16 @@ interface PendingTimer {
 
 export class VirtualClock {
   #nowMs = 0
-  /** The next timer is last. Timers with the same deadline fire in the order in which they were set. */
+  /**
+   * The pending timers, with the next one last. Timers with the same deadline fire in the order in which they were set.
+   */
   readonly #pending: PendingTimer[] = []
 
   get nowMs(): number {
     return this.#nowMs
   }
 
-  /** Infinity without a timer. */
+  /** The deadline of the next timer, or Infinity if there is none. */
   get nextDueMs(): number {
     return this.#pending.at(-1)?.dueMs ?? Number.POSITIVE_INFINITY
   }
@@ -39,7 +41,7 @@ export class VirtualClock {
     return timer
   }
 
-  /** `ms` must not be after `nextDueMs`. */
+  /** Moves the clock to `ms` and fires the due timers. `ms` must not be after `nextDueMs`. */
   moveTo(ms: number): void {
     this.#nowMs = ms
     while (this.nextDueMs <= ms) this.#pending.pop()?.act()

@@ -15,7 +15,7 @@ import { DgramDriver } from './dgram-driver.js'
 import { forgetSignal, leaveAtSignal } from './exit-signals.js'
 import { createInlineNode, firstAddressOf } from './inline-node.js'
 
-/** How long an orderly end waits for the services' last words, and how often it looks. */
+/** How long a graceful shutdown waits for the services' final messages, and its polling interval. */
 const DRAIN_MS = 1000
 const DRAIN_LOOK_MS = 5
 

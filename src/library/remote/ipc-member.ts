@@ -1,6 +1,6 @@
-// A member's connection to a daemon's service of closed process groups (spec: services 2). In: joins,
-// messages. Out: events as programs see them, put together where they come in pieces. The connection is opened by
-// `join`. Events are taken as they come, because the daemon keeps what is not taken without a bound; here there is one.
+// A group member's connection to a daemon's CPG service (spec: services 2), opened by `join`. In: joins, messages. Out:
+// events in their public form, with partial messages reassembled. Events are read as they arrive and queued here with a
+// bound, because the daemon's own queue is unbounded.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { Errno } from '../../base/sys/errno.js'
@@ -45,15 +45,15 @@ import { type DaemonAccessOptions, openConnection } from './daemon-access.js'
 
 /** CPG_TYPE_AGREED; daemons treat all guarantees alike. */
 const AGREED = 2
-/** Multicasts heed the level of flow control that everything else ignores (spec: ipc 12.1). */
+/** Multicasts honor a flow control level that other requests ignore (spec: ipc 12.1). */
 const MCAST_THRESHOLD = 2
 const OTHER_THRESHOLD = 1
-/** What an event takes up besides its data. */
+/** The size counted for an event in addition to its data. */
 const EVENT_OVERHEAD_BYTES = 64
-/** Bounds of the messages that wait behind one that is sent in pieces. */
+/** The limits on messages that are queued behind one that is sent in pieces. */
 const MAX_ORDERED = 65_536
 const MAX_ORDERED_BYTES = 256 << 20
-/** Between attempts while the ring is busy: first, and at most. */
+/** The initial and maximum retry delay while the ring is busy. */
 const RETRY_MIN_MS = 1
 const RETRY_MAX_MS = 20
 /** A message up to this length fits into the queue of a C daemon, unless it follows a longer one. */
@@ -65,29 +65,29 @@ const SHORT_BYTES = 16 << 10
 const ROSTER_PREFIX = `replicas of ${SHARED_GROUP_PREFIX}`
 /** Holds a membership event with thousands of members. */
 const ROSTER_MESSAGE_BYTES = 128 << 10
-/** How long the last words to the daemon may take. */
+/** The timeout of the finalize request to the daemon. */
 const FINALIZE_MS = 1000
 
 export interface IpcMemberOptions extends DaemonAccessOptions {
   readonly nodeId: number
-  /** Bytes of events that may wait to be taken before the membership is ended. */
+  /** The maximum size of unread events. Beyond it, the membership is ended. */
   readonly maxQueuedBytes: number
-  /** Whether the daemon tells what every node has. Rejects with ClusterError. */
+  /** Resolves with true if the daemon supports safe delivery. Rejects with ClusterError. */
   readonly tellsSafety: () => Promise<boolean>
 }
 
 export class IpcMemberConnection implements MemberConnection {
   readonly #options: IpcMemberOptions
-  /** Something has happened: events are there, or the end. */
+  /** Called when there are new events, or the connection has ended. */
   readonly #rung: () => void
   readonly #events = new UnreadEvents<ConnectionEvent>(sizeOf)
   readonly #assembly = new Assembly()
-  /** Of the last 'uncertain'. */
+  /** The node ids of the last 'uncertain' event. */
   #companions: readonly number[] = []
   readonly #delivery: CpgDelivery = { nodeId: 0, pid: 0, dataOff: 0, dataLength: 0, type: 0, total: 0 }
   #client: IpcClient | undefined
   readonly #openSends = new OpenSends()
-  /** Whether the daemon tells what every node has, as ours does and a C daemon does not; undefined until asked. */
+  /** Whether the daemon supports safe delivery, which a C daemon does not. Undefined until it has been queried. */
   #tellsSafety: boolean | undefined
   #lastWasLong = false
   #refusal: CsErrorCode | undefined
@@ -95,7 +95,7 @@ export class IpcMemberConnection implements MemberConnection {
   #ended = false
   #closing: Promise<void> | undefined
   #rings = false
-  /** Messages and requests behind a long message follow each other here. */
+  /** The promise chain that keeps messages and requests in order behind a long message. */
   #order: Promise<unknown> | undefined
   #ordered = 0
   #orderedBytes = 0
@@ -105,7 +105,7 @@ export class IpcMemberConnection implements MemberConnection {
     this.#rung = rung
   }
 
-  /** Resolves when nothing is left of the connection. */
+  /** Resolves when the connection is fully closed. */
   get closed(): Promise<void> {
     return this.#closing ?? Promise.resolve()
   }
@@ -125,7 +125,7 @@ export class IpcMemberConnection implements MemberConnection {
         lost: error => this.#lost(error),
       })
     } catch (error) {
-      // Told as the reason of the end: a code would not say enough.
+      // Report the error as the reason for the end, because a code alone would not say enough.
       this.#end(error as Error)
       return error instanceof ClusterError ? error.number : CsError.LIBRARY
     }
@@ -177,7 +177,7 @@ export class IpcMemberConnection implements MemberConnection {
     return result
   }
 
-  /** What is performed is known without looking. */
+  /** Does nothing, because IPC requests settle without polling. */
   service(): void {}
 
   next(): ConnectionEvent | undefined {
@@ -194,7 +194,9 @@ export class IpcMemberConnection implements MemberConnection {
     this.refuse(failure)
   }
 
-  /** What can be sent at once. An ordinary user's datagrams are shorter than shared memory is. */
+  /**
+   * The largest message that can be sent in one piece. An unprivileged user's datagrams hold less than shared memory.
+   */
   get #wholeBytes(): number {
     if (this.#client === undefined) return CPG_MAX_ATOMIC_LENGTH
     return Math.min(CPG_MAX_ATOMIC_LENGTH, this.#client.maxMessage - PARTIAL_DATA)
@@ -213,7 +215,7 @@ export class IpcMemberConnection implements MemberConnection {
 
   /**
    * A C daemon switches flow control off after a membership change, even if its queue is full. It notices that at the
-   * next request, and drops it if it is a message (spec: ipc 13.3). So a request that is answered goes first.
+   * next request, and drops it if it is a message (spec: ipc 13.3). So a request that has a response goes first.
    */
   async #sendWhenRoom(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
     do {
@@ -238,7 +240,7 @@ export class IpcMemberConnection implements MemberConnection {
     )
   }
 
-  /** Pieces are answered. One that comes too late, after a change of membership, makes the message begin again. */
+  /** Sends a message in acknowledged pieces. If the membership changes between two pieces, the message is restarted. */
   async #sendPieces(bytes: Uint8Array, guarantee: number): Promise<CsErrorCode> {
     const total = bytes.length
     let off = 0
@@ -253,7 +255,7 @@ export class IpcMemberConnection implements MemberConnection {
     return CsError.OK
   }
 
-  /** Makes a request, again and again while the ring is busy. */
+  /** Sends a request, and retries it while the ring is busy. */
   async #insist(
     head: Uint8Array,
     body: Uint8Array = new Uint8Array(0),
@@ -269,7 +271,7 @@ export class IpcMemberConnection implements MemberConnection {
       } catch (error) {
         return this.#codeOf(error)
       }
-      // BUSY: an earlier join or leave of this very connection is under way.
+      // BUSY: an earlier join or leave on this connection is still in progress.
       if (code !== CsError.TRY_AGAIN && code !== CsError.BUSY) return code as CsErrorCode
       await pause(wait)
     }
@@ -287,7 +289,7 @@ export class IpcMemberConnection implements MemberConnection {
     }
   }
 
-  /** False when it is malformed. Unknown ones are let go. */
+  /** Handles an event from the daemon. Returns false if it is malformed. Unknown events are ignored. */
   #take(buf: Uint8Array, off: number, len: number): boolean {
     switch (readS32(buf, off, HOST_LITTLE_ENDIAN)) {
       case CpgEvent.deliver:
@@ -365,7 +367,7 @@ export class IpcMemberConnection implements MemberConnection {
     if (!this.#ended) this.#end(error)
   }
 
-  /** The membership is over, and not because the program wished it: the last event says why. */
+  /** Ends the membership without a request from the client. The last event gives the reason. */
   #end(reason: 'slow' | Error): void {
     this.#refusal ??= reason === 'slow' ? CsError.NO_RESOURCES : CsError.LIBRARY
     if (reason !== 'slow') this.lostBy = reason
@@ -374,7 +376,7 @@ export class IpcMemberConnection implements MemberConnection {
     this.#ring()
   }
 
-  /** Takes leave of the daemon, which then knows at once that this process may join again. */
+  /** Sends a finalize request, so that the daemon immediately allows this process to join again. */
   #finalize(): void {
     this.#closing ??= this.#sayGoodBye()
   }
@@ -385,7 +387,7 @@ export class IpcMemberConnection implements MemberConnection {
     const client = this.#client
     if (client !== undefined) {
       const late = setTimeout(() => client.close(), FINALIZE_MS)
-      // A connection that is lost has nobody to say it to.
+      // Ignore the error if the connection is already lost.
       await client.request(bareRequest(CpgRequest.finalize)).catch(() => {})
       clearTimeout(late)
       client.close()
@@ -394,7 +396,7 @@ export class IpcMemberConnection implements MemberConnection {
     this.#ring()
   }
 
-  /** Once for all events of a turn. */
+  /** Notifies the owner once for all events of this turn. */
   #ring(): void {
     if (this.#rings) return
     this.#rings = true

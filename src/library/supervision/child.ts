@@ -1,6 +1,6 @@
-// The side of the supervised process: life signs, stored data, the end with the supervisor. In: calls of the program,
-// answers of the supervisor. Out: messages on the channel to the supervisor. Must not know: what the supervisor decides
-// (recovery.ts).
+// The supervised process's side of supervision: heartbeats, stored data, and exiting with the supervisor. In:
+// application calls, the supervisor's responses. Out: messages on the IPC channel. Must not know: what the supervisor
+// decides (recovery.ts).
 
 import { CsError } from '../../base/cs-errors.js'
 import { type Bytes, checkBoolean, checkFunction } from '../core/arguments.js'
@@ -19,60 +19,62 @@ import {
 } from './messages.js'
 
 export interface SupervisedOptions {
-  /** The program calls `alive` itself. Otherwise a timer does, as long as the event loop runs. */
+  /** If true, the application calls `alive` itself. Otherwise a timer sends heartbeats while the event loop runs. */
   readonly manual?: boolean
-  /** Asked before each life sign of the timer. No sign is sent if it gives false, throws or takes long. */
+  /**
+   * A health check that runs before each timer heartbeat. None is sent if it returns false, throws or is still running.
+   */
   readonly check?: () => boolean | Promise<boolean>
 }
 
-/** What a supervised program knows of its supervision. */
+/** A supervised process's interface to its supervisor. */
 export interface Supervised {
-  /** From 1; each restart adds one. */
+  /** The instance number, which starts at 1 and increases with each restart. */
   readonly instance: number
-  /** What this process or an earlier one has stored last; empty at first. */
+  /** The data last stored by this process or an earlier instance; initially empty. */
   readonly data: Uint8Array
-  /** A life sign. The supervisor expects one in every interval. */
+  /** Sends a heartbeat. The supervisor expects one in every interval. */
   alive(): void
-  /** Resolves when the supervisor has the data, which then survive this process. */
+  /** Resolves when the supervisor has the data, which then survives a restart of this process. */
   store(data: Bytes): Promise<void>
-  /** Resolves when the program may end on purpose. Before that, any end is a failure, whatever the exit code. */
+  /** Resolves when the process may exit on purpose. Before that, any exit is a failure, whatever the exit code. */
   finish(): Promise<void>
-  /** The process is killed and no other one is started. Does not return. */
+  /** Reports a permanent failure: the process is killed and not restarted. Never resolves. */
   failed(): Promise<never>
 }
 
-/** Life signs per interval. */
+/** The number of heartbeats per interval. */
 const SIGNS = 4
-/** For messages and for the end of the supervisor. */
+/** This module's own listeners on `process`: one for messages, and one for the supervisor's exit. */
 const OWN_LISTENERS = 2
-/** Until the supervisor has told its own. */
+/** The grace period to use until the supervisor has sent its own value. */
 const GRACE_MS = 5000
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 let present: Promise<Supervised> | undefined
 
-/** Taken out of the environment: programs that this one starts would take it for theirs. */
+/** Remove the variable from the environment, so that child processes do not think that they are supervised. */
 const supervisorPid = process.env[SUPERVISOR_VARIABLE]
 delete process.env[SUPERVISOR_VARIABLE]
 
-/** Whether this process was started by `supervise`, and its supervisor is there. */
+/** True if this process was started by `supervise`, and its supervisor is still connected. */
 export function isSupervised(): boolean {
   return process.connected === true && supervisorPid === `${process.ppid}`
 }
 
-/** Throws in a process whose supervisor has ended before the two had met. */
+/** Throws if this process's supervisor exited before the connection was opened. */
 export function checkSupervisor(): void {
   if (supervisorPid === undefined || process.send === undefined || isSupervised()) return
   throw new ConnectionLostError(`the supervisor of this program, process ${supervisorPid}, has ended`)
 }
 
 /**
- * Resolves when this process is watched. Further calls give the same object. Rejects if `supervise` has not started
- * this program.
+ * Resolves when this process is being supervised. Further calls return the same object. Rejects if `supervise` did not
+ * start this process.
  */
 export function supervised(options: SupervisedOptions = {}): Promise<Supervised> {
   present ??= begin(options).catch(error => {
-    // With other options it may succeed.
+    // Allow a retry, which may succeed with other options.
     present = undefined
     throw error
   })
@@ -106,11 +108,11 @@ export class SupervisorConnection {
   #terms: SupervisedTerms | undefined
   #data: Uint8Array = new Uint8Array()
   #timer: NodeJS.Timeout | undefined
-  /** How often the program has ended the watch. */
+  /** The number of calls of `release`, which lets a pending `watch` detect that it was cancelled. */
   #releases = 0
-  /** A life sign or its check is under way. */
+  /** True while a heartbeat or its health check is in progress. */
   #isBusy = false
-  /** Messages for the program, which does not listen yet. */
+  /** Messages for the application that arrived before it added a listener. */
   #unheard: unknown[] = []
 
   static async open(): Promise<SupervisorConnection> {
@@ -139,7 +141,7 @@ export class SupervisorConnection {
     return this.#data
   }
 
-  /** Resolves when the process is watched, which may take until there is quorum. */
+  /** Resolves when the process is being watched, which may wait for quorum. */
   async watch({ manual = false, check }: SupervisedOptions): Promise<void> {
     const releases = this.#releases
     await this.#request({ call: 'watch' })
@@ -147,14 +149,14 @@ export class SupervisorConnection {
     if (manual || intervalMs === 0 || releases !== this.#releases) return
     const isWell = check ?? (() => true)
     this.#timer = setInterval(() => this.#sign(isWell), Math.min(intervalMs / SIGNS, MAX_TIMER_MS))
-    // A program that has nothing left to do ends as it would alone.
+    // The heartbeat timer must not keep an idle process alive.
     this.#timer.unref()
   }
 
   alive(): void {
     if (this.#isBusy) return
     this.#isBusy = true
-    // One at a time: a supervisor that stands still would let them pile up here.
+    // Send one heartbeat at a time, so that they do not pile up if the supervisor stalls.
     this.#send({ call: 'alive' }, () => {
       this.#isBusy = false
     })
@@ -174,7 +176,7 @@ export class SupervisorConnection {
   async release(): Promise<void> {
     this.#releases++
     clearInterval(this.#timer)
-    // Without a supervisor, nobody takes the end for a failure.
+    // Ignore errors: without a supervisor, an exit cannot count as a failure.
     await this.#request({ call: 'release' }).catch(() => {})
   }
 
@@ -192,13 +194,13 @@ export class SupervisorConnection {
     try {
       isWell = await check()
     } catch {
-      // As if it had said no.
+      // A check that throws counts as failed.
     }
     this.#isBusy = false
     if (isWell) this.alive()
   }
 
-  /** The program does not end while it waits for an answer. Rejects when the supervisor has ended. */
+  /** Sends a request, and keeps the process alive until the response. Rejects if the supervisor has exited. */
   #request(request: SupervisedRequest): Promise<SupervisorAnswer> {
     const id = ++this.#last
     process.channel?.ref()
@@ -210,7 +212,7 @@ export class SupervisorConnection {
   }
 
   #send(message: SupervisedMessage, sent: () => void = () => {}): void {
-    // Without a supervisor this process is about to end.
+    // Without a supervisor this process is about to exit, so the message is dropped.
     if (process.connected) process.send?.(markedMessage(message), undefined, undefined, sent)
   }
 
@@ -225,21 +227,21 @@ export class SupervisorConnection {
     this.#hold()
   }
 
-  /** As Node.js does where nobody else listens: early messages wait for the program. */
+  /** Replays early messages once the application listens, as Node.js would without this module's listener. */
   #listenersChanged(): void {
     this.#hold()
     if (process.listenerCount('message') === 1) return
     for (const message of this.#unheard.splice(0)) process.emit('message', message, undefined)
   }
 
-  /** The program goes on while it waits for an answer, or listens to its supervisor by itself. */
+  /** Keeps the process alive while it awaits a response, or while the application has its own channel listeners. */
   #hold(): void {
     const listeners = process.listenerCount('message') + process.listenerCount('disconnect')
     if (this.#waiting.size > 0 || listeners > OWN_LISTENERS) process.channel?.ref()
     else process.channel?.unref()
   }
 
-  /** Nobody would end this process, or start another one, so it does not outlive its supervisor. */
+  /** Terminates this process after its supervisor has exited, because nothing else would stop or restart it. */
   #orphaned(): void {
     for (const { reject } of this.#waiting.values()) reject(supervisorLost())
     this.#waiting.clear()

@@ -1,16 +1,16 @@
 // The keys of a supervised process in the configuration map, resources.process.PID.*, from which the daemon's watchdog
-// sees how it is (spec: services 8.3, config 18.2). In: states, life signs. Out: keys, written one after the other.
-// Must not know: what leads to a state.
+// reads its health (spec: services 8.3, config 18.2). In: states, heartbeats. Out: sequential key writes. Must not
+// know: what leads to a state.
 
 import type { ConfigurationMap } from '../core/cmap.js'
 import type { RecoveryPolicy, SupervisedState } from './recovery.js'
 
-/** The part of the configuration map that it takes. */
+/** The methods of the configuration map that ProcessKeys needs. */
 export type ProcessKeysMap = Pick<ConfigurationMap, 'set' | 'delete'>
 
 const KEYS = ['recovery', 'poll_period', 'last_updated', 'state'] as const
 
-/** Names in use by this program: it may supervise several processes. */
+/** The key names in use by this process, which may supervise several children. */
 const names = new Set<string>()
 
 export class ProcessKeys {
@@ -21,7 +21,7 @@ export class ProcessKeys {
   #last: Promise<void> = Promise.resolve()
   #isTouching = false
 
-  /** `onError` gets what the map answers to writes that nobody waits for. */
+  /** `onError` receives the errors of writes that are not awaited. */
   constructor(map: ProcessKeysMap, intervalMs: number, onError: (error: Error) => void) {
     this.#map = map
     this.#intervalMs = intervalMs
@@ -36,7 +36,7 @@ export class ProcessKeys {
   /** Rejects if the keys cannot be written. */
   async register(policy: RecoveryPolicy): Promise<void> {
     try {
-      // The watchdog looks at a resource from when it has a state, so that comes last.
+      // The watchdog starts monitoring a resource when it has a state, so write that key last.
       await this.#map.set(this.#key('recovery'), { type: 'str', value: policy })
       await this.#map.set(this.#key('poll_period'), { type: 'u64', value: BigInt(Math.ceil(this.#intervalMs)) })
       await this.#map.set(this.#key('last_updated'), { type: 'u64', value: 0n })
@@ -51,9 +51,9 @@ export class ProcessKeys {
     this.#write(() => this.#map.set(this.#key('state'), { type: 'str', value }))
   }
 
-  /** The process has been heard of. */
+  /** Records a heartbeat in `last_updated`. */
   touch(): void {
-    // Where no life signs are expected the time stays 0: the watchdog would take an old one for silence.
+    // If no heartbeats are expected, the time stays 0, because the watchdog would treat an old time as a timeout.
     if (this.#intervalMs === 0 || this.#isTouching) return
     this.#isTouching = true
     this.#write(() => {

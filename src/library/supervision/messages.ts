@@ -1,16 +1,16 @@
-// What a supervisor and its process say to each other, over the channel that Node.js opens between them. The program
-// may use that channel, too: its own messages are left alone. In: values of either side. Out: typed messages. Must not
-// know: what follows from a message.
+// The messages between a supervisor and its child, sent over the Node.js IPC channel. The application may use that
+// channel too; its own messages are left alone. In: values from either side. Out: typed messages. Must not know: how a
+// message is handled.
 
 import { constants } from 'node:os'
 import { CsError } from '../../base/cs-errors.js'
 import { bytesOf, wrongArgument } from '../core/arguments.js'
 import { ClusterError } from '../core/errors.js'
 
-/** Environment variable of the process: the process id of its supervisor. */
+/** The environment variable that gives a child the process id of its supervisor. */
 export const SUPERVISOR_VARIABLE = 'COROSYNC_SAM_SUPERVISOR'
 
-/** Longest data that a process can store with its supervisor. */
+/** The maximum size in bytes of the data that a process can store with its supervisor. */
 export const STORED_DATA_MAX = 16 * 1024 * 1024
 
 const MARK = 'corosync-sam'
@@ -20,12 +20,12 @@ export type SupervisedRequest =
   | { readonly call: 'store'; readonly data: Uint8Array }
   | { readonly call: 'warn'; readonly signal: NodeJS.Signals }
 
-/** The answer to a request repeats its number. */
+/** A message from the child. The response to a request has the same `id`. */
 export type SupervisedMessage = (SupervisedRequest & { readonly id: number }) | { readonly call: 'alive' | 'failed' }
 
 /** The answer to `hello`. */
 export interface SupervisedTerms {
-  /** From 1; each restart adds one. */
+  /** The instance number, which starts at 1 and increases with each restart. */
   readonly instance: number
   readonly data: Uint8Array
   readonly intervalMs: number
@@ -42,7 +42,7 @@ export function markedMessage(message: SupervisedMessage | SupervisorAnswer): ob
   return { mark: MARK, ...message }
 }
 
-/** Undefined for a message of the program. */
+/** Returns undefined for the application's own messages. */
 export function supervisedMessage(message: unknown): SupervisedMessage | undefined {
   return isMarked(message) && 'call' in message ? (message as SupervisedMessage) : undefined
 }
@@ -51,10 +51,10 @@ export function supervisorAnswer(message: unknown): SupervisorAnswer | undefined
   return isMarked(message) && !('call' in message) ? (message as SupervisorAnswer) : undefined
 }
 
-/** A copy, which later changes of the bytes do not reach. */
+/** Validates the data's size and returns a copy, so that the caller may modify its buffer. */
 export function storedData(name: string, value: unknown): Uint8Array {
   const data = bytesOf(name, value)
-  // Not `slice`, which copies nothing of a Buffer.
+  // Avoid `slice`, which does not copy a Buffer.
   if (data.length <= STORED_DATA_MAX) return new Uint8Array(data)
   throw new ClusterError(CsError.NO_MEMORY, `${name} has ${data.length} bytes, more than ${STORED_DATA_MAX}`)
 }

@@ -1,56 +1,59 @@
-// What the supervisor of a process decides: when to start it, warn it, kill it, start it again or end with it. In: life
-// signs, exits, quorum, the time. Out: actions in order, the time of the next decision. Times are milliseconds of a
-// clock that never goes back. Must not know: processes, signals by name, the configuration map.
+// The supervisor's decisions: when to start, warn, kill or restart the process, or give up. In: heartbeats, exits,
+// quorum, the time. Out: ordered actions, and the next deadline. Times are milliseconds of a monotonic clock. Must not
+// know: processes, signal names, the configuration map.
 
-/** What follows a failure: the end of the supervision, or a new process. */
+/** The response to a failure: end the supervision, or restart the process. */
 export type RecoveryPolicy = 'quit' | 'restart'
 
 /**
- * `exit`: the process ended while it was watched. `silence`: no life sign came in time. `quorum`: the node has lost
+ * `exit`: the process exited while it was watched. `silence`: a heartbeat timed out. `quorum`: the node has lost
  * quorum.
  */
 export type RecoveryReason = 'exit' | 'silence' | 'quorum'
 
 /**
- * `finished`: the process ended after it had said so. `stopped`: the supervisor's program wanted it. `failed`: the
- * process said that a restart would not help. `restarts`: there were too many in a short time. The other reasons end a
- * supervision with the policy `quit`.
+ * `finished`: the process exited after announcing it. `stopped`: the application called `stop`. `failed`: the process
+ * reported a permanent failure. `restarts`: the restart limit was exceeded. The other reasons end a supervision with
+ * the policy `quit`.
  */
 export type SupervisionEndReason = RecoveryReason | 'finished' | 'stopped' | 'failed' | 'restarts'
 
-/** As the key `state` names them in the configuration map. */
+/** The values of the `state` key in the configuration map. */
 export type SupervisedState = 'stopped' | 'running' | 'waiting for quorum' | 'failed'
 
 export type RecoveryAction =
-  /** The reason is that of a restart. */
+  /** Starts the process. `reason` is set for a restart. */
   | { readonly do: 'start'; readonly instance: number; readonly reason?: RecoveryReason }
   | { readonly do: 'warn'; readonly reason: RecoveryReason | 'stopped' }
   | { readonly do: 'kill' }
   | { readonly do: 'state'; readonly state: SupervisedState }
-  /** The process may know that it is watched from now on. */
+  /** Confirms to the process that it is being watched from now on. */
   | { readonly do: 'watch' }
   | { readonly do: 'end'; readonly reason: SupervisionEndReason }
 
 export interface RecoveryRules {
   readonly policy: RecoveryPolicy
   readonly needsQuorum: boolean
-  /** Longest time between life signs; 0 if none are expected. */
+  /** The maximum time between heartbeats; 0 if none are expected. */
   readonly intervalMs: number
-  /** From the start of the process to its first life sign. */
+  /** The maximum time from the start of the process to its first heartbeat. */
   readonly startupMs: number
-  /** From the warning to the end by force. */
+  /** The time from the warning signal to SIGKILL. */
   readonly graceMs: number
-  /** So many restarts are allowed in `withinMs`; those for want of quorum do not count. */
+  /** The maximum number of restarts within `withinMs`. Restarts after a loss of quorum do not count. */
   readonly restarts: number
   readonly withinMs: number
   /**
-   * As in C: the process starts without quorum, and is watched from when it asks for it. Otherwise it is watched from
-   * the beginning, and starts when there is quorum.
+   * If true, as in C, the process starts without quorum, and is watched once it requests that. Otherwise it starts only
+   * with quorum, and is watched from the start.
    */
   readonly watchesOnRequest: boolean
 }
 
-/** `unwatched` may end as it likes; `asking` waits for quorum to be watched; `condemned` has been warned or killed. */
+/**
+ * `unwatched`: the process may exit freely. `asking`: it waits for quorum to be watched. `condemned`: it has been
+ * warned or killed.
+ */
 type Phase = 'waiting' | 'starting' | 'unwatched' | 'asking' | 'watched' | 'condemned' | 'over'
 
 const NEVER = Number.POSITIVE_INFINITY
@@ -59,23 +62,23 @@ export class ProcessRecovery {
   readonly #rules: RecoveryRules
   #phase: Phase = 'waiting'
   #isQuorate = false
-  /** The source of quorum has ended. */
+  /** True once quorum tracking has ended, so the quorum state is unknown. */
   #isBlind = false
   #instance = 0
-  /** When silence, or patience with a condemned process, ends. */
+  /** The deadline for the next heartbeat, or the end of the grace period after a warning. */
   #deadline = NEVER
-  /** Why the process has to end. */
+  /** The reason why the process is being terminated. */
   #verdict: RecoveryReason | 'stopped' | 'failed' | undefined
-  /** Of the restart that waits for quorum. */
+  /** The reason for a restart that is waiting for quorum. */
   #restartReason: RecoveryReason | undefined
-  /** Times of the latest restarts that count. */
+  /** The times of the recent restarts that count towards the limit. */
   #restarts: number[] = []
 
   constructor(rules: RecoveryRules) {
     this.#rules = rules
   }
 
-  /** When `expire` has something to decide. */
+  /** The time at which to call `expire` next. */
   get nextDeadline(): number {
     return this.#deadline
   }
@@ -99,8 +102,8 @@ export class ProcessRecovery {
   }
 
   /**
-   * Nobody will say any more whether there is quorum: a process that is watched must not run, and no other one. One
-   * that is on its own may end as it likes.
+   * Called when quorum tracking has ended. A watched process is terminated and not restarted; an unwatched one may exit
+   * freely.
    */
   loseSight(now: number): RecoveryAction[] {
     this.#isBlind = true
@@ -119,36 +122,36 @@ export class ProcessRecovery {
     return [{ do: 'state', state: 'waiting for quorum' }]
   }
 
-  /** A life sign. One that comes after the warning is too late. */
+  /** Records a heartbeat. One that arrives after the warning is ignored. */
   alive(now: number): void {
     if (this.#phase === 'watched') this.#enter('watched', this.#silentFrom(now))
   }
 
-  /** The process wants to be on its own, and to end when it likes. */
+  /** Stops watching the process, which may then exit freely. */
   release(): RecoveryAction[] {
     if (this.#phase === 'condemned' || this.#phase === 'unwatched') return []
     this.#enter('unwatched', NEVER)
     return [{ do: 'state', state: 'stopped' }]
   }
 
-  /** The process says that it has failed for good. */
+  /** Called when the process reports a permanent failure. */
   fail(): RecoveryAction[] {
     this.#verdict = 'failed'
     this.#enter('condemned', NEVER)
     return [{ do: 'state', state: 'failed' }, { do: 'kill' }]
   }
 
-  /** The program of the supervisor wants the end. */
+  /** Called when the application stops the supervision. */
   stop(now: number): RecoveryAction[] {
     if (this.#phase === 'over') return []
     if (this.#phase === 'waiting') return this.#end('stopped')
     if (this.#phase !== 'condemned') return this.#condemn('stopped', now)
-    // It has been warned already, and must not come back.
+    // The process has already been warned, so only prevent its restart.
     if (this.#verdict !== 'failed') this.#verdict = 'stopped'
     return []
   }
 
-  /** The process has ended, or could not be started. */
+  /** Called when the process has exited, or could not be started. */
   exited(now: number): RecoveryAction[] {
     const reason = this.#verdict ?? (this.#phase === 'unwatched' ? 'finished' : 'exit')
     this.#verdict = undefined
@@ -182,7 +185,7 @@ export class ProcessRecovery {
     if (watchesOnRequest) this.#enter('unwatched', NEVER)
     else if (intervalMs > 0) this.#enter('starting', now + startupMs)
     else {
-      // Nothing will be heard of it, perhaps.
+      // Without heartbeats the process may never register, so treat it as running now.
       this.#enter('watched', NEVER)
       return [start, { do: 'state', state: 'running' }]
     }
@@ -218,10 +221,10 @@ export class ProcessRecovery {
     return this.#rules.intervalMs === 0 ? NEVER : now + this.#rules.intervalMs
   }
 
-  /** Counts the restart if it may take place. */
+  /** Returns true, and counts the restart, if the limit allows one. */
   #mayRestart(now: number): boolean {
     const { restarts, withinMs } = this.#rules
-    // Without a limit nothing is kept.
+    // Without a limit there is no need to record restart times.
     if (restarts === NEVER) return true
     this.#restarts = this.#restarts.filter(time => now - time < withinMs)
     if (this.#restarts.length >= restarts) return false

@@ -1,6 +1,6 @@
-// A process that is watched and started again, after the Simple Availability Manager of corosync. In: a script, a
-// policy, life signs, quorum. Out: its processes, the reason of the end. What is decided when is in recovery.ts;
-// the other side, in child.ts. Must not know: what the process does.
+// Supervises and restarts a process, modeled on corosync's Simple Availability Manager. In: a script, a policy,
+// heartbeats, quorum. Out: its processes, and why the supervision ended. The decisions are in recovery.ts, and the
+// child's side is in child.ts. Must not know: what the process does.
 
 import type { ChildProcess, ForkOptions } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -27,14 +27,14 @@ import type { RecoveryPolicy, RecoveryReason, SupervisionEndReason } from './rec
 import { Supervision } from './supervision.js'
 
 export interface ProcessExit {
-  /** Null if a signal ended it, or if it could not be started. */
+  /** The exit code, or null if the process was killed by a signal or could not be started. */
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
 }
 
-/** A process that takes the place of one that has ended. */
+/** Reports a restart, with the exit status of the previous process. */
 export interface RestartEvent extends ProcessExit {
-  /** Of the new process. */
+  /** The instance number of the new process. */
   readonly instance: number
   readonly reason: RecoveryReason
 }
@@ -42,49 +42,49 @@ export interface RestartEvent extends ProcessExit {
 export interface WarningEvent {
   readonly pid: number | undefined
   readonly instance: number
-  /** `stopped`: this program called `stop`. */
+  /** Why the process is being terminated. `stopped`: the application called `stop`. */
   readonly reason: RecoveryReason | 'stopped'
 }
 
-/** How the last process ended, and why there is no other one. */
+/** The exit status of the last process, and why it is not restarted. */
 export interface SupervisionEnd extends ProcessExit {
   readonly reason: SupervisionEndReason
   readonly instance: number
-  /** Why the process could not be started, or why quorum is not known any more. */
+  /** Why the process could not be started, or why quorum tracking failed. */
   readonly error?: Error
 }
 
 export interface SuperviseOptions
   extends Pick<ForkOptions, 'cwd' | 'env' | 'execArgv' | 'execPath' | 'silent' | 'uid' | 'gid'> {
-  /** After a failure: another process (`restart`, the default) or the end. */
+  /** What to do after a failure: `restart` the process (the default), or `quit`. */
   readonly policy?: RecoveryPolicy
   /** Usually `cluster.quorum`. The process runs only while the node has quorum. */
   readonly quorum?: Pick<Quorum, 'track'>
-  /** Usually `cluster.cmap`. The state of the process is in its keys resources.process.PID.*, for the watchdog. */
+  /** Usually `cluster.cmap`. The process's state is published in the keys resources.process.PID.*, for the watchdog. */
   readonly cmap?: ProcessKeysMap
-  /** Longest time without a life sign (1000). 0: only the end of the process is noticed. */
+  /** The maximum time between heartbeats. Default: 1000. With 0, only an exit of the process is detected. */
   readonly intervalMs?: number
-  /** From the start to the first life sign (30 000). */
+  /** The maximum time from the start to the first heartbeat. Default: 30 000. */
   readonly startupMs?: number
-  /** From the warning to SIGKILL; `intervalMs` by default, or 5000 if that is 0. */
+  /** The time from the warning signal to SIGKILL. Defaults to `intervalMs`, or to 5000 if that is 0. */
   readonly graceMs?: number
-  /** SIGTERM by default. */
+  /** The signal that asks the process to exit. Default: SIGTERM. */
   readonly warnSignal?: NodeJS.Signals
-  /** The supervision ends when more restarts than this would follow each other in that time: 5 in 10 s by default. */
+  /** The supervision ends if the process needs more than `restarts` restarts within `withinMs`. Default: 5 in 10 s. */
   readonly restartLimit?: { readonly restarts: number; readonly withinMs: number }
-  /** What the first process finds as its stored data. */
+  /** The initial stored data of the first process. */
   readonly data?: Bytes
-  /** This program gives signals on to the process, and ends as it has ended. */
+  /** If true, this process forwards signals to the child, and exits with the child's status. */
   readonly endWithChild?: boolean
   /**
-   * Each process that was started: to read its output, or to exchange messages with it. Messages with a `mark` are
-   * those of the library.
+   * Called for each started process, to read its output or exchange messages with it. Messages with a `mark` belong to
+   * the library.
    */
   readonly onStart?: (child: ChildProcess, instance: number) => void
   readonly onRestart?: (event: RestartEvent) => void
-  /** The process gets the warning signal. */
+  /** Called when the process is sent the warning signal. */
   readonly onWarning?: (event: WarningEvent) => void
-  /** The keys cannot be written any more. The process is watched as before. */
+  /** Called when the cmap keys cannot be written. The process is still supervised. */
   readonly onError?: (error: Error) => void
 }
 
@@ -95,8 +95,8 @@ const RESTART_LIMIT = { restarts: 5, withinMs: 10_000 }
 const POLICIES: readonly RecoveryPolicy[] = ['quit', 'restart']
 
 /**
- * Runs a script of Node.js in a process that is watched. Resolves when it has been started, or waits for quorum. The
- * script calls `supervised`. Rejects if there is no such script, or if the keys or quorum cannot be had.
+ * Runs a Node.js script in a supervised process. Resolves when it has started, or is waiting for quorum. The script
+ * calls `supervised`. Rejects if there is no such script, or if the cmap keys or quorum tracking are unavailable.
  */
 export function supervise(
   script: string | URL,
@@ -106,7 +106,7 @@ export function supervise(
   return superviseAs(script, args, options, false)
 }
 
-/** `watchesOnRequest`: as the names of the C library have it. */
+/** Like `supervise`. `watchesOnRequest` selects the behaviour of the C library, for the `sam_*` functions. */
 export async function superviseAs(
   script: string | URL,
   args: readonly string[],
@@ -123,7 +123,7 @@ export async function superviseAs(
     throw new ClusterError(CsError.NOT_EXIST, `there is no script ${path}`)
   const { quorum, cmap } = options
   const policy = options.policy ?? 'restart'
-  // Without a limit, no life signs are expected.
+  // An infinite interval means that no heartbeats are expected.
   const intervalMs = options.intervalMs === Number.POSITIVE_INFINITY ? 0 : (options.intervalMs ?? INTERVAL_MS)
   const { restarts, withinMs } = options.restartLimit ?? RESTART_LIMIT
   const data = storedData('data', options.data ?? '')

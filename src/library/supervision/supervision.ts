@@ -1,5 +1,5 @@
-// One supervision: carries out what recovery.ts decides. In: messages and exits of the process, quorum, time, calls
-// of the program. Out: processes, signals, keys, callbacks. Must not know: why a decision is as it is.
+// One supervision, which executes the decisions of recovery.ts. In: the child's messages and exits, quorum, time,
+// application calls. Out: processes, signals, keys, callbacks. Must not know: why a decision was made.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants } from 'node:os'
@@ -27,19 +27,19 @@ export interface SupervisionPlan {
   readonly data: Uint8Array
 }
 
-/** Longest time for a timer of Node.js. */
+/** The longest delay that setTimeout accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1
-/** How long messages of a process are waited for after its end. */
+/** How long to wait for a process's remaining messages after it has exited. */
 const LAST_MESSAGES_MS = 1000
-/** Signals that ask a program to end: the process gets them, and no other one follows. */
+/** Termination signals, which are forwarded to the child and prevent a restart. */
 const ENDING = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
-/** Signals that a program gives a meaning to. SIGUSR1 belongs to the debugger of Node.js. */
+/** Application-defined signals, which are only forwarded. SIGUSR1 is reserved for the Node.js debugger. */
 const PASSED = ['SIGHUP', 'SIGUSR2'] as const
-/** Shells add this to the number of the signal that has ended a program. */
+/** Shells report a process that was killed by a signal as this value plus the signal's number. */
 const SIGNAL_EXIT = 128
 
 export class Supervision {
-  /** Resolves when there is no process any more, and none will follow. Never rejects. */
+  /** Resolves when the last process has exited and no restart will follow. Never rejects. */
   readonly ended: Promise<SupervisionEnd>
   readonly #plan: SupervisionPlan
   readonly #recovery: ProcessRecovery
@@ -52,7 +52,7 @@ export class Supervision {
   #data: Uint8Array
   #timer: NodeJS.Timeout | undefined
   #quorum: Tracking<QuorumTrackEvent> | undefined
-  /** Requests of the process to be watched, which wait for quorum. */
+  /** The ids of the child's `watch` requests that are waiting for quorum. */
   #asking: number[] = []
 
   /** Created by `supervise`. */
@@ -66,22 +66,22 @@ export class Supervision {
     })
   }
 
-  /** Of the present process; undefined while there is none. */
+  /** The id of the current process, or undefined while there is none. */
   get pid(): number | undefined {
     return this.#child?.pid
   }
 
-  /** From 1; each restart adds one. 0 before the first start. */
+  /** The instance number: 0 before the first start, then increasing with each start. */
   get instance(): number {
     return this.#instance
   }
 
-  /** What the process has stored last. */
+  /** A copy of the data that the process last stored. */
   get data(): Uint8Array {
     return this.#data.slice()
   }
 
-  /** Ends the process: by the warning signal or the given one, and by SIGKILL if it takes too long. */
+  /** Stops the process with `signal`, by default the warning signal, and with SIGKILL after the grace period. */
   async stop(signal?: NodeJS.Signals): Promise<SupervisionEnd> {
     const warnSignal = signal ?? this.#warnSignal
     checkSignal('signal', warnSignal)
@@ -122,7 +122,7 @@ export class Supervision {
     clearTimeout(this.#timer)
     const wait = this.#recovery.nextDeadline - performance.now()
     if (wait === Number.POSITIVE_INFINITY) return
-    // What this program was too busy to read is read before the process is taken for silent.
+    // Read pending messages before declaring a timeout, because this process may have been too busy to read them.
     const expire = () => setImmediate(() => this.#perform(this.#recovery.expire(performance.now())))
     this.#timer = setTimeout(expire, Math.min(Math.max(0, Math.ceil(wait)), MAX_TIMER_MS))
   }
@@ -178,13 +178,13 @@ export class Supervision {
       if (known !== undefined && this.#child === child) this.#received(known)
     })
     child.on('error', error => {
-      // Also for messages that did not reach it any more.
+      // Only spawn errors matter here. This event also fires for messages that could not be sent.
       if (child.pid !== undefined || this.#child !== child) return
       this.#error = error
       this.#exited({ code: null, signal: null })
     })
     child.on('exit', (code, signal) => {
-      // Its last messages may still be in the channel.
+      // The child's last messages may still be in the channel.
       let rest: NodeJS.Timeout | undefined
       const finish = () => {
         clearTimeout(rest)
@@ -239,13 +239,13 @@ export class Supervision {
     }
   }
 
-  /** The process is watched, or no longer wants to be. */
+  /** Responds to the pending `watch` requests, once the process is watched or has released the watch. */
   #answerAsking(): void {
     for (const id of this.#asking.splice(0)) this.#answer({ id })
   }
 
   #answer(answer: Parameters<typeof markedMessage>[0]): void {
-    // It may have ended meanwhile, which shows by itself.
+    // Ignore send errors: if the child has exited, the exit event handles that.
     if (this.#child?.connected) this.#child.send(markedMessage(answer), () => {})
   }
 
@@ -266,7 +266,7 @@ export class Supervision {
   }
 
   readonly #stopBy = (signal: NodeJS.Signals): void => {
-    // Without a process, this program ends as if there had been one.
+    // If no child is running, exit as if one had been killed by this signal.
     if (this.#child === undefined) this.#exit = { code: null, signal }
     this.stop(signal)
   }
@@ -286,7 +286,7 @@ export class Supervision {
   }
 }
 
-/** Ends this program as another one has ended. A failure must not look like an end on purpose to what started it. */
+/** Exits with the child's status. A failure always gives a non-zero code, so that it does not look intentional. */
 function endAs({ code, signal }: ProcessExit, hasFailed: boolean): void {
   if (!hasFailed && signal !== null && (ENDING as readonly string[]).includes(signal)) process.kill(process.pid, signal)
   else if (signal !== null) process.exit(SIGNAL_EXIT + constants.signals[signal])

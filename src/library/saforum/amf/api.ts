@@ -1,5 +1,5 @@
 // The availability management framework of the SA Forum, B.01.01, under the names of its C header saAmf.h (spec: ais
-// 9.5). In: calls. Out: results, callbacks that the program dispatches. The agent of the node does the work.
+// 9.5). In: calls. Out: results, and callbacks that the client dispatches. The node's agent executes the requests.
 
 import { ERROR_RECOVERIES, type ErrorRecovery } from '../../../engine/config/amf/model.js'
 import type { ComponentRequest } from '../../availability/agent/component-frames.js'
@@ -94,7 +94,7 @@ function checkProcess(processId: number): void {
   check(Number.isInteger(processId) && processId > 0 && processId <= U32_MAX)
 }
 
-/** Of the agent, after the parameters were checked. */
+/** Sends a request to the agent. The caller has validated the parameters. */
 async function ask(amfHandle: SaAmfHandleT, request: ComponentRequest) {
   await AMF.get(amfHandle).link.request(request)
   return {}
@@ -119,12 +119,12 @@ export function saAmfDispatch(amfHandle: SaAmfHandleT, dispatchFlags: SaDispatch
   return AMF.dispatch(amfHandle, dispatchFlags)
 }
 
-/** A component that is still registered has failed. */
+/** Closes the handle. A component that is still registered counts as failed. */
 export function saAmfFinalize(amfHandle: SaAmfHandleT): Answer {
   return AMF.finalize(amfHandle)
 }
 
-/** `proxyCompName`: the component of this program that speaks for it. */
+/** Registers a component. `proxyCompName`: the component of this process that is its proxy. */
 export function saAmfComponentRegister(amfHandle: SaAmfHandleT, compName: SaNameT, proxyCompName?: SaNameT): Answer {
   return resultOf(() => {
     const proxy = proxyOf(compName, proxyCompName)
@@ -136,7 +136,7 @@ export function saAmfComponentRegister(amfHandle: SaAmfHandleT, compName: SaName
   })
 }
 
-/** Without an order to end, the component has failed. */
+/** Unregisters a component. Unless it was ordered to terminate, it counts as failed. */
 export function saAmfComponentUnregister(amfHandle: SaAmfHandleT, compName: SaNameT, proxyCompName?: SaNameT): Answer {
   return resultOf(() => {
     const proxy = proxyOf(compName, proxyCompName)
@@ -151,7 +151,7 @@ function proxyOf(compName: SaNameT, proxyCompName: SaNameT | undefined): { reado
   return { proxy: proxyCompName }
 }
 
-/** NOT_EXIST if the availability manager has not started this program. */
+/** Returns this process's component name, or NOT_EXIST if the availability manager did not start it. */
 export function saAmfComponentNameGet(amfHandle: SaAmfHandleT): Promise<{ rc: SaAisErrorT; compName?: SaNameT }> {
   return resultOf(() => {
     AMF.get(amfHandle)
@@ -161,7 +161,7 @@ export function saAmfComponentNameGet(amfHandle: SaAmfHandleT): Promise<{ rc: Sa
   })
 }
 
-/** `descendentsTreeDepth`: generations; 0 for the process alone, -1 for all. */
+/** Starts passive monitoring. `descendentsTreeDepth`: the generations to watch; 0 for the process alone, -1 for all. */
 export function saAmfPmStart(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -186,7 +186,7 @@ export function saAmfPmStart(
   })
 }
 
-/** `processId` counts only without SA_AMF_PM_ALL_PROCESSES. */
+/** Stops passive monitoring. `processId` is ignored with SA_AMF_PM_ALL_PROCESSES. */
 export function saAmfPmStop(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -210,7 +210,7 @@ export function saAmfPmStop(
   })
 }
 
-/** Possible before the component registers. */
+/** Starts a health check. This may be called before the component registers. */
 export function saAmfHealthcheckStart(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -230,7 +230,7 @@ export function saAmfHealthcheckStart(
   })
 }
 
-/** `healthcheckResult`: OK or FAILED_OPERATION. */
+/** Reports the result of a component-invoked health check. `healthcheckResult`: OK or FAILED_OPERATION. */
 export function saAmfHealthcheckConfirm(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -246,7 +246,7 @@ export function saAmfHealthcheckConfirm(
   })
 }
 
-/** Without a key: all health checks of the component. */
+/** Stops a health check, or all health checks of the component if no key is given. */
 export function saAmfHealthcheckStop(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -273,7 +273,7 @@ export function saAmfHAStateGet(
   })
 }
 
-/** The component has finished the work that `saAmfCSISetCallback` told it to, with SA_AMF_HA_QUIESCING. */
+/** Reports that the component has finished quiescing, after `saAmfCSISetCallback` with SA_AMF_HA_QUIESCING. */
 export function saAmfCSIQuiescingComplete(
   amfHandle: SaAmfHandleT,
   invocation: SaInvocationT,
@@ -287,8 +287,8 @@ export function saAmfCSIQuiescingComplete(
 }
 
 /**
- * `trackFlags`: of SA_TRACK_*. The present members come in `notificationBuffer` if it is given, and to the callback if
- * not.
+ * `trackFlags`: a combination of SA_TRACK_*. The current members are returned in `notificationBuffer` if it is given,
+ * and passed to the callback otherwise.
  */
 export function saAmfProtectionGroupTrack(
   amfHandle: SaAmfHandleT,
@@ -327,7 +327,7 @@ export function saAmfProtectionGroupTrackStop(amfHandle: SaAmfHandleT, csiName: 
   })
 }
 
-/** Any program may report any component. The time and the notification are for the records of C programs. */
+/** Reports an error of any component. The detection time and notification id are accepted as in C, but ignored. */
 export function saAmfComponentErrorReport(
   amfHandle: SaAmfHandleT,
   erroneousComponent: SaNameT,
@@ -343,7 +343,7 @@ export function saAmfComponentErrorReport(
   })
 }
 
-/** What was given up after failures is used again. */
+/** Re-enables a component that was disabled after failures. */
 export function saAmfComponentErrorClear(
   amfHandle: SaAmfHandleT,
   compName: SaNameT,
@@ -355,7 +355,7 @@ export function saAmfComponentErrorClear(
   })
 }
 
-/** Answers a callback. `error`: OK if the component has done it. */
+/** Responds to a callback. `error`: OK if the component has completed the request. */
 export function saAmfResponse(amfHandle: SaAmfHandleT, invocation: SaInvocationT, error: SaAisErrorT): Answer {
   return resultOf(() => {
     checkError(error)

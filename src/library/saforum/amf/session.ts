@@ -1,5 +1,5 @@
-// One program's use of the availability management framework. In: calls of the agent. Out: callbacks that the program
-// dispatches, and its answers (spec: ais 9.5).
+// One client's session with the availability management framework. In: calls from the agent. Out: callbacks that the
+// client dispatches, and its responses (spec: ais 9.5).
 
 import { ComponentConnection } from '../../availability/agent/component-connection.js'
 import type { ComponentCall, ProtectionMember } from '../../availability/agent/component-frames.js'
@@ -37,7 +37,7 @@ const TRANSITIONS = {
 
 export class ManagedSession extends SaSession {
   readonly callbacks: SaAmfCallbacksT
-  /** Calls that the program has not answered, and how. */
+  /** The calls that the client has not responded to, with the kind of response expected. */
   readonly #unanswered = new Map<SaInvocationT, 'answer' | 'quiescing' | 'quiesced'>()
   readonly #tracked = new Map<SaNameT, ProtectionTracking>()
   #link: ComponentConnection | undefined
@@ -59,13 +59,13 @@ export class ManagedSession extends SaSession {
     this.callbacks = callbacks
   }
 
-  /** Throws LIBRARY when the agent has gone. */
+  /** The connection to the agent. Throws LIBRARY if it is lost. */
   get link(): ComponentConnection {
     this.checkConnected()
     return this.#link!
   }
 
-  /** Throws INVALID_PARAM for a call that is not there, or is answered. */
+  /** Responds to a call. Throws INVALID_PARAM if it is unknown or already has a response. */
   respond(invocation: SaInvocationT, error: SaAisErrorT): void {
     const how = this.#unanswered.get(invocation)
     if (how === undefined || how === 'quiesced') throw new SaError(SA_AIS_ERR_INVALID_PARAM)
@@ -74,7 +74,7 @@ export class ManagedSession extends SaSession {
     this.link.answer(Number(invocation), reasonOf(error))
   }
 
-  /** The same for work that the component was to finish. */
+  /** Reports that a quiescing call has completed. Throws INVALID_PARAM if no such report is expected. */
   completeQuiescing(invocation: SaInvocationT, error: SaAisErrorT): void {
     if (this.#unanswered.get(invocation) !== 'quiesced') throw new SaError(SA_AIS_ERR_INVALID_PARAM)
     this.#unanswered.delete(invocation)
@@ -85,7 +85,7 @@ export class ManagedSession extends SaSession {
     this.#tracked.set(work, new ProtectionTracking(members, isOnlyChanges))
   }
 
-  /** Throws NOT_EXIST if it is not followed. */
+  /** Stops tracking a protection group. Throws NOT_EXIST if it is not tracked. */
   unfollow(work: SaNameT): void {
     if (!this.#tracked.delete(work)) throw new SaError(SA_AIS_ERR_NOT_EXIST)
   }
@@ -107,7 +107,7 @@ export class ManagedSession extends SaSession {
     this.later(tell)
   }
 
-  /** Undefined if the program has none. */
+  /** Binds the client's callback for a call. Returns undefined if it has not registered one. */
   #callbackFor(invocation: SaInvocationT, component: string, call: ComponentCall): (() => void) | undefined {
     const { callbacks } = this
     switch (call.call) {

@@ -1,5 +1,5 @@
-// What programs hear of the members of a protection group (spec: ais 9.5). In: the members after each change. Out: what
-// is different from before. Must not know: how programs are told.
+// Computes protection group notifications (spec: ais 9.5). In: the members after each change. Out: the differences from
+// the previous members. Must not know: how clients are notified.
 
 import type { ComponentHaState, ProtectionMember } from '../../availability/agent/component-frames.js'
 import {
@@ -37,7 +37,7 @@ export function protectionBufferOf(
   return { numberOfItems: notification.length, notification }
 }
 
-/** All members, without changes. */
+/** A notification buffer that lists all members as unchanged. */
 export function currentProtectionGroup(members: readonly ProtectionMember[]): SaAmfProtectionGroupNotificationBufferT {
   return protectionBufferOf(members.map(member => notificationOf(member, SA_AMF_PROTECTION_GROUP_NO_CHANGE)))
 }

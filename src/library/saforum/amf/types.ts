@@ -24,7 +24,7 @@ export type SaAmfHealthcheckInvocationT = 1 | 2
 export const SA_AMF_HEALTHCHECK_KEY_MAX = 32
 export interface SaAmfHealthcheckKeyT {
   readonly key: string
-  /** How many bytes of it count. Without it: all. */
+  /** The number of significant bytes in `key`. Defaults to all. */
   readonly keyLen?: number
 }
 
@@ -89,17 +89,17 @@ export type SaAmfCSITransitionDescriptorT = 1 | 2 | 3 | 4
 
 export interface SaAmfCSIActiveDescriptorT {
   readonly transitionDescriptor: SaAmfCSITransitionDescriptorT
-  /** Of the component that was active before, or still is. */
+  /** The name of the component that was active before, or still is. */
   readonly activeCompName: SaNameT
 }
 
 export interface SaAmfCSIStandbyDescriptorT {
   readonly activeCompName: SaNameT
-  /** 1 is the first to take over. */
+  /** The standby rank, where 1 is the first to take over. */
   readonly standbyRank: number
 }
 
-/** In C a union: only the one that suits the HA state is there. */
+/** A union in C: only the descriptor for the assigned HA state is set. */
 export interface SaAmfCSIStateDescriptorT {
   readonly activeDescriptor?: SaAmfCSIActiveDescriptorT
   readonly standbyDescriptor?: SaAmfCSIStandbyDescriptorT
@@ -111,7 +111,7 @@ export interface SaAmfCSIAttributeT {
 }
 
 export interface SaAmfCSIAttributeListT {
-  /** One for each value. */
+  /** One entry for each value, so an attribute name may occur several times. */
   readonly attr: readonly SaAmfCSIAttributeT[]
   readonly number: number
 }
@@ -120,14 +120,14 @@ export interface SaAmfCSIDescriptorT {
   readonly csiFlags: SaAmfCSIFlagsT
   readonly csiName: SaNameT
   readonly csiStateDescriptor: SaAmfCSIStateDescriptorT
-  /** Empty without SA_AMF_CSI_ADD_ONE. */
+  /** The attributes of the assignment. Empty unless `csiFlags` is SA_AMF_CSI_ADD_ONE. */
   readonly csiAttr: SaAmfCSIAttributeListT
 }
 
 export interface SaAmfProtectionGroupMemberT {
   readonly compName: SaNameT
   readonly haState: SaAmfHAStateT
-  /** Of a standby: 1 is the first to take over. */
+  /** The rank of a standby member, where 1 is the first to take over. */
   readonly rank: number
 }
 
@@ -143,7 +143,7 @@ export interface SaAmfProtectionGroupNotificationT {
 }
 
 export interface SaAmfProtectionGroupNotificationBufferT {
-  /** How many there are. With NO_SPACE, `notification` has fewer. */
+  /** The total number of notifications. With NO_SPACE, `notification` has fewer. */
   readonly numberOfItems: number
   readonly notification: readonly SaAmfProtectionGroupNotificationT[]
 }
@@ -167,7 +167,7 @@ export type saAmfCompCategoryT = number
 export const SA_AMF_2N_REDUNDANCY_MODEL = 1
 export const SA_AMF_NPM_REDUNDANCY_MODEL = 2
 export const SA_AMF_N_WAY_REDUNDANCY_MODEL = 3
-/** Spelt as in the header. */
+/** The misspelling is that of the C header. */
 export const SA_AMF_N_WAY_ACTIVE_REDUNDACY_MODEL = 4
 export const SA_AMF_NO_REDUNDANCY_MODEL = 5
 export type saAmfRedundancyModelT = 1 | 2 | 3 | 4 | 5
@@ -185,7 +185,7 @@ export const SA_AMF_NODE_NAME = 1
 export const SA_AMF_SI_NAME = 2
 export type SaAmfAdditionalInfoIdT = 1 | 2
 
-// Each callback with an invocation is answered by `saAmfResponse`.
+// The client must respond to every callback that has an invocation with `saAmfResponse`.
 
 export type SaAmfHealthcheckCallbackT = (
   invocation: SaInvocationT,

@@ -1,6 +1,6 @@
-// The checkpoint service of the SA Forum, B.01.01, under the names of its C header saCkpt.h (spec: ais 4). Programs on
-// all nodes write and read the same sections. In: calls. Out: results, callbacks that the program dispatches. Must not
-// know: how nodes agree.
+// The checkpoint service of the SA Forum, B.01.01, under the names of its C header saCkpt.h (spec: ais 4). Clients on
+// all nodes write and read the same sections. In: calls. Out: results, and callbacks that the client dispatches. Must
+// not know: how nodes agree.
 
 import {
   SA_AIS_ERR_INVALID_PARAM,
@@ -75,7 +75,7 @@ export async function saCkptInitialize(
   const { handle, ...result } = await CKPT.initialize(version, async () => {
     const { cluster, release } = await acquireCluster(true)
     const state = ckptStateOf(cluster)
-    // A majority of the nodes has to keep the checkpoints, whoever uses them.
+    // A majority of the nodes must hold a replica, even if their clients use no checkpoint.
     state.replica.keepRunning()
     return endingWith(cluster, new CheckpointSession(state, ckptCallbacks ?? {}, release))
   })
@@ -100,7 +100,10 @@ export function saCkptFinalize(ckptHandle: SaCkptHandleT): Promise<{ rc: SaAisEr
   return CKPT.finalize(ckptHandle)
 }
 
-/** `checkpointCreationAttributes`: with the flag CREATE, and only then. A `timeout` of 0 has no end, as in openais. */
+/**
+ * Pass `checkpointCreationAttributes` if and only if the CREATE flag is set. A `timeout` of 0 waits forever, as in
+ * openais.
+ */
 export function saCkptCheckpointOpen(
   ckptHandle: SaCkptHandleT,
   checkpointName: SaNameT,
@@ -117,7 +120,7 @@ export function saCkptCheckpointOpen(
   })
 }
 
-/** The callback says what has become of it, also if a parameter is wrong. */
+/** The callback receives the result, including errors for invalid parameters. */
 export function saCkptCheckpointOpenAsync(
   ckptHandle: SaCkptHandleT,
   invocation: SaInvocationT,
@@ -143,7 +146,7 @@ export function saCkptCheckpointClose(checkpointHandle: SaCkptCheckpointHandleT)
   })
 }
 
-/** The name is free at once. Programs that have the checkpoint open go on with it. */
+/** Frees the name immediately. Clients that have the checkpoint open can keep using it. */
 export function saCkptCheckpointUnlink(
   ckptHandle: SaCkptHandleT,
   checkpointName: SaNameT,
@@ -167,12 +170,15 @@ export function saCkptCheckpointRetentionDurationSet(
   })
 }
 
-/** Sections of a collocated checkpoint can be used from then on, until this program ends or its node is cut off. */
+/**
+ * Makes the local replica of a collocated checkpoint active. Its sections are then usable until this process exits or
+ * its node is partitioned.
+ */
 export function saCkptActiveReplicaSet(checkpointHandle: SaCkptCheckpointHandleT): Promise<{ rc: SaAisErrorT }> {
   return write(checkpointHandle, () => ({ kind: 'activate' }))
 }
 
-/** On a node that is cut off: what it knows. */
+/** On a partitioned node, this returns the local status, which may be stale. */
 export function saCkptCheckpointStatusGet(
   checkpointHandle: SaCkptCheckpointHandleT,
 ): Promise<{ rc: SaAisErrorT; checkpointStatus?: SaCkptCheckpointDescriptorT }> {
@@ -184,7 +190,7 @@ export function saCkptCheckpointStatusGet(
   })
 }
 
-/** `sectionId` of the result: the one that was made up, if that was wanted. */
+/** The result's `sectionId` is the generated id, if one was requested. */
 export function saCkptSectionCreate(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionCreationAttributes: SaCkptSectionCreationAttributesT,
@@ -212,7 +218,7 @@ export function saCkptSectionDelete(
   })
 }
 
-/** A section goes at that time, or a little later. */
+/** The section is deleted at `expirationTime`, or slightly later. */
 export function saCkptSectionExpirationTimeSet(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionId: SaCkptSectionIdT,
@@ -225,7 +231,7 @@ export function saCkptSectionExpirationTimeSet(
   })
 }
 
-/** Of the sections that are there now. `expirationTime` matters for LEQ and GEQ. */
+/** Starts an iteration over the sections that exist now. `expirationTime` is used only with LEQ and GEQ. */
 export function saCkptSectionIterationInitialize(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionsChosen: SaCkptSectionsChosenT,
@@ -235,7 +241,7 @@ export function saCkptSectionIterationInitialize(
     checkSectionsChosen(sectionsChosen, expirationTime)
     const opened = CHECKPOINTS.get(checkpointHandle)
     const { sections } = usableCheckpoint(await opened.read(false))
-    // Closed in the meantime.
+    // Throws BAD_HANDLE if the checkpoint was closed during the read.
     CHECKPOINTS.get(checkpointHandle)
     const chosen = [...sections.all()].filter(section => isChosen(section, sectionsChosen, expirationTime))
     const ids = chosen.map(({ id }) => id).values()
@@ -245,7 +251,7 @@ export function saCkptSectionIterationInitialize(
   })
 }
 
-/** Sections that were deleted since are left out. */
+/** Returns the next section, skipping any that were deleted since the iteration began. */
 export function saCkptSectionIterationNext(
   sectionIterationHandle: SaCkptSectionIterationHandleT,
 ): Promise<{ rc: SaAisErrorT; sectionDescriptor?: SaCkptSectionDescriptorT }> {
@@ -279,7 +285,7 @@ export function saCkptSectionIterationFinalize(
   })
 }
 
-/** Writes all elements, or none: then `erroneousVectorIndex` is the first wrong one. */
+/** Writes all elements atomically. On failure, `erroneousVectorIndex` is the first invalid element. */
 export function saCkptCheckpointWrite(
   checkpointHandle: SaCkptCheckpointHandleT,
   ioVector: readonly SaCkptIOVectorElementT[],
@@ -291,7 +297,7 @@ export function saCkptCheckpointWrite(
   })
 }
 
-/** The data are all that the section has from then on. */
+/** Replaces the entire content of the section. */
 export function saCkptSectionOverwrite(
   checkpointHandle: SaCkptCheckpointHandleT,
   sectionId: SaCkptSectionIdT,
@@ -305,9 +311,8 @@ export function saCkptSectionOverwrite(
 }
 
 /**
- * The result has the elements with new buffers, which are as long as `readSize`. Buffers of the program are filled,
- * too, as far as they have room. `allowStale`: a node that is cut off answers with what it knows, and not with
- * TRY_AGAIN.
+ * Returns the elements with new buffers of length `readSize`. The caller's buffers are filled too, up to their size.
+ * With `allowStale`, a partitioned node returns its local data instead of TRY_AGAIN.
  */
 export function saCkptCheckpointRead(
   checkpointHandle: SaCkptCheckpointHandleT,
@@ -339,7 +344,7 @@ export function saCkptCheckpointRead(
   })
 }
 
-/** Resolves when everything that was written before can be read on all nodes. */
+/** Resolves when all earlier writes can be read on all nodes. */
 export function saCkptCheckpointSynchronize(
   checkpointHandle: SaCkptCheckpointHandleT,
   timeout: SaTimeT = SA_TIME_END,
@@ -376,7 +381,7 @@ function writable(checkpointHandle: SaCkptCheckpointHandleT) {
   return opened
 }
 
-/** `request` checks the parameters, which comes first. */
+/** Submits a change. `request` validates the parameters, which must happen before the handle is checked. */
 function write(
   checkpointHandle: SaCkptCheckpointHandleT,
   request: () => OpenCheckpointRequest,
@@ -388,7 +393,7 @@ function write(
   })
 }
 
-/** What goes wrong with an element says which one it is. */
+/** Maps over an I/O vector, and adds the element's index to any error. */
 function mapVector<Result>(
   ioVector: readonly SaCkptIOVectorElementT[],
   act: (element: SaCkptIOVectorElementT) => Result,

@@ -1,5 +1,5 @@
-// What is wrong with the parameters of a call, before anybody is asked (spec: ais 4.2). In: parameters. Out: nothing,
-// or an SaError. Must not know: handles, the shared state.
+// Validates the parameters of checkpoint calls locally (spec: ais 4.2), and throws an SaError if one is invalid. Must
+// not know: handles, the replicated state.
 
 import { SA_AIS_ERR_INVALID_PARAM, SA_TIME_BEGIN, SA_TIME_END, type SaNameT, type SaTimeT } from '../common/ais.js'
 import { checkSaFlags, checkSaName, dataOf, SaError } from '../common/session.js'
@@ -32,7 +32,7 @@ const CREATION_FLAGS = [
 ]
 const ALL_FLAGS = CREATION_FLAGS.reduce((all, flags) => all | flags)
 
-/** Which sections an iteration shows. */
+/** The section filter for each kind of iteration. */
 const CHOSEN: Readonly<Record<SaCkptSectionsChosenT, (expires: SaTimeT, time: SaTimeT) => boolean>> = {
   [SA_CKPT_SECTIONS_FOREVER]: expires => expires === SA_TIME_END,
   [SA_CKPT_SECTIONS_LEQ_EXPIRATION_TIME]: (expires, time) => expires <= time,
@@ -68,7 +68,7 @@ function checkAttributes(attributes: SaCkptCheckpointCreationAttributesT): void 
   checkExpiration(retentionDuration)
 }
 
-/** A time or a duration. */
+/** Validates an absolute time or a duration. */
 export function checkExpiration(time: SaTimeT): void {
   check(typeof time === 'bigint' && time >= SA_TIME_BEGIN && time <= SA_TIME_END)
 }
@@ -77,12 +77,12 @@ export function checkBytes(...all: readonly Uint8Array[]): void {
   for (const bytes of all) check(bytes instanceof Uint8Array)
 }
 
-/** Undefined: the program has left it out. */
+/** Validates sizes. Undefined means that the caller omitted the size, which is valid. */
 export function checkSizes(...sizes: readonly (number | undefined)[]): void {
   for (const size of sizes) check(size === undefined || (Number.isSafeInteger(size) && size >= 0))
 }
 
-/** `time`: of the sections that expire then, or before or after it. */
+/** Validates an iteration filter. `time` is the expiration time to compare with, for LEQ and GEQ. */
 export function checkSectionsChosen(chosen: SaCkptSectionsChosenT, time: SaTimeT): void {
   check(Number.isInteger(chosen) && Object.hasOwn(CHOSEN, chosen))
   if (chosen === SA_CKPT_SECTIONS_LEQ_EXPIRATION_TIME || chosen === SA_CKPT_SECTIONS_GEQ_EXPIRATION_TIME) {
@@ -94,7 +94,7 @@ export function isChosen({ expirationTime }: StoredSection, chosen: SaCkptSectio
   return CHOSEN[chosen](expirationTime, time)
 }
 
-/** Which bytes an element writes. */
+/** Converts an I/O vector element to the write that it describes. */
 export function pieceOf({ sectionId, dataBuffer, dataSize, dataOffset = 0 }: SaCkptIOVectorElementT): SectionPiece {
   checkBytes(sectionId)
   checkSizes(dataOffset)

@@ -19,7 +19,7 @@ import {
 } from '../../codecs/codecs.js'
 import { OWNER, TICKET_FIELDS } from '../../coordination/state/tickets.js'
 
-/** Times are nanoseconds. */
+/** The creation attributes. The retention duration is in nanoseconds. */
 const ATTRIBUTES = recordOf({
   creationFlags: U32,
   checkpointSize: U53,

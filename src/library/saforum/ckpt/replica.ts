@@ -1,6 +1,7 @@
-// The checkpoints that programs share, and which of them this program has open. In: commands, reads. Out: answers. Its
-// node measures when sections and checkpoints expire. If others took the program for gone, for example because its node
-// was cut off, it says again what it has open. Must not know: handles and error codes, except that of a missing quorum.
+// This process's replica of the checkpoints, and the checkpoints that it has open. In: commands, reads. Out: results.
+// It runs the expiry timers of sections and checkpoints. If the cluster has dropped this process, for example in a
+// partition, it registers its open checkpoints again. Must not know: handles and error codes, except that of a missing
+// quorum.
 
 import { clock } from '../../coordination/backend/clock.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
@@ -14,24 +15,24 @@ import { type CheckpointAttributes, type CheckpointCommand, encodeCheckpointComm
 import { type CheckpointAnswer, type CheckpointDeadline, CheckpointTable } from './state.js'
 
 const SERVICE = 'sa checkpoints'
-/** The node that has said when something ends measures its time. This is for one that is away. */
+/** The process that set a deadline expires it. Others wait this much longer, in case it is gone. */
 const OWNER_FIRST_MS = 250
-/** How long calls wait while nodes come and go, before the program is told to try again. */
+/** How long calls wait during a membership change before they fail with TRY_AGAIN. */
 const INTERRUPTION_MS = 500
-/** After a membership change has taken the answer. */
+/** The retry delay for a `keep` command that failed in a membership change. */
 const KEEP_AGAIN_MS = 100
 
-/** Without the time of day, which is added. */
+/** A command without its `clock` field, which is added on submission. */
 type Untimed<Command> = Command extends unknown ? Omit<Command, 'clock'> : never
 export type CheckpointRequest = Untimed<CheckpointCommand>
 
 export class CheckpointState {
   readonly replica: ServiceReplica<CheckpointTable, CheckpointAnswer>
   readonly #overdue: RetentionWatch<CheckpointDeadline>
-  /** Numbers of checkpoints by those of openings; 0 while the answer is on its way. */
+  /** Maps each opening's number to its checkpoint's number, which is 0 while the open is in flight. */
   readonly #openings = new Map<number, number>()
   #lastOpening = 0
-  /** `interrupted`: it was active, and others may decide without this node. */
+  /** `interrupted`: the replica was active, but other nodes may now commit without this one. */
   #phase: 'idle' | 'active' | 'interrupted' = 'idle'
   readonly #waiting = new Set<() => void>()
 
@@ -62,16 +63,16 @@ export class CheckpointState {
     )
   }
 
-  /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is cut off. */
+  /** Resolves when the change is committed. Rejects with TRY_AGAIN if this node is partitioned. */
   async change(request: CheckpointRequest): Promise<CheckpointAnswer> {
-    // Before anything else: the program may use its buffers again.
+    // Encode before the first await, because the caller may reuse its buffers.
     const command = commandOf(request)
     await this.#resumed()
     await this.#overdue.catchUp()
     return this.replica.submit(command)
   }
 
-  /** `isLocal`: as far as this node knows, also when it is cut off. */
+  /** Returns the up-to-date table. With `isLocal`, a partitioned node returns its local one instead of failing. */
   async table(isLocal: boolean): Promise<CheckpointTable> {
     if (isLocal && this.#phase === 'interrupted') return this.known()
     await this.#resumed()
@@ -79,12 +80,12 @@ export class CheckpointState {
     return this.replica.sync()
   }
 
-  /** As far as this node knows. */
+  /** Returns the local table, which may be stale. */
   known(): Promise<CheckpointTable> {
     return this.replica.open()
   }
 
-  /** `opening` is to be closed, also if the answer is a refusal or an error. */
+  /** The caller must close `opening`, even if the open is refused or fails. */
   open(
     name: string,
     attributes: CheckpointAttributes | undefined,
@@ -102,12 +103,14 @@ export class CheckpointState {
     }
     const isWanted = this.#openings.has(number)
     if (isWanted) this.#openings.set(number, answer.checkpoint)
-    // The program has closed it, or was taken for gone, before it had the answer.
+    // The client closed the checkpoint, or the cluster dropped this process, while the open was in flight.
     if (this.replica.machine.isOpen(this.replica.self, number) !== isWanted) this.#keep()
     return answer
   }
 
-  /** Resolves when others know, or when this node cannot tell them: they take the program for gone, then. */
+  /**
+   * Resolves when the close is committed, or at once on a partitioned node, whose openings the cluster closes anyway.
+   */
   async close(openings: readonly number[]): Promise<void> {
     const numbers = openings.filter(number => this.#openings.delete(number))
     if (numbers.length === 0 || this.#phase !== 'active') return
@@ -118,7 +121,9 @@ export class CheckpointState {
     }
   }
 
-  /** Tells the others what is open here, if they can hear it. Commands keep their order, so the list is right. */
+  /**
+   * Submits the list of open checkpoints if the replica is active. Commands keep their order, so the list is accurate.
+   */
   async #keep(): Promise<void> {
     if (this.#phase !== 'active' || this.#lastOpening === 0) return
     const openings = Array.from(this.#openings, ([number, checkpoint]) => ({ number, checkpoint }))
@@ -145,7 +150,7 @@ export class CheckpointState {
       const timer = setTimeout(resume, INTERRUPTION_MS)
       this.#waiting.add(resume)
     })
-    // Nothing was sent, so nothing has changed.
+    // Nothing was sent, so the call is safe to retry.
     if (this.#phase === 'interrupted') throw new SaError(SA_AIS_ERR_TRY_AGAIN)
   }
 }
@@ -154,7 +159,7 @@ function commandOf(request: CheckpointRequest): Uint8Array {
   return encodeCheckpointCommand({ ...request, clock: clock() } as CheckpointCommand)
 }
 
-/** A program has one for each cluster. */
+/** Returns the process's single CheckpointState for this cluster. */
 export function ckptStateOf(cluster: ClusterHandle): CheckpointState {
   return cluster.context.feature(SERVICE, () => new CheckpointState(cluster))
 }

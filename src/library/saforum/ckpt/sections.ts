@@ -1,35 +1,35 @@
-// The sections of one checkpoint: named bytes that programs write in pieces. In: sections to create, pieces to write.
-// Out: why something cannot be; then nothing has changed. What a call costs depends on its bytes, not on the number or
-// size of the sections. Must not know: who writes, when sections expire.
+// The sections of one checkpoint: named byte arrays that clients write in pieces. In: sections to create, pieces to
+// write. Out: a refusal, in which case nothing has changed. The cost of a call depends on its bytes, not on the number
+// or size of the sections. Must not know: who writes, when sections expire.
 
 import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
 import type { CheckpointAttributes, SectionPiece } from './layout.js'
 
-/** All that one checkpoint may hold, whatever its attributes allow (spec: ais 2.8). */
+/** The maximum size of one checkpoint, regardless of its attributes (spec: ais 2.8). */
 export const MAX_CHECKPOINT_BYTES = 64 * 1024 * 1024
 
 export interface StoredSection {
   readonly id: Uint8Array
-  /** Nanoseconds since 1970. */
+  /** The expiration time, in nanoseconds since 1970. */
   expirationTime: bigint
-  /** Microseconds since 1970. */
+  /** The time of the last write, in microseconds since 1970. */
   lastUpdate: number
-  /** The number of the deadline that ends it; 0 for none. */
+  /** The number of the section's expiry deadline; 0 for none. */
   deadline: number
   size: number
-  /** May have room for more. All bytes behind `size` are zeros. */
+  /** The section's data, possibly with spare capacity. All bytes beyond `size` are zero. */
   bytes: Uint8Array
 }
 
 export type SectionFault = 'invalid' | 'missing' | 'full'
 
-/** `index`: of the first piece that cannot be written. */
+/** `index`: the position of the first piece that cannot be written. */
 export interface PieceFault {
   readonly refusal: SectionFault
   readonly index: number
 }
 
-/** One character for each byte: this encoding has them all. */
+/** Converts section ids to map keys. This encoding maps every byte to one distinct character. */
 const KEYS = new TextDecoder('latin1')
 export const GENERATED_ID_BYTES = 8
 const COUNTER_BYTES = 4
@@ -39,7 +39,7 @@ export class CheckpointSections {
   readonly #sections = new Map<string, StoredSection>()
   readonly #total: { bytes: number }
   #memoryUsed = 0
-  /** How many ids were made up. */
+  /** The counter for generated section ids. */
   generated = 0
 
   /** `total` counts the sections of all checkpoints, for the size limit of the service. */
@@ -52,12 +52,12 @@ export class CheckpointSections {
     return this.#sections.size
   }
 
-  /** The sizes of all sections. */
+  /** The total size of all sections. */
   get memoryUsed(): number {
     return this.#memoryUsed
   }
 
-  /** In the order in which they were created. */
+  /** All sections, in creation order. */
   all(): Iterable<StoredSection> {
     return this.#sections.values()
   }
@@ -66,13 +66,16 @@ export class CheckpointSections {
     return this.#sections.get(KEYS.decode(id))
   }
 
-  /** The node and a counter, or as much of the counter as has room. Undefined if all of these are taken. */
+  /**
+   * Generates an id from the node id and a counter, truncated to the maximum id size. Undefined if all such ids are
+   * taken.
+   */
   generateId(nodeId: number): Uint8Array | undefined {
     const id = new Uint8Array(GENERATED_ID_BYTES)
     const view = new DataView(id.buffer)
     view.setUint32(0, nodeId)
     const short = id.subarray(Math.max(0, id.length - this.#limits.maxSectionIdSize))
-    // One more than there are sections: then one of them is free, or they have come round.
+    // After one more try than there are sections, either a free id was found or the counter has wrapped.
     for (let tries = 0; short.length > 0 && tries <= this.count; tries++) {
       this.generated = (this.generated + 1) % 2 ** (8 * COUNTER_BYTES)
       view.setUint32(GENERATED_ID_BYTES - COUNTER_BYTES, this.generated)
@@ -85,7 +88,7 @@ export class CheckpointSections {
     return this.#memoryUsed + bytes <= MAX_CHECKPOINT_BYTES
   }
 
-  /** Copies the bytes. There must be no such section. */
+  /** Adds a section with a copy of the data. The id must not be in use. */
   add(id: Uint8Array, data: Uint8Array, expirationTime: bigint, lastUpdate: number): StoredSection {
     const bytes = data.slice()
     const section = { id: id.slice(), expirationTime, lastUpdate, deadline: 0, size: bytes.length, bytes }
@@ -133,7 +136,7 @@ export class CheckpointSections {
     return undefined
   }
 
-  /** Copies the bytes, which are all that the section has from now on. */
+  /** Replaces the section's content with a copy of the data. */
   overwrite(section: StoredSection | undefined, data: Uint8Array, time: number): SectionFault | undefined {
     if (data.length > this.#limits.maxSectionSize) return 'invalid'
     if (section === undefined) return 'missing'
@@ -151,10 +154,10 @@ export class CheckpointSections {
     this.#total.bytes += dataBytes + otherBytes
   }
 
-  /** What is new are zeros. */
+  /** Extends the section to `size`, filling it with zeros. */
   #grow(section: StoredSection, size: number): void {
     if (size > section.bytes.length) {
-      // Twice as much, so that many small pieces at its end cost no more than their bytes.
+      // Double the capacity, so that appending many small pieces takes amortized linear time.
       const larger = new Uint8Array(Math.min(2 * size, this.#limits.maxSectionSize))
       larger.set(section.bytes)
       section.bytes = larger

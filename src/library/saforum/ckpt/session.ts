@@ -1,6 +1,6 @@
-// Handles of the checkpoint service: its initializations, the checkpoints that each has open, and the iterations in
-// these. In: calls with handles. Out: what the handles stand for, answers of the shared state as error codes. Closing
-// a handle closes what belongs to it.
+// The handles of the checkpoint service: sessions, their open checkpoints, and section iterations. In: calls with
+// handles. Out: the objects behind them, and state machine results as error codes. Closing a handle closes everything
+// that it owns.
 
 import {
   SA_AIS_ERR_ACCESS,
@@ -43,7 +43,7 @@ const CODES: Readonly<Record<CheckpointRefusal, SaAisErrorT>> = {
 }
 
 type RequestOf<Request> = Request extends { readonly checkpoint: number } ? Omit<Request, 'checkpoint'> : never
-/** What can be asked of an open checkpoint. */
+/** A request that applies to an open checkpoint. */
 export type OpenCheckpointRequest = RequestOf<CheckpointRequest>
 
 /** An SaError that says which element of a vector is wrong. */
@@ -58,14 +58,14 @@ export class VectorError extends SaError {
 
 export interface SectionIteration {
   readonly opened: OpenCheckpoint
-  /** Those that are still to come. */
+  /** The ids of the sections that have not been returned yet. */
   readonly sections: Iterator<SaCkptSectionIdT>
 }
 
 export class OpenCheckpoint {
   readonly iterations = new Set<SaCkptSectionIterationHandleT>()
   readonly session: CheckpointSession
-  /** Its number in the shared state. */
+  /** The number of this opening in the replicated state. */
   readonly opening: number
   readonly #id: number
   readonly #flags: number
@@ -87,31 +87,31 @@ export class OpenCheckpoint {
     return checked(await this.session.state.change({ ...request, checkpoint: this.#id } as CheckpointRequest))
   }
 
-  /** With everything that was answered before. `isLocal`: when the node is cut off, what it knows. */
+  /** Reads the checkpoint with all acknowledged writes. With `isLocal`, a partitioned node returns its local copy. */
   async read(isLocal: boolean): Promise<SharedCheckpoint> {
     return this.#find(await this.session.state.table(isLocal))
   }
 
-  /** Rejects with ACCESS, or with BAD_OPERATION for one whose copies are always the same. */
+  /** Rejects with ACCESS, or with BAD_OPERATION for a checkpoint that is replicated synchronously. */
   async checkSynchronizable(): Promise<void> {
     this.checkAccess(SA_CKPT_CHECKPOINT_WRITE)
     const { attributes } = await this.known()
     if (attributes.creationFlags === SA_CKPT_WR_ALL_REPLICAS) throw new SaError(SA_AIS_ERR_BAD_OPERATION)
   }
 
-  /** Resolves when all that was written before is committed. Rejects with TIMEOUT after that time. */
+  /** Resolves when all earlier writes are committed. Rejects with TIMEOUT after `ms`. */
   async synchronize(ms: number | undefined): Promise<void> {
     usableCheckpoint(await within(ms, this.read(false)))
   }
 
-  /** As far as this node knows. */
+  /** Returns the local copy of the checkpoint, which may be stale. */
   async known(): Promise<SharedCheckpoint> {
     return this.#find(await this.session.state.known())
   }
 
   /**
-   * With everything that this program can know of, on a node that is cut off what that knows. Calls that follow each
-   * other at once, as in a loop over many sections, ask the other nodes once: no news can have come in between.
+   * Like `read(true)`, but consecutive calls, as in a loop over many sections, share one round trip. The client cannot
+   * have learned of a newer write in between.
    */
   recent(): Promise<SharedCheckpoint> {
     this.#recent ??= this.#readOnce()
@@ -150,7 +150,7 @@ function checked(answer: CheckpointAnswer): CheckpointAnswer {
 export class CheckpointSession extends SaSession {
   readonly state: CheckpointState
   readonly callbacks: SaCkptCallbacksT
-  /** By number. Undefined while the answer is on its way. */
+  /** The handles, keyed by opening number. Undefined while the open is in flight. */
   readonly #openings = new Map<number, SaCkptCheckpointHandleT | undefined>()
 
   constructor(state: CheckpointState, callbacks: SaCkptCallbacksT, release: () => Promise<void>) {
@@ -161,7 +161,7 @@ export class CheckpointSession extends SaSession {
     this.onFinalize(() => this.close([...this.#openings.keys()]))
   }
 
-  /** `ms`: how long the program waits. */
+  /** Opens a checkpoint. `ms`: the timeout, or undefined for none. */
   async open(
     name: string,
     attributes: SaCkptCheckpointCreationAttributesT | undefined,
@@ -172,7 +172,7 @@ export class CheckpointSession extends SaSession {
     this.#openings.set(opening, undefined)
     try {
       const { checkpoint } = checked(await within(ms, answer))
-      // The program has finalized the service.
+      // The client finalized the service while the open was in flight.
       if (!this.#openings.has(opening)) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
       const handle = CHECKPOINTS.add(new OpenCheckpoint(this, opening, checkpoint!, flags))
       this.#openings.set(opening, handle)

@@ -1,7 +1,7 @@
-// The checkpoints of the SA Forum as a state machine (spec: ais 4.2 to 4.5): who has them open, what is in them, when
-// they end. In: commands in their order, owners that have left. Out: answers, and deadlines that somebody has to
-// measure. A checkpoint has a number of its own, so that a later one of its name is not taken for it. Must not know:
-// clocks of this host, error codes of the SA Forum.
+// The SA Forum checkpoints as a state machine (spec: ais 4.2 to 4.5): their openings, content and expiry. In: ordered
+// commands, departed owners. Out: results, and deadlines for the replicas to time. Each checkpoint has a unique number,
+// which distinguishes it from a later one with the same name. Must not know: clocks of this host, error codes of the SA
+// Forum.
 
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
 import { ITEM_BYTES, utf8Length } from '../../coordination/state/size-limit.js'
@@ -19,18 +19,18 @@ import {
 } from './layout.js'
 import { CheckpointSections, GENERATED_ID_BYTES, type SectionFault, type StoredSection } from './sections.js'
 
-/** The last nanosecond: never. */
+/** The largest time value, which means "never". */
 export const NEVER_EXPIRES = 2n ** 63n - 1n
-/** When a section expires, or the retention of a checkpoint that nobody has open. */
+/** The expiry of a section, or of the retention time of a checkpoint that no client has open. */
 export interface CheckpointDeadline extends Ticket {
   readonly checkpoint: number
-  /** Undefined: the checkpoint ends. */
+  /** The id of the section that expires. Undefined if the whole checkpoint expires. */
   readonly section: Uint8Array | undefined
   readonly ttlMs: number
   readonly renewals: 0
 }
 
-/** `owner` has said that it begins, and is the first to measure it. */
+/** Reports deadlines as they start and end. A deadline's `owner` started it, and is the first to expire it. */
 export interface CheckpointDeadlineOutput {
   began(deadline: CheckpointDeadline): void
   ended(deadline: CheckpointDeadline): void
@@ -47,32 +47,33 @@ export interface SharedCheckpoint {
   readonly name: string
   readonly attributes: CheckpointAttributes
   readonly sections: CheckpointSections
-  /** Undefined for one that is collocated, until a program chooses its own copy. */
+  /** The owner of the active replica. For a collocated checkpoint, undefined until a client activates its replica. */
   readonly activeReplica: Owner | undefined
 }
 
 interface Checkpoint extends SharedCheckpoint {
   attributes: CheckpointAttributes
   activeReplica: Owner | undefined
-  /** Its name is free. */
+  /** True if the checkpoint was unlinked, so its name can be reused. */
   isUnlinked: boolean
-  /** The number of the deadline that ends it; 0 for none. */
+  /** The number of the checkpoint's retention deadline; 0 for none. */
   retention: number
   readonly openings: Set<Opening>
 }
 
 /**
- * `gone`: there is no such checkpoint any more. `exists`: another one has the name, or the section is there. `unfit`:
- * not with a checkpoint of this kind. `limited`: it would be larger than any may be.
+ * `gone`: the checkpoint no longer exists. `exists`: a different checkpoint has the name, or the section already
+ * exists. `unfit`: the operation does not apply to this kind of checkpoint. `limited`: the attributes exceed the
+ * service's limits.
  */
 export type CheckpointRefusal = SectionFault | 'gone' | 'exists' | 'unfit' | 'limited'
 
 export interface CheckpointAnswer {
-  /** Undefined: it is done. Otherwise nothing has changed. */
+  /** Undefined on success. After a refusal, nothing has changed. */
   readonly refusal?: CheckpointRefusal
-  /** Of the piece that cannot be written. */
+  /** The index of the piece that cannot be written. */
   readonly index?: number
-  /** The number of the checkpoint that is open now. */
+  /** The number of the checkpoint that was opened. */
   readonly checkpoint?: number
   /** The id of the section that was created. */
   readonly section?: Uint8Array
@@ -93,12 +94,12 @@ export function isUsable({ attributes, activeReplica }: SharedCheckpoint): boole
 export class CheckpointTable {
   readonly isBookkeeping = isCheckpointBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  /** By the number of the deadline. */
+  /** The start times of the deadlines, keyed by deadline number. */
   readonly starts = new RetentionStarts()
   readonly retainedSince = this.starts.since
   readonly #output: CheckpointDeadlineOutput
   readonly #checkpoints = new Map<number, Checkpoint>()
-  /** Without those that are unlinked. */
+  /** The checkpoints by name, excluding unlinked ones. */
   readonly #named = new Map<string, Checkpoint>()
   readonly #openings = new TicketBook<Opening>()
   readonly #deadlines = new Map<number, CheckpointDeadline>()
@@ -113,7 +114,7 @@ export class CheckpointTable {
     return this.#checkpoints.get(id)
   }
 
-  /** Those that can be opened by their names. `openings`: how often each is open. */
+  /** Lists the checkpoints that are not unlinked. `openings`: the number of open handles of each. */
   *named(): Generator<{ readonly name: string; readonly sections: number; readonly openings: number }> {
     for (const { name, sections, openings } of this.#named.values()) {
       yield { name, sections: sections.count, openings: openings.size }
@@ -124,7 +125,7 @@ export class CheckpointTable {
     return this.#openings.find(owner, number) !== undefined
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
+  /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): CheckpointAnswer {
     const command = decodeCheckpointCommand(bytes)
     switch (command.kind) {
@@ -148,13 +149,13 @@ export class CheckpointTable {
     }
   }
 
-  /** These owners have gone: what they had open is closed. */
+  /** Closes all checkpoints that these departed owners had open. */
   left(owners: readonly Owner[]): void {
     this.#close(this.#openings.of(owners), 0)
     for (const checkpoint of this.#checkpoints.values()) {
       const { activeReplica: active, openings } = checkpoint
       if (owners.every(({ nodeId, pid }) => nodeId !== active?.nodeId || pid !== active.pid)) continue
-      // The copy is that of the node, which has it as long as one of its programs does.
+      // The active replica belongs to the node, and stays active while another client there has the checkpoint open.
       const others = Array.from(openings, ({ owner }) => owner).filter(({ nodeId }) => nodeId === active?.nodeId)
       checkpoint.activeReplica = others.sort((a, b) => a.pid - b.pid)[0]
     }
@@ -198,7 +199,7 @@ export class CheckpointTable {
   #growthOf(bytes: Uint8Array): number {
     const command = decodeCheckpointCommand(bytes)
     if (command.kind === 'open') {
-      // It may have a default section.
+      // Allow for the default section of a new checkpoint.
       return command.attributes === undefined || this.#named.has(command.name) ? 0 : sizeOf(command) + ITEM_BYTES
     }
     const sections = 'checkpoint' in command ? this.#checkpoints.get(command.checkpoint)?.sections : undefined
@@ -225,7 +226,7 @@ export class CheckpointTable {
       const refusal = sections.overwrite(section, command.data, command.clock)
       return refusal === undefined ? DONE : { refusal }
     }
-    // The default section stays as long as its checkpoint.
+    // The default section cannot be deleted or expire.
     if (command.section.length === 0) return { refusal: 'invalid' }
     if (section === undefined) return { refusal: 'missing' }
     this.#end(section.deadline)
@@ -240,7 +241,7 @@ export class CheckpointTable {
       if (attributes === undefined) return { refusal: 'missing' }
       if (isBeyondLimits(attributes)) return { refusal: 'limited' }
       checkpoint = this.#add(createCheckpoint(this.#next(clock), name, attributes, this.stored))
-      // It has this section, and no other one (spec: ais 4.3).
+      // A checkpoint with one section has only the default section (spec: ais 4.3).
       if (attributes.maxSections === 1) checkpoint.sections.add(NO_BYTES, NO_BYTES, NEVER_EXPIRES, clock)
     } else if (attributes !== undefined && !isSameCheckpoint(attributes, checkpoint.attributes))
       return { refusal: 'exists' }
@@ -248,7 +249,7 @@ export class CheckpointTable {
     return { checkpoint: checkpoint.id }
   }
 
-  /** The owner has these open, and no others: it was taken for gone, or could not close them. */
+  /** Replaces the owner's openings with this list, after it was dropped from the group or a close has failed. */
   #keep({ openings, clock }: CommandOf<'keep'>, owner: Owner): CheckpointAnswer {
     for (const { number, checkpoint: id } of openings) {
       const checkpoint = this.#checkpoints.get(id)
@@ -296,7 +297,7 @@ export class CheckpointTable {
     return DONE
   }
 
-  /** If nobody has it open. */
+  /** If no client has the checkpoint open, starts its retention time or deletes it. */
   #retainOrFree(checkpoint: Checkpoint, owner: Owner, clock: number): void {
     if (checkpoint.openings.size > 0) return
     const { retentionDuration } = checkpoint.attributes
@@ -343,7 +344,7 @@ export class CheckpointTable {
     section.deadline = this.#begin(checkpoint, section.id, duration, owner, clock)
   }
 
-  /** The number of the deadline; 0 if there is none. */
+  /** Starts a deadline and returns its number, or 0 if the duration is infinite. */
   #begin(
     { id: checkpoint }: Checkpoint,
     section: Uint8Array | undefined,
@@ -352,7 +353,7 @@ export class CheckpointTable {
     clock: number,
   ): number {
     if (duration === NEVER_EXPIRES) return 0
-    // Never early, and never at once: the order decides what comes before.
+    // Round up to at least 1 ms, so that expiry is never early and is always a separate, ordered command.
     const ttlMs = Math.max(1, Number((duration + NANOSECONDS_PER_MS - 1n) / NANOSECONDS_PER_MS))
     const deadline = { number: this.#next(clock), owner, checkpoint, section, ttlMs, renewals: 0 } as const
     this.#deadlines.set(deadline.number, deadline)
@@ -370,7 +371,7 @@ export class CheckpointTable {
     this.#output.ended(deadline)
   }
 
-  /** Those that have been moved or cancelled since have other numbers. */
+  /** Applies expired deadlines. One that was moved or cancelled since is ignored, because its number is gone. */
   #expire(numbers: readonly number[]): CheckpointAnswer {
     for (const number of numbers) {
       const deadline = this.#deadlines.get(number)
@@ -385,7 +386,7 @@ export class CheckpointTable {
     return DONE
   }
 
-  /** Numbers follow the time of day, so that they rise even after all nodes have lost their memory. */
+  /** Numbers follow the wall clock, so that they keep increasing even after all nodes have lost their state. */
   #next(clock: number): number {
     this.#last = Math.max(this.#last + 1, clock)
     return this.#last
@@ -414,7 +415,7 @@ export class CheckpointTable {
     return encodeCheckpoints({ last: this.#last, checkpoints })
   }
 
-  /** Replaces everything, and tells which deadlines are different. */
+  /** Replaces the whole state, and reports the deadlines that have started or ended. */
   restore(snapshot: Uint8Array): void {
     const { last, checkpoints } = decodeCheckpoints(snapshot)
     const before = new Map(this.#deadlines)
@@ -434,7 +435,7 @@ export class CheckpointTable {
     checkpoint.sections.generated = generated
     const restored = (deadline: SavedDeadline | undefined, section: Uint8Array | undefined) => {
       if (deadline === undefined) return 0
-      // One that is known goes on.
+      // Keep the object of a known deadline, so that its timer keeps running.
       const known = before.get(deadline.number)
       this.#deadlines.set(deadline.number, known ?? { ...deadline, checkpoint: id, section, renewals: 0 })
       return deadline.number
@@ -452,7 +453,7 @@ export class CheckpointTable {
   }
 }
 
-/** Without its sections. */
+/** The stored size of a checkpoint, excluding its sections. */
 function sizeOf({ name }: { readonly name: string }): number {
   return ITEM_BYTES + utf8Length(name)
 }

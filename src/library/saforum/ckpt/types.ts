@@ -24,11 +24,11 @@ export const SA_CKPT_CHECKPOINT_CREATE = 0x4
 
 /** The only section of a checkpoint with `maxSections` 1. */
 export const SA_CKPT_DEFAULT_SECTION_ID: SaCkptSectionIdT = new Uint8Array()
-/** For `saCkptSectionCreate`: the service makes an id up. */
+/** Pass this to `saCkptSectionCreate` to have the service generate an id. */
 export const SA_CKPT_GENERATED_SECTION_ID: SaCkptSectionIdT = new Uint8Array()
 
 export const SA_CKPT_SECTION_VALID = 1
-/** Does not occur: a write is applied as a whole, or not at all. */
+/** This state never occurs, because writes are atomic. */
 export const SA_CKPT_SECTION_CORRUPTED = 2
 
 export const SA_CKPT_SECTIONS_FOREVER = 1
@@ -40,7 +40,7 @@ export const SA_CKPT_SECTIONS_ANY = 5
 export interface SaCkptCheckpointCreationAttributesT {
   readonly creationFlags: SaCkptCheckpointCreationFlagsT
   readonly checkpointSize: SaSizeT
-  /** How long the checkpoint stays when nobody has it open. */
+  /** How long the checkpoint is kept while no client has it open. */
   readonly retentionDuration: SaTimeT
   readonly maxSections: number
   readonly maxSectionSize: SaSizeT
@@ -49,7 +49,7 @@ export interface SaCkptCheckpointCreationAttributesT {
 
 export interface SaCkptSectionCreationAttributesT {
   readonly sectionId: SaCkptSectionIdT
-  /** `SA_TIME_END`: never. */
+  /** When the section expires; `SA_TIME_END` for never. */
   readonly expirationTime: SaTimeT
 }
 
@@ -63,12 +63,12 @@ export interface SaCkptSectionDescriptorT {
 
 export interface SaCkptIOVectorElementT {
   readonly sectionId: SaCkptSectionIdT
-  /** To be written, or what was read. To read, it may be left out. */
+  /** The data to write, or the data that was read. Optional for a read. */
   readonly dataBuffer?: Uint8Array
-  /** Without it: the whole buffer is written, and all behind the offset is read. */
+  /** The number of bytes. By default, the whole buffer is written, or everything after the offset is read. */
   readonly dataSize?: SaSizeT
   readonly dataOffset?: SaSizeT
-  /** How much was read. */
+  /** The number of bytes that were read. */
   readonly readSize?: SaSizeT
 }
 

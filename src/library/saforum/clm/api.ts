@@ -1,5 +1,5 @@
 // The cluster membership service of the SA Forum, B.01.01, under the names of its C header saClm.h (spec: ais 3). In:
-// calls. Out: results, callbacks that the program dispatches. Works without a quorum, too. Must not know: how nodes
+// calls. Out: results, and callbacks that the client dispatches. It works without a quorum. Must not know: how nodes
 // agree on a view.
 
 import { isIPv6 } from 'node:net'
@@ -59,7 +59,7 @@ export type SaClmClusterChangesT = 1 | 2 | 3 | 4
 
 export interface SaClmNodeAddressT {
   readonly family: SaClmNodeAddressFamilyT
-  /** As text; empty if this node does not know it. */
+  /** The address as text; empty if this node does not know it. */
   readonly value: string
 }
 
@@ -68,7 +68,7 @@ export interface SaClmClusterNodeT {
   readonly nodeAddress: SaClmNodeAddressT
   readonly nodeName: SaNameT
   readonly member: boolean
-  /** 0 while no program on the node uses this service. */
+  /** The node's boot time, or 0 while no client on that node uses this service. */
   readonly bootTimestamp: SaTimeT
   readonly initialViewNumber: bigint
 }
@@ -80,7 +80,7 @@ export interface SaClmClusterNotificationT {
 
 export interface SaClmClusterNotificationBufferT {
   readonly viewNumber: bigint
-  /** How many there are. With NO_SPACE, `notification` has fewer. */
+  /** The total number of notifications. With NO_SPACE, `notification` has fewer. */
   readonly numberOfItems: number
   readonly notification: readonly SaClmClusterNotificationT[]
 }
@@ -112,7 +112,7 @@ class MembershipSession extends SaSession {
   readonly #callbacks: SaClmCallbacksT
   readonly #memberships: Memberships
   readonly #localNodeId: number
-  /** CHANGES or CHANGES_ONLY; 0 when nothing is tracked. */
+  /** The tracking mode: CHANGES or CHANGES_ONLY, or 0 while nothing is tracked. */
   #tracked = 0
 
   constructor(callbacks: SaClmCallbacksT, memberships: Memberships, localNodeId: number) {
@@ -128,7 +128,7 @@ class MembershipSession extends SaSession {
     )
   }
 
-  /** Throws INVALID_PARAM for a node that is no member. */
+  /** Throws INVALID_PARAM if the node is not a member. */
   node(nodeId: SaClmNodeIdT): SaClmClusterNodeT {
     const wanted = nodeId === SA_CLM_LOCAL_NODE_ID ? this.#localNodeId : nodeId
     const node = this.#view.nodes.find(each => each.nodeId === wanted)
@@ -150,7 +150,7 @@ class MembershipSession extends SaSession {
     this.later(() => tell(invocation, found, error))
   }
 
-  /** Gives the members if they are wanted at once. */
+  /** Starts tracking. Returns the current members if they were requested and the caller has supplied a buffer. */
   track(flags: number, hasRoom: boolean): SaClmClusterNotificationBufferT | undefined {
     const isCurrent = (flags & SA_TRACK_CURRENT) !== 0
     const changes = flags & TRACK_BOTH
@@ -246,8 +246,9 @@ export function saClmFinalize(clmHandle: SaClmHandleT): Promise<{ rc: SaAisError
 }
 
 /**
- * `trackFlags`: of SA_TRACK_*. The current members come in `notificationBuffer` if it is given, and to the callback if
- * not. CURRENT alone leaves a tracking as it is; CHANGES and CHANGES_ONLY replace each other.
+ * `trackFlags`: a combination of SA_TRACK_*. The current members are returned in `notificationBuffer` if it is given,
+ * and passed to the callback otherwise. CURRENT alone does not change the tracking mode; CHANGES and CHANGES_ONLY
+ * replace each other.
  */
 export async function saClmClusterTrack(
   clmHandle: SaClmHandleT,
@@ -272,7 +273,7 @@ export function saClmClusterTrackStop(clmHandle: SaClmHandleT): Promise<{ rc: Sa
   })
 }
 
-/** `nodeId`: of a member, or SA_CLM_LOCAL_NODE_ID. */
+/** `nodeId`: the id of a member, or SA_CLM_LOCAL_NODE_ID. */
 export function saClmClusterNodeGet(
   clmHandle: SaClmHandleT,
   nodeId: SaClmNodeIdT,

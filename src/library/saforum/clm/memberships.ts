@@ -1,6 +1,6 @@
-// What a program knows of the members of the cluster (spec: ais 3.4), for all who ask in this program. In: the events
-// of a process group, names of nodes. Out: the current view, and each change of it once. Works without a quorum. Must
-// not know: flags and callbacks of the SA Forum.
+// The cluster membership view (spec: ais 3.4), shared by all sessions in this process. In: the events of a process
+// group, node names. Out: the current view, and each change exactly once. It works without a quorum. Must not know:
+// flags and callbacks of the SA Forum.
 
 import { uptime } from 'node:os'
 import { SHARED_GROUP_PREFIX } from '../../../engine/services/cpg/shared-groups.js'
@@ -20,7 +20,7 @@ import {
 } from './state.js'
 
 const GROUP = `${SHARED_GROUP_PREFIX}clm`
-/** After this time a view does without the processes that say nothing. */
+/** How long a new view waits for announcements before it is settled without the missing ones. */
 const PATIENCE_MS = 1000
 
 export interface DescribedView {
@@ -46,10 +46,10 @@ export class Memberships implements Closable {
   #group: Group | undefined
   #view: DescribedView | undefined
   #patience: NodeJS.Timeout | undefined
-  /** Views are described one after the other. */
+  /** Serializes the lookups of node names, so that views are reported in order. */
   #describing: Promise<void> = Promise.resolve()
   #firstView: () => void = () => {}
-  /** Why the view is not kept up to date any more. */
+  /** The error that stopped the updates of the view. */
   error: Error | undefined
 
   private constructor(cluster: ClusterHandle) {
@@ -78,7 +78,7 @@ export class Memberships implements Closable {
     return this.#view!
   }
 
-  /** `listener` gets all changes of the view as of now. Returns what ends that. */
+  /** Subscribes `listener` to all future view changes. Returns a function that unsubscribes it. */
   follow(listener: ViewListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
@@ -113,7 +113,7 @@ export class Memberships implements Closable {
         event.members,
         lost.map(({ nodeId }) => nodeId),
       )
-      // Those that come with a new ring are told after it.
+      // Processes that arrive with a new ring get the announcement after the ring event instead.
       if (event.joined.some(({ reason }) => reason === 'join')) this.#announce()
     } else if (this.#exchange.ringChanged(event.ring, event.members)) {
       this.#announce()
@@ -128,7 +128,7 @@ export class Memberships implements Closable {
     this.#describe()
   }
 
-  /** Tells the others what this process knows. A ring that ends before has a next one. */
+  /** Sends this process's announcement. Errors are ignored, because the next ring triggers another one. */
   #announce(): void {
     const announcement = this.#exchange.announcement()
     if (announcement !== undefined) this.#group?.send(encodeClmAnnouncement(announcement)).catch(() => {})
@@ -163,7 +163,7 @@ export class Memberships implements Closable {
   }
 }
 
-/** One for all who use it in this program: a process can be in a group once. */
+/** Returns the process's shared instance, because a process can join a group only once. */
 export function membershipsOf(cluster: ClusterHandle): RefCounted<Memberships> {
   return cluster.context.feature('memberships', () => new RefCounted(() => Memberships.open(cluster)))
 }

@@ -1,6 +1,6 @@
-// Names and addresses of nodes (spec: ais 3.4), from the configuration map of this node. In: the map, and each change
-// of it. Out: what is known of a node, at once. A node whose map cannot be read still has nodes, without addresses.
-// Must not know: who is a member.
+// The names and addresses of nodes (spec: ais 3.4), from this node's configuration map. In: the map and its changes.
+// Out: synchronous lookups. If the map cannot be read, nodes are described without addresses. Must not know: which
+// nodes are members.
 
 import { isIP } from 'node:net'
 import { RELOAD_KEY } from '../../../engine/services/cfg/reload.js'
@@ -17,13 +17,13 @@ export class NodeDirectory {
   #isStale = true
   #trackings: readonly Tracking<MapChange>[] = []
 
-  /** `changed`: names may differ from now on. */
+  /** `changed` is called when names or addresses may have changed. */
   constructor(cluster: ClusterHandle, changed: () => void) {
     this.#cluster = cluster
     this.#changed = changed
   }
 
-  /** Never rejects. */
+  /** Starts tracking the nodelist. Never rejects. */
   async follow(): Promise<void> {
     const { cmap } = this.#cluster
     const started = await Promise.allSettled([cmap.track(NODE_LIST, { prefix: true }), cmap.track(RELOAD_KEY)])
@@ -35,7 +35,7 @@ export class NodeDirectory {
     await Promise.allSettled(this.#trackings.map(tracking => tracking.stop()))
   }
 
-  /** Finds out about these nodes what is not known yet. Never rejects. */
+  /** Looks up the missing names and addresses of these nodes. Never rejects. */
   async learn(nodeIds: readonly number[]): Promise<void> {
     if (this.#isStale) await this.#load().catch(() => {})
     // A node that comes back may have another address.
@@ -64,7 +64,7 @@ export class NodeDirectory {
 
   async #load(): Promise<void> {
     const { cmap } = this.#cluster
-    // Half of a new list would be news that is taken back at once. The end of the reload is a change, too.
+    // Skip a nodelist that is being reloaded, and may be incomplete. The end of the reload triggers another load.
     if ((await cmap.get(RELOAD_KEY))?.value === 1) return
     this.#isStale = false
     const nodes = await readNodeKeys(cmap)

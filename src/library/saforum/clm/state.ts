@@ -95,7 +95,7 @@ export class MembershipExchange {
     this.#bootTime = bootTime
   }
 
-  /** Nodes of the ring. */
+  /** The node ids of the current ring. */
   get members(): readonly number[] {
     return this.#members
   }
@@ -132,7 +132,7 @@ export class MembershipExchange {
     return true
   }
 
-  /** Undefined before the first ring. */
+  /** This process's announcement for the current ring. Undefined before the first ring. */
   announcement(): ClmAnnouncement | undefined {
     return this.#ring && { ring: this.#ring, bootTime: this.#bootTime, records: this.#known }
   }
@@ -155,7 +155,7 @@ export class MembershipExchange {
     this.#known = this.#records(viewNumberOf(this.#ring))
   }
 
-  /** Undefined while announcements are outstanding. */
+  /** Returns the current view, or undefined while announcements are outstanding. */
   takeView(): MemberView | undefined {
     if (this.#ring === undefined || !this.#isSettled) return undefined
     const returned = new Set(this.#away)

@@ -1,9 +1,9 @@
 // What all services of the SA Forum have in common, under the names of its C header saAis.h (spec: ais 1.1, 1.2).
 
 export type SaAisErrorT = number
-/** Nanoseconds: since the beginning of 1970, or of a duration. */
+/** A time in nanoseconds: either since the start of 1970, or a duration. */
 export type SaTimeT = bigint
-/** Up to 256 bytes; text is UTF-8. */
+/** A name of up to 256 bytes in UTF-8. */
 export type SaNameT = string
 export type SaInvocationT = bigint
 export type SaSizeT = number

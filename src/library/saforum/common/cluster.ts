@@ -19,8 +19,8 @@ const own = new RefCounted(async () => {
 })
 
 /**
- * Services that are initialized from now on use this cluster, for example an embedded node.
- * Undefined: the daemon of this host, as without this call.
+ * Makes services that are initialized from now on use this cluster, for example an embedded node. Undefined restores
+ * the default, which is the local daemon.
  */
 export function saUseCluster(cluster: ClusterHandle | undefined): void {
   chosen = cluster

@@ -12,7 +12,7 @@ interface RetainingMachine extends OwnedMachine<unknown> {
 
 interface Watched<Item> extends Expiring {
   readonly item: Item
-  /** On this process's monotonic clock. */
+  /** When the item was added, on this process's monotonic clock. */
   readonly addedAt: number
 }
 
@@ -36,7 +36,7 @@ export class RetentionWatch<Item extends Expiring> {
     )
   }
 
-  /** `id` is that of `RetentionStarts`. `graceMs`: how much longer this process waits than others. */
+  /** `id`: the item's key in `RetentionStarts`. `graceMs`: how much longer this process waits than others. */
   add(item: Item, id: number, graceMs: number): void {
     const { machine, timers } = this.#replica
     const watched = {
@@ -67,7 +67,7 @@ export class RetentionWatch<Item extends Expiring> {
     this.#caughtUp = undefined
   }
 
-  /** True if its time has passed, even if no command has deleted it yet. */
+  /** True if the item's retention time has elapsed, even if no command has deleted it yet. */
   hasExpired(item: Item): boolean {
     const watched = this.#watched.get(item)
     if (watched === undefined) return false
@@ -97,7 +97,7 @@ export class RetentionWatch<Item extends Expiring> {
     if (expired.length > 0) await this.#replica.submit(this.#expireCommand(expired)).catch(() => {})
   }
 
-  /** See `ExpiryWatch`. */
+  /** Counts cluster downtime towards the retention times; see `ExpiryWatch`. */
   countDowntime(sinceOf: (item: Item) => number | undefined): void {
     this.#expiry.countDowntime(({ item }) => sinceOf(item))
   }

@@ -1,6 +1,5 @@
-// What every service of the SA Forum does alike (spec: ais 1.2, 1.3, 1.5): handles, versions, callbacks that run when
-// the program dispatches them, and error codes in place of exceptions. In: calls of programs. Out: codes, callbacks in
-// order. Must not know: what a service is for.
+// The common parts of all SA Forum services (spec: ais 1.2, 1.3, 1.5): handles, versions, callback dispatch, and error
+// codes instead of exceptions. In: client calls. Out: codes, callbacks in order. Must not know: what a service is for.
 
 import { WaitQueue } from '../../coordination/state/wait-queue.js'
 import { ClosedError, ClusterError, QueueFullError } from '../../core/errors.js'
@@ -46,7 +45,7 @@ export class SaError extends Error {
   }
 }
 
-/** The results of a call, or the code of what it threw. */
+/** Runs a call, and returns its results with OK, or the error code for its exception. */
 export async function resultOf<Result extends object>(
   call: () => Result | Promise<Result>,
 ): Promise<{ rc: SaAisErrorT } & Partial<Result>> {
@@ -57,7 +56,7 @@ export async function resultOf<Result extends object>(
   }
 }
 
-/** The result of a call that has more to say than a code also when it fails. */
+/** Like `resultOf`, for a call that sets its own code because it returns data even on failure. */
 export async function resultWith<Out extends { readonly rc: SaAisErrorT }>(
   call: () => Promise<Out>,
 ): Promise<Out | { rc: SaAisErrorT }> {
@@ -68,12 +67,12 @@ export async function resultWith<Out extends { readonly rc: SaAisErrorT }>(
   }
 }
 
-/** Codes of corosync have the same numbers. */
+/** Maps an exception to an SA Forum error code. Corosync's codes have the same numbers. */
 export function codeOf(error: unknown): SaAisErrorT {
   if (error instanceof SaError) return error.rc
-  // The handle is still good for its end.
+  // Not BAD_HANDLE, because the handle can still be finalized.
   if (error instanceof ClosedError) return SA_AIS_ERR_LIBRARY
-  // The same number means a message queue here.
+  // In the SA Forum API, QUEUE_FULL refers to a message queue, so report TRY_AGAIN.
   if (error instanceof QueueFullError) return SA_AIS_ERR_TRY_AGAIN
   if (error instanceof ClusterError) {
     // The code alone would blame the arguments of the call.
@@ -85,15 +84,15 @@ export function codeOf(error: unknown): SaAisErrorT {
 }
 
 /**
- * Throws INIT: without the callback, the program would never hear of the result. Programs that were written for C have
- * null for those that they leave out.
+ * Returns the callback, or throws INIT if it is missing, because the client could never receive the result. Code ported
+ * from C passes null for omitted callbacks.
  */
 export function registered<Callback>(callback: Callback | undefined): NonNullable<Callback> {
   if (callback === undefined || callback === null) throw new SaError(SA_AIS_ERR_INIT)
   return callback
 }
 
-/** Objects by handle. No number is used twice in the life of the program, and none is 0. */
+/** A table of objects by handle. Handles are never 0, and are never reused within a process. */
 export class Handles<Kept> {
   static #last = 0n
   readonly #kept = new Map<bigint, Kept>()
@@ -104,12 +103,12 @@ export class Handles<Kept> {
     return handle
   }
 
-  /** Undefined for one that is unknown or closed. */
+  /** Returns undefined for an unknown or closed handle. */
   find(handle: bigint): Kept | undefined {
     return this.#kept.get(handle)
   }
 
-  /** The same. Throws BAD_HANDLE. */
+  /** Like `find`, but throws BAD_HANDLE. */
   get(handle: bigint): Kept {
     const kept = this.find(handle)
     if (kept === undefined) throw new SaError(SA_AIS_ERR_BAD_HANDLE)
@@ -121,15 +120,15 @@ export class Handles<Kept> {
   }
 }
 
-/** In place of the file descriptor of C. */
+/** Replaces the file descriptor on which a C client waits for callbacks. */
 export interface SaSelectionObject {
-  /** Callbacks wait to be dispatched, or word that the connection is lost. */
+  /** True if callbacks are waiting to be dispatched, or the connection is lost. */
   readonly pending: boolean
-  /** Resolves when there are some, or when the service is finalized. Rejects with the reason of the signal. */
+  /** Resolves when `pending` is true or the service is finalized. Rejects with the reason if the signal aborts. */
   wait(options?: { readonly signal?: AbortSignal }): Promise<void>
 }
 
-/** One that waits to be dispatched. */
+/** A callback that is waiting to be dispatched. */
 export interface SaCallback {
   readonly run: () => void
 }
@@ -140,7 +139,7 @@ export class SaSession {
   #isOver = false
   #isLost = false
   #waiting: (() => void)[] = []
-  /** What is undone when the program finalizes the service, the latest first. */
+  /** The cleanup steps to run, in reverse order, when the client finalizes the service. */
   readonly #closers: (() => void | Promise<void>)[] = []
 
   get selectionObject(): SaSelectionObject {
@@ -158,7 +157,7 @@ export class SaSession {
     }
   }
 
-  /** Nothing more will come: the program is told by an error when it has dispatched what is there. */
+  /** Marks the connection as lost. `dispatch` returns an error after it has run the pending callbacks. */
   lose(): void {
     this.#isLost = true
     this.#wake()
@@ -169,7 +168,7 @@ export class SaSession {
     if (this.#isLost) throw new SaError(SA_AIS_ERR_LIBRARY)
   }
 
-  /** The callback runs when the program dispatches it. */
+  /** Queues a callback, which runs when the client dispatches it. */
   later(run: () => void): SaCallback {
     const callback = { run }
     if (!this.#isOver) {
@@ -179,7 +178,7 @@ export class SaSession {
     return callback
   }
 
-  /** There is nothing left to tell. */
+  /** Removes a queued callback that has become obsolete. */
   withdraw(callback: SaCallback): void {
     this.#callbacks.delete(callback)
   }
@@ -188,14 +187,17 @@ export class SaSession {
     this.#closers.push(close)
   }
 
-  /** LIBRARY when the connection is lost. Rejects with what a callback throws. The others run with the next call. */
+  /**
+   * Runs queued callbacks. Returns LIBRARY if the connection is lost. If a callback throws, this rejects, and the
+   * remaining ones run in the next call.
+   */
   async dispatch(flags: SaDispatchFlagsT): Promise<SaAisErrorT> {
     if (flags === SA_DISPATCH_ONE && this.#callbacks.size > 0) {
       this.#runNext()
       return SA_AIS_OK
     }
     for (;;) {
-      // A callback may finalize the service: what waits is void then.
+      // A callback may finalize the service, which discards the remaining ones.
       while (this.#callbacks.size > 0) this.#runNext()
       if (this.#isOver) return SA_AIS_OK
       if (this.#isLost) return SA_AIS_ERR_LIBRARY
@@ -237,7 +239,7 @@ export class SaSession {
   }
 }
 
-/** One service: its initializations. */
+/** One SA Forum service, with its open sessions. */
 export class SaService<Session extends SaSession> {
   readonly #supported: SaVersionT
   readonly #sessions = new Handles<Session>()
@@ -246,7 +248,7 @@ export class SaService<Session extends SaSession> {
     this.#supported = supported
   }
 
-  /** `create` may reject: then the program can try again. */
+  /** Checks the version and opens a session. If `create` rejects without an SaError, the result is TRY_AGAIN. */
   async initialize(
     version: SaVersionT | undefined,
     create: () => Session | Promise<Session>,
@@ -262,7 +264,7 @@ export class SaService<Session extends SaSession> {
     }
   }
 
-  /** Throws BAD_HANDLE. */
+  /** Returns the session, or throws BAD_HANDLE. */
   get(handle: bigint): Session {
     return this.#sessions.get(handle)
   }
@@ -287,23 +289,23 @@ export class SaService<Session extends SaSession> {
   }
 }
 
-/** Throws INVALID_PARAM for a negative time. Undefined for one without end. */
+/** Converts nanoseconds to ms; undefined means infinite. Throws INVALID_PARAM for a negative time. */
 export function msOf(time: SaTimeT): number | undefined {
   if (time < 0n) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
   const ms = Number(time / NANOSECONDS_PER_MS)
-  // A time of less than a millisecond is some time, too.
+  // A positive time below one millisecond must not become 0.
   return ms > 2 ** 31 - 1 ? undefined : Math.max(ms, time > 0n ? 1 : 0)
 }
 
-/** How long to wait, as `msOf` has it. Throws TIMEOUT for no time at all. */
+/** Converts a timeout like `msOf`, but throws TIMEOUT if it is zero. */
 export function waitMsOf(timeout: SaTimeT): number | undefined {
   const ms = msOf(timeout)
   if (ms === 0) throw new SaError(SA_AIS_ERR_TIMEOUT)
-  // Never early: the parts of a millisecond count, too.
+  // Add 1 ms for the truncated fraction, so that a call never times out early.
   return ms === undefined ? undefined : ms + 1
 }
 
-/** Rejects with TIMEOUT after that time. Undefined: never. */
+/** Rejects with TIMEOUT if `result` takes longer than `ms`. Undefined means no timeout. */
 export async function within<Result>(ms: number | undefined, result: Promise<Result>): Promise<Result> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
@@ -317,39 +319,39 @@ export async function within<Result>(ms: number | undefined, result: Promise<Res
 }
 
 /**
- * The first bytes of a program's buffer, as many as it says, or all. Throws INVALID_PARAM for more than there are. A
- * buffer that is left out is empty, as in C.
+ * Returns the first `size` bytes of the caller's buffer, by default all. Throws INVALID_PARAM if the buffer is shorter.
+ * An omitted buffer counts as empty, as in C.
  */
 export function dataOf(buffer: Uint8Array | undefined, size?: SaSizeT): Uint8Array {
   const data = buffer ?? new Uint8Array()
   const isSize = size === undefined || (Number.isSafeInteger(size) && size >= 0 && size <= data.length)
   if (!(data instanceof Uint8Array) || !isSize) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
-  // `slice` of a Buffer would copy nothing.
+  // Return a plain Uint8Array, because `slice` of a Buffer does not copy.
   return new Uint8Array(data.buffer, data.byteOffset, size ?? data.length)
 }
 
-/** Throws INVALID_PARAM for what is no number, BAD_FLAGS for a flag that is not among the known ones. */
+/** Throws INVALID_PARAM if `flags` is not an integer, and BAD_FLAGS if it has an unknown flag. */
 export function checkSaFlags(flags: number, known: number): void {
   if (!Number.isInteger(flags)) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
-  // Bits beyond the 32nd are lost by `&`, so they make a difference, too.
+  // `&` drops bits beyond the 32nd, so this comparison rejects them too.
   if ((flags & known) !== flags) throw new SaError(SA_AIS_ERR_BAD_FLAGS)
 }
 
 const TRACK_CHANGES = SA_TRACK_CHANGES | SA_TRACK_CHANGES_ONLY
 
-/** The same for SA_TRACK_*: at least one, and only one kind of changes. */
+/** Validates SA_TRACK_* flags: at least one must be set, and at most one of CHANGES and CHANGES_ONLY. */
 export function checkTrackFlags(flags: number): void {
   checkSaFlags(flags, SA_TRACK_CURRENT | TRACK_CHANGES)
   if (flags === 0 || (flags & TRACK_CHANGES) === TRACK_CHANGES) throw new SaError(SA_AIS_ERR_BAD_FLAGS)
 }
 
-/** In place of the memory that a C program gives. */
+/** Stands in for the notification buffer that a C client supplies. */
 export interface SaNotificationRoom {
-  /** Without it there is room for all. */
+  /** The capacity of the buffer. Unlimited by default. */
   readonly numberOfItems?: number
 }
 
-/** How much fits there. Undefined: the program has none. Throws INVALID_PARAM if nothing fits. */
+/** Returns the buffer's capacity, or undefined if there is no buffer. Throws INVALID_PARAM unless it is positive. */
 export function roomIn(buffer: SaNotificationRoom | undefined): number | undefined {
   if (buffer === undefined || buffer === null) return undefined
   const room = buffer.numberOfItems ?? Number.POSITIVE_INFINITY
@@ -358,9 +360,12 @@ export function roomIn(buffer: SaNotificationRoom | undefined): number | undefin
   return room
 }
 
-/** Throws INVALID_PARAM for an empty name or what is no text, NAME_TOO_LONG for one that C could not express. */
+/**
+ * Throws INVALID_PARAM for an empty name or a non-string, and NAME_TOO_LONG for one that exceeds the limit of the C
+ * API.
+ */
 export function checkSaName(name: string): void {
-  // Half of a character would be another text on the other side.
+  // A lone surrogate would not survive the UTF-8 round trip.
   const isText = typeof name === 'string' && name !== '' && !/\p{Surrogate}/u.test(name)
   if (!isText) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
   const length = new TextEncoder().encode(name).length

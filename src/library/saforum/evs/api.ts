@@ -34,7 +34,7 @@ export interface EvsRingIdT {
 
 export interface EvsCallbacksT {
   readonly evs_deliver_fn?: (handle: EvsHandleT, nodeid: number, msg: Uint8Array) => void
-  /** Called for the nodes that come along, with those that have left, then for the new configuration. */
+  /** Called first with the transitional configuration and the nodes that have left, then with the new configuration. */
   readonly evs_confchg_fn?: (
     handle: EvsHandleT,
     memberList: readonly number[],
@@ -50,14 +50,14 @@ const GUARANTEES: Readonly<Record<number, EvsGuarantee>> = {
   [EVS_TYPE_AGREED]: 'agreed',
   [EVS_TYPE_SAFE]: 'safe',
 }
-/** The header has no versions. */
+/** A placeholder, because evs.h has no version negotiation. */
 const VERSION = { releaseCode: 'A', majorVersion: 1, minorVersion: 1 }
 
 class EvsSession extends SaSession {
   readonly #callbacks: EvsCallbacksT
   #connection: EvsConnection | undefined
   localNodeId = 0
-  /** Known as soon as callbacks can run. */
+  /** The session's handle, which is set before any callback can run. */
   handle: EvsHandleT = 0n
   context: unknown
 
@@ -112,7 +112,7 @@ export function evs_finalize(handle: EvsHandleT): Promise<{ rc: CsErrorT }> {
   return EVS.finalize(handle)
 }
 
-/** In place of the file descriptor. */
+/** Returns a selection object instead of the file descriptor of the C API. */
 export function evs_fd_get(handle: EvsHandleT): Promise<{ rc: CsErrorT; fd?: SaSelectionObject }> {
   return resultOf(() => ({ fd: EVS.get(handle).selectionObject }))
 }
@@ -139,7 +139,7 @@ export function evs_join(handle: EvsHandleT, groups: readonly EvsGroupT[]): Prom
   })
 }
 
-/** NOT_EXIST at the first group that is not joined; those before it are left. */
+/** Returns NOT_EXIST at the first group that is not joined; the groups before it are left. */
 export function evs_leave(handle: EvsHandleT, groups: readonly EvsGroupT[]): Promise<{ rc: CsErrorT }> {
   return resultOf(() => {
     EVS.get(handle).connection.leave(keysOf(groups))
@@ -151,7 +151,7 @@ export function evs_mcast_joined(handle: EvsHandleT, guarantee: EvsGuaranteeT, m
   return multicast(handle, guarantee, msg)
 }
 
-/** The sender need not be a member. */
+/** Sends to the given groups. The sender need not have joined them. */
 export function evs_mcast_groups(
   handle: EvsHandleT,
   guarantee: EvsGuaranteeT,
@@ -161,7 +161,7 @@ export function evs_mcast_groups(
   return multicast(handle, guarantee, msg, groups)
 }
 
-/** The nodes of the ring. Who is in a group is not known. */
+/** Returns the nodes of the ring. The members of a group are not available. */
 export function evs_membership_get(
   handle: EvsHandleT,
 ): Promise<{ rc: CsErrorT; localNodeid?: number; memberList?: readonly number[] }> {
@@ -184,6 +184,6 @@ async function multicast(
     await EVS.get(handle).connection.multicast(bytesOf('msg', msg), word, keys)
     return {}
   })
-  // Programs of 1.x wait and call again after TRY_AGAIN.
+  // Clients written for corosync 1.x expect TRY_AGAIN, on which they wait and retry.
   return { rc: rc === CsError.QUEUE_FULL ? CsError.TRY_AGAIN : rc }
 }

@@ -1,6 +1,6 @@
 // The event service of the SA Forum, B.01.01, under the names of its C header saEvt.h (spec: ais 5). In: calls. Out:
-// results, callbacks that the program dispatches. Arguments are checked first, then handles, then what the handle may
-// do (spec: ais 1.2). Must not know: who gets which event.
+// results, and callbacks that the client dispatches. Arguments are checked first, then handles, then access rights
+// (spec: ais 1.2). Must not know: which subscriber gets which event.
 
 import {
   SA_AIS_ERR_ACCESS,
@@ -80,7 +80,7 @@ export async function saEvtInitialize(
   const { handle, ...result } = await EVT.initialize(version, async () => {
     const { cluster, release } = await acquireCluster(true)
     const state = evtStateOf(cluster)
-    // A majority of the nodes has to keep the channels, whoever uses them.
+    // A majority of the nodes must hold a replica, even if their clients use no channel.
     state.replica.keepRunning()
     const limits = await unreadEventLimits(cluster)
     return endingWith(cluster, new EvtSession(state, evtCallbacks ?? {}, limits, release))
@@ -124,7 +124,7 @@ export function saEvtChannelOpen(
   })
 }
 
-/** The result comes to `saEvtChannelOpenCallback`. */
+/** Opens a channel, and passes the result to `saEvtChannelOpenCallback`. */
 export function saEvtChannelOpenAsync(
   evtHandle: SaEvtHandleT,
   invocation: SaInvocationT,
@@ -144,7 +144,7 @@ export function saEvtChannelOpenAsync(
   })
 }
 
-/** Its events and subscriptions end with it. The channel itself stays until it is unlinked. */
+/** Closes the handle, with its events and subscriptions. The channel itself exists until it is unlinked. */
 export function saEvtChannelClose(channelHandle: SaEvtChannelHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const channel = EVT_CHANNELS.get(channelHandle)
@@ -153,7 +153,7 @@ export function saEvtChannelClose(channelHandle: SaEvtChannelHandleT): Promise<{
   })
 }
 
-/** Those that have it open can still use it. */
+/** Removes the channel's name. Clients that have it open can still use it. */
 export function saEvtChannelUnlink(evtHandle: SaEvtHandleT, channelName: SaNameT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     checkSaName(channelName)
@@ -178,7 +178,7 @@ export function saEvtEventFree(eventHandle: SaEvtEventHandleT): Promise<{ rc: Sa
   })
 }
 
-/** Patterns and a publisher that are not given stay as they are. */
+/** An omitted `patternArray` or `publisherName` keeps its current value. */
 export function saEvtEventAttributesSet(
   eventHandle: SaEvtEventHandleT,
   patternArray: SaEvtEventPatternArrayT | undefined,
@@ -191,7 +191,7 @@ export function saEvtEventAttributesSet(
     const patterns = isGiven ? copyPatterns(patternArray) : undefined
     check(Number.isInteger(priority) && priority >= 0 && priority <= SA_EVT_LOWEST_PRIORITY)
     check(typeof retentionTime === 'bigint' && retentionTime >= 0n && retentionTime <= SA_TIME_MAX)
-    // Unlike other names, this one may be empty.
+    // Unlike other names, the publisher name may be empty.
     if ((publisherName ?? '') !== '') checkSaName(publisherName!)
     const event = EVT_EVENTS.get(eventHandle)
     if (event.id !== undefined) throw new SaError(SA_AIS_ERR_ACCESS)
@@ -208,8 +208,8 @@ export function saEvtEventAttributesSet(
 }
 
 /**
- * `patternArray`: room for the patterns, as a C program has it. They are copied there, and too little room is NO_SPACE.
- * The result has all of them also then.
+ * `patternArray`: optional buffers into which the patterns are copied, as in C. If they are too small, the code is
+ * NO_SPACE, but the result still has all patterns.
  */
 export async function saEvtEventAttributesGet(
   eventHandle: SaEvtEventHandleT,
@@ -233,7 +233,7 @@ export async function saEvtEventAttributesGet(
   return copied.every(isWhole => isWhole) ? result : { ...result, rc: SA_AIS_ERR_NO_SPACE }
 }
 
-/** As much as there is room for. False if that is not all. */
+/** Copies as much of `data` as fits. Returns false if it was truncated. */
 function copyInto(room: Uint8Array | undefined, data: Uint8Array, size = room?.length ?? 0): boolean {
   const copied = data.subarray(0, size)
   room?.set(copied)
@@ -241,8 +241,7 @@ function copyInto(room: Uint8Array | undefined, data: Uint8Array, size = room?.l
 }
 
 /**
- * Copies the data of a received event into `eventData`, as much as there is room for. `eventDataSize` of the result is
- * how much there is.
+ * Copies as much of a received event's data as fits into `eventData`. The result's `eventDataSize` is the full size.
  */
 export async function saEvtEventDataGet(
   eventHandle: SaEvtEventHandleT,
@@ -262,7 +261,7 @@ export async function saEvtEventDataGet(
   return { rc: isWhole ? SA_AIS_OK : SA_AIS_ERR_NO_SPACE, eventDataSize: data.length }
 }
 
-/** Resolves when the event is committed. It can be published again, as another event. */
+/** Resolves when the event is committed. Publishing the same handle again creates a new event. */
 export function saEvtEventPublish(
   eventHandle: SaEvtEventHandleT,
   eventData?: Uint8Array,
@@ -276,7 +275,7 @@ export function saEvtEventPublish(
   })
 }
 
-/** Retained events that match come first, except for those that this channel handle has had. */
+/** Matching retained events are delivered first, except those that this channel handle has already received. */
 export function saEvtEventSubscribe(
   channelHandle: SaEvtChannelHandleT,
   filters: SaEvtEventFilterArrayT,
@@ -300,7 +299,7 @@ export function saEvtEventUnsubscribe(
   })
 }
 
-/** The event is no longer retained. */
+/** Stops retaining the event. */
 export function saEvtEventRetentionTimeClear(
   channelHandle: SaEvtChannelHandleT,
   eventId: SaEvtEventIdT,
@@ -326,7 +325,7 @@ function isPatternArray(patterns: SaEvtEventPatternArrayT): boolean {
   return Array.isArray(patterns) && patterns.every(pattern => pattern instanceof Uint8Array)
 }
 
-/** The program may change its own. */
+/** Validates and copies the patterns, because the caller may modify its buffers. */
 function copyPatterns(patterns: SaEvtEventPatternArrayT): SaEvtEventPatternArrayT {
   check(isPatternArray(patterns))
   const isTooBig = patterns.length > EVT_MAX_PATTERNS || patterns.some(({ length }) => length > EVT_MAX_PATTERN_BYTES)
@@ -336,7 +335,7 @@ function copyPatterns(patterns: SaEvtEventPatternArrayT): SaEvtEventPatternArray
 
 function copyFilters(filters: SaEvtEventFilterArrayT): SaEvtEventFilterArrayT {
   check(Array.isArray(filters) && filters.every(({ filterType }) => isFilterType(filterType)))
-  // It may be left out where it does not matter, as in C.
+  // A pass-all filter may omit its pattern, as in C.
   const textOf = ({ filterType, filter }: SaEvtEventFilterT) =>
     filterType === SA_EVT_PASS_ALL_FILTER ? (filter ?? new Uint8Array()) : filter
   const patterns = copyPatterns(filters.map(textOf))

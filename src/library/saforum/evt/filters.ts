@@ -19,7 +19,7 @@ export interface SaEvtEventFilterT {
 
 const EMPTY = new Uint8Array()
 
-/** Each filter looks at the pattern in its place, and at an empty one if there is none. */
+/** Each filter is matched against the pattern at the same index, or against an empty one if there is none. */
 export function filtersMatch(filters: readonly SaEvtEventFilterT[], patterns: readonly Uint8Array[]): boolean {
   return filters.every((filter, place) => filterMatches(filter, patterns[place] ?? EMPTY))
 }

@@ -1,17 +1,17 @@
-// How many events may wait for a program (spec: ais 5.6). In: a cluster. Out: the keys of the section `event` in its
-// configuration, as openais had them, or the defaults.
+// The limits on a client's queue of unread events (spec: ais 5.6). They come from the `event` section of the cluster's
+// configuration, as in openais, or from the defaults.
 
 import type { ClusterHandle } from '../../core/handle.js'
 
 export interface UnreadEventLimits {
   readonly size: number
-  /** With fewer, a full queue takes events again. */
+  /** A full queue accepts events again when its length drops below this. */
   readonly resume: number
 }
 
 const SIZE = 1000
 
-/** A map that this program may not read counts as one without these keys. */
+/** Reads the limits. Uses the defaults if this process may not read the configuration map. */
 export async function unreadEventLimits({ cmap }: ClusterHandle): Promise<UnreadEventLimits> {
   const [size = SIZE, resume = Math.ceil(size / 2)] = await Promise.all(
     ['event.delivery_queue_size', 'event.delivery_queue_resume'].map(async key => {

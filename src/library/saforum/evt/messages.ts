@@ -33,7 +33,7 @@ const NANOSECONDS_PER_MS = 1_000_000n
 export interface EventContent {
   /** 0 is the highest priority. */
   readonly priority: number
-  /** Nanoseconds; 0 for an event that is not retained. */
+  /** The retention time in nanoseconds; 0 for an event that is not retained. */
   readonly retentionTime: bigint
   /** The publisher's wall-clock time in microseconds. */
   readonly publishTime: number

@@ -1,17 +1,17 @@
-// What one user of the event service has not read yet (spec: ais 5.6). In: deliveries with priorities. Out: the one to
-// be read next, and those that find no room. The length is bounded: when it is full, the user gets one notice of that,
-// and until it has read enough, something new only takes the place of something less urgent. Must not know: events.
+// The bounded queue of one event client's unread deliveries (spec: ais 5.6). In: deliveries with priorities. Out: the
+// next one to read, and dropped ones. On overflow the client gets one loss notice. Until the queue has drained enough,
+// a new delivery can only displace one of lower priority. Must not know: events.
 
 import { EVT_PRIORITIES } from './messages.js'
 
 export class DeliveryQueue<Item> {
   readonly #size: number
   readonly #resume: number
-  /** The most urgent ones first. */
+  /** One queue per priority, highest priority first. */
   #byPriority: Item[][] = Array.from({ length: EVT_PRIORITIES }, () => [])
   #isFull = false
 
-  /** `resume`: it is full until it has fewer than these. */
+  /** `resume`: after an overflow, the queue counts as full until its length is below this. */
   constructor(size: number, resume: number) {
     this.#size = size
     this.#resume = resume
@@ -21,7 +21,7 @@ export class DeliveryQueue<Item> {
     return this.#byPriority.reduce((sum, items) => sum + items.length, 0)
   }
 
-  /** Returns what has found no room, if there is something. `notice`: that something is lost, as an item. */
+  /** Adds an item, and returns the item that was dropped, if any. `notice` creates the loss notice. */
   push(item: Item, priority: number, notice: () => Item): Item | undefined {
     const { length } = this
     if (length < this.#resume) this.#isFull = false
@@ -39,12 +39,12 @@ export class DeliveryQueue<Item> {
     return this.#byPriority[lowest]!.pop()
   }
 
-  /** The oldest of the most urgent ones. */
+  /** Removes and returns the oldest item of the highest priority. */
   take(): Item | undefined {
     return this.#byPriority.find(items => items.length > 0)?.shift()
   }
 
-  /** Changes what waits, or takes it away where `change` returns undefined. */
+  /** Replaces each queued item with the result of `change`, or removes it if that is undefined. */
   review(change: (item: Item) => Item | undefined): void {
     this.#byPriority = this.#byPriority.map(items => items.flatMap(item => change(item) ?? []))
   }

@@ -1,6 +1,6 @@
-// The event channels that all nodes share, as one program sees them (spec: ais 5.3 to 5.7). In: what the program opens,
-// publishes and closes. Out: every event, in the one order of all nodes, to those that have its channel open here. When
-// the node has been cut off, the others have closed its channels, and they are opened again. Must not know: handles.
+// This process's replica of the event channels (spec: ais 5.3 to 5.7). In: opens, publications and closes. Out: every
+// event, in total order, to the local users of its channel. After a partition, in which the cluster has closed this
+// process's channels, it reopens them. Must not know: handles.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { clock } from '../../coordination/backend/clock.js'
@@ -24,18 +24,18 @@ import {
 } from './messages.js'
 import { ChannelTable, type EvtAnswer } from './state.js'
 
-/** A channel that this program has open. */
+/** A channel that this process has open. */
 export interface EvtChannelUser extends OpenedChannel {
   published(event: ServiceEvent): void
-  /** It is no longer retained. */
+  /** Called when an event is no longer retained. */
   forgotten(event: ServiceEvent): void
-  /** This program has lost the state, and the channel with it. */
+  /** Called when this process has lost its replica, and with it the channel. */
   ended(): void
 }
 
-/** The publisher measures the time of its events. This is for one that is away. */
+/** The publisher expires its own events. Other processes wait this much longer, in case it is gone. */
 const OWNER_FIRST_MS = 250
-/** How long a call waits while the nodes agree on who is there. */
+/** How long a call waits during a membership change before it fails with TRY_AGAIN. */
 const INTERRUPTION_MS = 1000
 const RETRY_MS = 100
 
@@ -44,12 +44,12 @@ export class EvtState {
   readonly #overdue: RetentionWatch<ServiceEvent>
   readonly #users = new Map<number, EvtChannelUser>()
   readonly #byChannel = new Map<number, Set<EvtChannelUser>>()
-  /** Numbers that the state may still have. */
+  /** The numbers of locally closed channels that may still be open in the replicated state. */
   readonly #closed = new Set<number>()
-  /** The others may have closed these. */
+  /** The open channels that the cluster may have closed, for example during a partition. */
   readonly #doubtful = new Set<EvtChannelUser>()
   #interruption: { readonly over: Promise<true>; readonly end: (isOver: true) => void } | undefined
-  /** Commands are committed here. */
+  /** True while this node can commit commands. */
   #isActive = false
   #updating: Promise<void> | undefined
   #last = 0
@@ -76,14 +76,14 @@ export class EvtState {
     this.#overdue = new RetentionWatch(this.replica, expireEventsCommand)
   }
 
-  /** Undefined if there is no such channel. To be followed by `use` at once, or by `close`. */
+  /** Resolves with undefined if there is no such channel. Otherwise call `use` immediately, or `close`. */
   async open(name: string, canCreate: boolean): Promise<OpenedChannel | undefined> {
     const number = ++this.#last
     try {
       const { isDone, channel } = await this.#submit(openChannelCommand(number, name, canCreate, clock()))
       return isDone ? { number, channel, name } : undefined
     } catch (error) {
-      // It may be open all the same.
+      // The open may have been committed despite the error.
       this.close([number])
       throw error
     }
@@ -97,7 +97,7 @@ export class EvtState {
     if (!this.#isKnown(user)) this.#doubt([user])
   }
 
-  /** Resolves when the others know, or cannot be told now. */
+  /** Resolves when the close is committed, or has been deferred because it cannot be committed now. */
   async close(numbers: readonly number[]): Promise<void> {
     for (const number of numbers) {
       const user = this.#users.get(number)
@@ -107,7 +107,7 @@ export class EvtState {
     await this.#update()
   }
 
-  /** False if there is no such channel. */
+  /** Resolves with false if there is no such channel. */
   async unlink(name: string): Promise<boolean> {
     return (await this.#submit(unlinkChannelCommand(name))).isDone
   }
@@ -115,12 +115,12 @@ export class EvtState {
   /** Resolves with the id of the event when it is committed. */
   async publish(channel: number, content: EventContent): Promise<bigint> {
     const { isDone, event } = await this.#submit(publishEventCommand(channel, content))
-    // The channel has no name, and this node was cut off: it is about to be opened again.
+    // The channel is unlinked and was deleted while this node was partitioned. It is about to be reopened.
     if (!isDone) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
     return event
   }
 
-  /** False if no such event is retained. */
+  /** Resolves with false if no such event is retained. */
   async clear(channel: number, id: bigint): Promise<boolean> {
     return (await this.#submit(clearEventCommand(channel, id))).isDone
   }
@@ -130,7 +130,7 @@ export class EvtState {
     await this.#call(() => this.replica.sync())
   }
 
-  /** In the order in which they were published. */
+  /** The channel's unexpired retained events, in publication order. */
   *retained(channel: number): Iterable<ServiceEvent> {
     for (const event of this.replica.machine.retained(channel)) if (!this.#overdue.hasExpired(event)) yield event
   }
@@ -210,17 +210,17 @@ export class EvtState {
     this.#update()
   }
 
-  /** Tells the others what has been closed here, and what is still open although they have closed it. */
+  /** Submits the local closes, and reopens channels that the cluster has closed but that are still in use here. */
   #update(): Promise<void> {
     this.#updating ??= this.#sendUpdate()
     return this.#updating
   }
 
   async #sendUpdate(): Promise<void> {
-    // What changes in the same moment goes together.
+    // Batch the changes of the same tick.
     await Promise.resolve()
     this.#updating = undefined
-    // `resume` comes back to it.
+    // `resume` retries the update when the replica is active again.
     if (!this.#isActive) return
     const closed = [...this.#closed]
     const lost = [...this.#doubtful].filter(user => !this.#isKnown(user))
@@ -237,12 +237,12 @@ export class EvtState {
   }
 }
 
-/** The only one of this program for a cluster. */
+/** Returns the process's single EvtState for this cluster. */
 export function evtStateOf(cluster: ClusterHandle): EvtState {
   return cluster.context.feature('sa events', () => new EvtState(cluster))
 }
 
-/** What may or may not have happened is a timeout in the SA Forum's words (spec: ais 1.2). */
+/** In the SA Forum API, an unknown outcome is reported as a timeout (spec: ais 1.2). */
 function saErrorOf(error: unknown): unknown {
   if (error instanceof ResultUnknownError) return new SaError(SA_AIS_ERR_TIMEOUT)
   if (error instanceof QueueFullError) return new SaError(SA_AIS_ERR_TRY_AGAIN)

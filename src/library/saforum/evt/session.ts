@@ -1,6 +1,6 @@
-// One initialization of the event service: its open channels, their subscriptions, and what the program has not read
-// yet (spec: ais 5.2, 5.3, 5.6). In: calls whose arguments are checked, events in their order. Out: callbacks, each
-// event once per open channel. Must not know: how nodes agree.
+// One session of the event service: its open channels, their subscriptions, and the unread events (spec: ais 5.2, 5.3,
+// 5.6). In: validated calls, ordered events. Out: callbacks, with each event once per open channel. Must not know: how
+// nodes agree.
 
 import { clock } from '../../coordination/backend/clock.js'
 import {
@@ -43,10 +43,10 @@ export const FRESH_EVENT: EventContent = {
   data: new Uint8Array(),
 }
 
-/** What the program has a handle of: an event that it prepares, or one that it got. */
+/** The object behind an event handle: an event that the client is preparing, or one that it has received. */
 export interface EvtEvent {
   readonly channel: EvtChannel
-  /** Undefined for one that it prepares. */
+  /** The id of a received event. Undefined for one that is being prepared. */
   readonly id: bigint | undefined
   content: EventContent
 }
@@ -65,16 +65,16 @@ export class EvtSession extends SaSession {
   readonly state: EvtState
   readonly callbacks: SaEvtCallbacksT
   readonly #channels = new Set<EvtChannel>()
-  /** With channels: an id is used once on a channel, however often that is open. */
+  /** The subscription ids in use, each with its channel: an id must be unique across all handles of a channel. */
   readonly subscriptionIds = new Set<string>()
   readonly #queue: DeliveryQueue<Delivery>
-  /** Retained events come while fewer wait, so that there is room for new ones. */
+  /** Retained events are queued only while the queue is shorter than this, which leaves room for new events. */
   readonly #retainedMax: number
-  /** Each takes one from the queue. */
+  /** The scheduled callbacks, each of which delivers one event from the queue. */
   readonly #scheduled: SaCallback[] = []
   #isFinalized = false
 
-  /** `release`: called when everything is closed. */
+  /** `release` is called after all channels are closed. */
   constructor(
     state: EvtState,
     callbacks: SaEvtCallbacksT,
@@ -93,7 +93,7 @@ export class EvtSession extends SaSession {
     })
   }
 
-  /** Throws NOT_EXIST. `isWanted`: asked when it is open; if not, it is closed again. */
+  /** Opens a channel, or throws NOT_EXIST. If `isWanted` returns false once it is open, it is closed again. */
   async open(name: string, flags: SaEvtChannelOpenFlagsT, isWanted = () => true): Promise<SaEvtChannelHandleT> {
     const open = await this.state.open(name, (flags & SA_EVT_CHANNEL_CREATE) !== 0)
     if (open === undefined) throw new SaError(SA_AIS_ERR_NOT_EXIST)
@@ -126,7 +126,7 @@ export class EvtSession extends SaSession {
     while (this.#scheduled.length < this.#queue.length) this.#scheduled.push(this.later(() => this.#deliverNext()))
   }
 
-  /** The program has ended a subscription: others of the channel may match what waits. */
+  /** Rematches the channel's queued events after an unsubscribe, because other subscriptions may still match them. */
   reviewQueue(channel: EvtChannel): void {
     this.#review(delivery => {
       if (delivery.channel !== channel || delivery.id === SA_EVT_EVENTID_LOST) return delivery
@@ -137,7 +137,7 @@ export class EvtSession extends SaSession {
     })
   }
 
-  /** Changes what waits, or takes it away. */
+  /** Replaces or removes queued deliveries, and withdraws the surplus callbacks. */
   #review(change: (delivery: Delivery) => Delivery | undefined): void {
     this.#queue.review(change)
     for (const callback of this.#scheduled.splice(this.#queue.length)) this.withdraw(callback)
@@ -146,7 +146,7 @@ export class EvtSession extends SaSession {
   #deliverNext(): void {
     this.#scheduled.shift()
     const { channel, subscriptionId, id, content } = this.#queue.take()!
-    // Not for each event: what is retained is looked through.
+    // Catch up only when the queue has drained, because it scans all retained events.
     if (this.#queue.length <= this.#retainedMax / 2) for (const each of this.#channels) each.catchUp()
     const { saEvtEventDeliverCallback: delivered } = this.callbacks
     delivered?.(subscriptionId, channel.addEvent({ channel, id, content }), content.data.length)
@@ -159,13 +159,13 @@ export class EvtChannel implements EvtChannelUser {
   readonly number: number
   readonly channel: number
   readonly name: string
-  /** The oldest first. */
+  /** The filters of each subscription, oldest subscription first. */
   readonly subscriptions = new Map<number, readonly SaEvtEventFilterT[]>()
   readonly #flags: SaEvtChannelOpenFlagsT
   readonly #events = new Set<bigint>()
-  /** Retained events that this channel has had. */
+  /** The ids of the retained events that this handle has already received. */
   readonly #seen = new Set<bigint>()
-  /** There may be retained events that have found no room. */
+  /** True if retained events may still be undelivered because the queue was full. */
   #isBehind = false
   #isLost = false
 
@@ -189,7 +189,7 @@ export class EvtChannel implements EvtChannelUser {
     this.#events.delete(handle)
   }
 
-  /** Its handles are void from now on. */
+  /** Invalidates the channel handle and all its event handles. */
   release(): void {
     EVT_CHANNELS.delete(this.handle)
     for (const handle of this.#events) EVT_EVENTS.delete(handle)
@@ -214,7 +214,7 @@ export class EvtChannel implements EvtChannelUser {
     if (typeof session.callbacks.saEvtEventDeliverCallback !== 'function') throw new SaError(SA_AIS_ERR_INIT)
     this.#checkRight(SA_EVT_CHANNEL_SUBSCRIBER)
     await session.state.sync()
-    // The program may have closed or lost it since.
+    // The channel may have been closed or lost during the sync.
     EVT_CHANNELS.get(this.handle).#check()
     if (session.subscriptionIds.has(this.#nameOf(id))) throw new SaError(SA_AIS_ERR_EXIST)
     session.subscriptionIds.add(this.#nameOf(id))
@@ -223,7 +223,7 @@ export class EvtChannel implements EvtChannelUser {
     this.catchUp()
   }
 
-  /** Brings retained events that the program has not had, as far as there is room. */
+  /** Queues the retained events that this handle has not received, while there is room. */
   catchUp(): void {
     if (!this.#isBehind) return
     for (const event of this.session.state.retained(this.channel)) {
@@ -261,7 +261,7 @@ export class EvtChannel implements EvtChannelUser {
     this.#seen.delete(id)
   }
 
-  /** It comes later, if it is still retained. */
+  /** Marks an event as dropped, so that it is delivered later if it is still retained. */
   notDelivered(id: bigint): void {
     this.#seen.delete(id)
     this.#isBehind = true
@@ -272,7 +272,7 @@ export class EvtChannel implements EvtChannelUser {
     this.session.lose()
   }
 
-  /** Throws LIBRARY if the program has lost the channel, for example because the daemon has stopped. */
+  /** Throws LIBRARY if the channel is lost, for example because the daemon has stopped. */
   #check(): void {
     if (this.#isLost) throw new SaError(SA_AIS_ERR_LIBRARY)
   }
@@ -282,7 +282,10 @@ export class EvtChannel implements EvtChannelUser {
   }
 }
 
-/** It says that this delivery, or one that had to go for it, is lost. It comes also to those who do not ask for it. */
+/**
+ * Creates the notice that this delivery, or one that it displaced, was lost. It is delivered even if no filter matches
+ * it.
+ */
 function noticeFor({ channel, subscriptionId: lost }: Delivery): Delivery {
   const content = {
     ...FRESH_EVENT,
@@ -291,7 +294,7 @@ function noticeFor({ channel, subscriptionId: lost }: Delivery): Delivery {
     publisherName: LOST_PUBLISHER,
     patterns: [SA_EVT_LOST_EVENT_PATTERN],
   }
-  // Programs that were written for openais look for the text with the NUL at its end.
+  // Clients written for openais filter for the text with its terminating NUL.
   const terminated = { ...content, patterns: [new TextEncoder().encode(`${SA_EVT_LOST_EVENT}\0`)] }
   const subscriptionId = channel.subscriptionFor(content) ?? channel.subscriptionFor(terminated) ?? lost
   return { channel, subscriptionId, id: SA_EVT_EVENTID_LOST, content }

@@ -49,7 +49,7 @@ interface Channel {
   readonly id: number
   readonly name: string
   readonly opens: Set<ChannelOpen>
-  /** In publication order. */
+  /** The retained events, in publication order. */
   readonly retained: Set<ServiceEvent>
 }
 
@@ -80,7 +80,7 @@ const NOT_FOUND: EvtAnswer = { isDone: false, channel: 0, event: 0n }
 export class ChannelTable {
   readonly isBookkeeping = isEvtBookkeeping
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  /** By `retentionIdOf`. */
+  /** The start of each event's retention time, keyed by `retentionIdOf`. */
   readonly starts = new RetentionStarts()
   readonly retainedSince = this.starts.since
   readonly #output: ChannelOutput
@@ -110,12 +110,12 @@ export class ChannelTable {
     }
   }
 
-  /** In publication order. */
+  /** The channel's retained events, in publication order. */
   retained(channel: number): Iterable<ServiceEvent> {
     return this.#channels.get(channel)?.retained ?? []
   }
 
-  /** Like the event's id, but short enough for a number. */
+  /** A unique key like the event's id, but small enough for a JavaScript number. */
   retentionIdOf({ owner, number }: ServiceEvent): number {
     return (this.#positions.get(owner.nodeId) ?? 0) * (MAX_EVENT_NUMBER + 1) + number
   }

@@ -18,7 +18,7 @@ export type SaEvtHandleT = bigint
 export type SaEvtChannelHandleT = bigint
 export type SaEvtEventHandleT = bigint
 export type SaEvtEventIdT = bigint
-/** Of 32 bits. */
+/** An unsigned 32-bit subscription id. */
 export type SaEvtSubscriptionIdT = number
 export type SaEvtChannelOpenFlagsT = number
 export type SaEvtEventPriorityT = number
@@ -36,9 +36,9 @@ export const SA_EVT_LOWEST_PRIORITY = 3
 export const SA_EVT_EVENTID_NONE: SaEvtEventIdT = 0n
 export const SA_EVT_EVENTID_LOST: SaEvtEventIdT = 1n
 export const SA_EVT_LOST_EVENT = 'SA_EVT_LOST_EVENT_PATTERN'
-/** The pattern of the event that says that others are lost: that text, without the NUL that ends it in C. */
+/** The pattern of the event that reports lost events: SA_EVT_LOST_EVENT without the terminating NUL of C. */
 export const SA_EVT_LOST_EVENT_PATTERN: SaEvtEventPatternT = new TextEncoder().encode(SA_EVT_LOST_EVENT)
-/** Bytes of an event, beside its patterns. */
+/** The maximum size of an event's data in bytes, excluding its patterns. */
 export const SA_EVT_DATA_MAX_LEN = EVT_MAX_DATA_BYTES
 
 export interface SaEvtCallbacksT {
@@ -48,7 +48,7 @@ export interface SaEvtCallbacksT {
     channelHandle: SaEvtChannelHandleT | undefined,
     error: SaAisErrorT,
   ) => void
-  /** The program frees the event when it has read it. */
+  /** Delivers an event. The client must free it with `saEvtEventFree` after reading it. */
   readonly saEvtEventDeliverCallback?: (
     subscriptionId: SaEvtSubscriptionIdT,
     eventHandle: SaEvtEventHandleT,

@@ -1,5 +1,5 @@
 // The lock service of the SA Forum, B.03.01, under the names of its C header saLck.h (spec: ais 7). In: calls. Out:
-// results, callbacks that the program dispatches. Must not know: how the nodes agree (see replica.ts).
+// results, and callbacks that the client dispatches. Must not know: how the nodes agree (see replica.ts).
 
 import {
   SA_AIS_ERR_INVALID_PARAM,
@@ -36,7 +36,7 @@ import { type LckAnswer, MAX_LCK_LOCKS } from './state.js'
 export type SaLckHandleT = bigint
 export type SaLckResourceHandleT = bigint
 export type SaLckLockIdT = bigint
-/** 64 bits. */
+/** An unsigned 64-bit value that is passed to the holders that block a request. */
 export type SaLckWaiterSignalT = bigint
 export type SaLckResourceOpenFlagsT = number
 export type SaLckLockFlagsT = number
@@ -150,7 +150,7 @@ export async function saLckInitialize(
   const { handle, ...result } = await LCK.initialize(version, async () => {
     const { cluster, release } = await acquireCluster(true)
     const state = lckStateOf(cluster)
-    // A majority of the nodes has to keep the locks, whoever uses them.
+    // A majority of the nodes must hold a replica, even if their clients use no lock.
     state.replica.keepRunning()
     return endingWith(cluster, new LckSession(lckCallbacks ?? {}, state, release))
   })
@@ -192,7 +192,7 @@ export function saLckResourceOpen(
   })
 }
 
-/** The handle comes with `saLckResourceOpenCallback`. */
+/** Opens a resource, and passes the handle to `saLckResourceOpenCallback`. */
 export function saLckResourceOpenAsync(
   lckHandle: SaLckHandleT,
   invocation: SaInvocationT,
@@ -212,7 +212,7 @@ export function saLckResourceOpenAsync(
   })
 }
 
-/** Unlocks what was locked through this handle. */
+/** Closes the handle, and releases all locks that were acquired through it. */
 export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const { session, opened } = resources.get(lockResourceHandle)
@@ -221,7 +221,7 @@ export function saLckResourceClose(lockResourceHandle: SaLckResourceHandleT): Pr
   })
 }
 
-/** Without `lockStatus` SA_LCK_LOCK_GRANTED there is no lock, and no `lockId`. */
+/** The lock is held, and `lockId` is set, only if `lockStatus` is SA_LCK_LOCK_GRANTED. */
 export function saLckResourceLock(
   lockResourceHandle: SaLckResourceHandleT,
   lockMode: SaLckLockModeT,
@@ -236,7 +236,7 @@ export function saLckResourceLock(
   })
 }
 
-/** With the `lockId`, the request can be given up. Its status comes with `saLckLockGrantCallback`. */
+/** Returns a `lockId` with which the request can be cancelled. The status is passed to `saLckLockGrantCallback`. */
 export function saLckResourceLockAsync(
   lockResourceHandle: SaLckResourceHandleT,
   invocation: SaInvocationT,
@@ -257,7 +257,7 @@ export function saLckResourceLockAsync(
   })
 }
 
-/** A request that waits is given up: its caller gets SA_AIS_ERR_INTERRUPT. */
+/** Releases a lock, or cancels a waiting request, whose caller then gets SA_AIS_ERR_INTERRUPT. */
 export function saLckResourceUnlock(
   lockId: SaLckLockIdT,
   timeout: SaTimeT = SA_TIME_END,
@@ -286,7 +286,7 @@ export function saLckResourceUnlockAsync(
   })
 }
 
-/** Frees the locks of the resource that have outlived their programs. */
+/** Releases the resource's orphaned locks, whose holders have exited. */
 export function saLckLockPurge(lockResourceHandle: SaLckResourceHandleT): Promise<{ rc: SaAisErrorT }> {
   return resultOf(async () => {
     const { session, opened } = resources.get(lockResourceHandle)

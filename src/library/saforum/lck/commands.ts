@@ -17,7 +17,7 @@ import { FieldReader } from '../../codecs/fields.js'
 
 const OPEN = recordOf({
   number: U53,
-  /** Numbered by the owner. */
+  /** The owner's number for the session that opens the resource. */
   connection: U53,
   name: TEXT,
   isCreating: FLAG,

@@ -1,64 +1,64 @@
-// What the lock service of the SA Forum knows of a resource, and what follows from it for a request: whether it is
-// granted, waits or is refused, and whether it would wait for itself (spec: ais 7.3, 7.5). In: a request and the locks
-// beside it. Out: a verdict. Changes nothing. Must not know: how commands get here.
+// The grant rules of the SA Forum lock service: whether a request is granted, waits or is refused, including deadlock
+// detection (spec: ais 7.3, 7.5). In: a request and the other locks. Out: a verdict, without side effects. Must not
+// know: how commands get here.
 
 import type { Ticket } from '../../coordination/state/tickets.js'
 import type { WaitQueue } from '../../coordination/state/wait-queue.js'
 
-/** One initialization of the service by a program. It waits, and is waited for, as a whole. */
+/** One client session, which is a single vertex in the wait-for graph. */
 export interface LckConnection {
   readonly key: string
   readonly number: number
-  /** It is told who waits for its locks. */
+  /** True if the session is notified of waiters for its locks. */
   readonly hasCallback: boolean
   readonly opens: Set<LckOpen>
   readonly waiting: Set<LckLock>
-  /** Held or waited for. */
+  /** The number of locks that the session holds or waits for. */
   locks: number
 }
 
-/** A resource as one program has opened it. */
+/** One open handle of a resource. */
 export interface LckOpen extends Ticket {
   readonly connection: LckConnection
   readonly resource: LckResource
   readonly locks: Set<LckLock>
-  /** Held or waited for. */
+  /** The exclusive lock that this handle holds or waits for. */
   exclusive: LckLock | undefined
 }
 
 export interface LckLock extends Ticket {
   readonly open: LckOpen
   readonly isExclusive: boolean
-  /** It stays when its program dies. */
+  /** True if the lock stays held, as an orphan, when its process dies. */
   readonly isOrphanable: boolean
-  /** For the holders that it waits for; 0: they are not told. */
+  /** The value passed to the holders that block this request; with 0 they are not notified. */
   readonly signal: bigint
   isGranted: boolean
-  /** Its place among all requests and grants. */
+  /** The lock's position in the sequence of all requests and grants. */
   order: number
 }
 
 export interface LckResource {
   readonly name: string
   readonly opens: Set<LckOpen>
-  /** In the order of grants. */
+  /** The granted locks, in grant order. */
   readonly holders: Set<LckLock>
   /** How many locks each connection holds. */
   readonly holding: Map<LckConnection, number>
-  /** The one of the holders that excludes others. */
+  /** The granted exclusive lock, if there is one. */
   exclusive: LckLock | undefined
-  /** In the order of requests. */
+  /** The waiting requests, in request order. */
   readonly waiting: WaitQueue<LckLock>
   readonly waitingExclusive: WaitQueue<LckLock>
-  /** Locks whose programs have died: only their number matters. */
+  /** The counts of orphaned locks, whose processes have died. */
   sharedOrphans: number
   exclusiveOrphans: number
 }
 
-/** `busy`: it would wait, and has no time. */
+/** `busy`: the request would have to wait, but its timeout is zero. */
 export type LckVerdict = 'granted' | 'waiting' | 'duplicate' | 'orphaned' | 'deadlock' | 'not queued' | 'busy'
 
-/** The rules in their order. `isQueued`: it may wait. `contended`: all resources that somebody waits for. */
+/** Decides a lock request. `isQueued`: the request may be queued. `contended`: all resources that have waiters. */
 export function judgeLckRequest(
   request: LckLock,
   isQueued: boolean,
@@ -69,33 +69,34 @@ export function judgeLckRequest(
   const { resource, connection } = open
   if (isExclusive && open.exclusive !== undefined) return 'duplicate'
   if (isCompatible(request)) {
-    // One that waits for an exclusive lock is not passed by others, but a program must not wait for itself.
+    // Requests do not overtake an exclusive waiter, except a shared one from a holder, which would otherwise wait for
+    // itself.
     const isFirst = resource.waitingExclusive.size === 0
     if (isFirst || (!isExclusive && resource.holding.has(connection))) return 'granted'
   } else if (!conflictsWithHolders(request)) return 'orphaned'
-  // Who waits may be many, so that is looked at only if there can be a cycle.
+  // There may be many waiters, so search the wait-for graph only if a cycle is possible.
   if (mayBeWaitedFor(request, contended) && closesCycle(request)) return 'deadlock'
   if (!isQueued) return 'not queued'
   return mayWait ? 'waiting' : 'busy'
 }
 
-/** With all that is held, by programs or by nobody. */
+/** True if the request is compatible with all held locks, including orphans. */
 export function isCompatible(request: LckLock): boolean {
   const { exclusiveOrphans, sharedOrphans } = request.open.resource
   const hasOrphan = exclusiveOrphans > 0 || (request.isExclusive && sharedOrphans > 0)
   return !hasOrphan && !conflictsWithHolders(request)
 }
 
-/** Holders are compatible with each other, so it conflicts with all of them or with none. */
+/** Holders are compatible with each other, so a request conflicts with all of them or with none. */
 export function conflictsWithHolders({ isExclusive, open: { resource } }: LckLock): boolean {
   return isExclusive ? resource.holders.size > 0 : resource.exclusive !== undefined
 }
 
-/** Whether a connection would wait for itself. No cycle was there before, so a new one has the request in it. */
+/** True if the request would deadlock. The graph had no cycle before, so any new cycle contains the request. */
 function closesCycle(request: LckLock): boolean {
   const { connection } = request.open
   const seen = new Set<LckConnection>()
-  /** The last exclusive request of others that was looked at. What blocks earlier ones blocks it, too. */
+  /** For each resource, the latest exclusive waiter visited. Its blockers include those of all earlier waiters. */
   const lookedAt = new Map<LckResource, number>()
   const waiting = [request]
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
@@ -104,7 +105,7 @@ function closesCycle(request: LckLock): boolean {
     if (next.isExclusive && next !== request) lookedAt.set(resource, next.order)
     for (const blocker of blockersOf(next)) {
       if (blocker === next.open.connection) {
-        // A program that is told of it can give up the lock that it holds.
+        // Waiting for oneself is no deadlock with a waiter callback, in which the client can release its lock.
         if (next === request && !connection.hasCallback) return true
       } else if (blocker === connection) return true
       else if (!seen.has(blocker)) {
@@ -116,11 +117,11 @@ function closesCycle(request: LckLock): boolean {
   return false
 }
 
-/** By others, or by the request itself. */
+/** True if any request, including this one, may be waiting for the request's connection. */
 function mayBeWaitedFor({ open: { connection, resource } }: LckLock, contended: ReadonlySet<LckResource>): boolean {
   if (connection.locks === 0) return false
   if (connection.waiting.size > 0 || resource.holding.has(connection)) return true
-  // The shorter list says it sooner.
+  // Scan whichever list is shorter.
   if (contended.size < connection.opens.size) return [...contended].some(({ holding }) => holding.has(connection))
   return [...connection.opens].some(({ locks, resource: { waiting } }) => locks.size > 0 && waiting.size > 0)
 }

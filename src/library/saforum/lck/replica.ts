@@ -31,7 +31,7 @@ import { type LckAnswer, LckTable } from './state.js'
 const SERVICE = 'sa locks'
 /** How long a partitioned node waits for a lock. Commands wait as long (see `quorumTimeoutMs`). */
 const PARTITIONED_MS = 10_000
-/** After the cleanup commands have failed. */
+/** The retry delay after the cleanup commands have failed. */
 const RETRY_MS = 100
 
 /** One initialization of the service. */
@@ -48,7 +48,7 @@ export interface OpenedLck {
   readonly name: string
   readonly user: LckUser
   readonly locks: Set<WantedLck>
-  /** The open command was committed. */
+  /** True once the open command is committed. */
   isOpen: boolean
 }
 
@@ -62,7 +62,7 @@ export interface WantedLck extends ClaimRequest {
   readonly state: LckState
   /** Cancels the request. */
   readonly control: AbortController
-  /** Its number in the replicated state, once it was requested. */
+  /** The lock's number in the replicated state, once it was requested. */
   number: number
   refusal: LckAnswer | undefined
   claim: Claim<WantedLck, LckLock> | undefined
@@ -79,7 +79,7 @@ export function wantedLck(id: bigint): WantedLck {
   return lock
 }
 
-/** The node, then a number of 32 bits that wraps around. */
+/** A lock id is the node id followed by a 32-bit counter that wraps around. */
 function nextId(nodeId: number): bigint {
   for (;;) {
     lastId = (lastId + 1) >>> 0
@@ -95,7 +95,7 @@ export function lckStateOf(cluster: ClusterHandle): LckState {
 export class LckState extends Claims<WantedLck, LckLock> {
   readonly replica: ServiceReplica<LckTable, LckAnswer>
   readonly #opened = new Map<number, OpenedLck>()
-  /** By their numbers in the replicated state. */
+  /** The requested locks, keyed by their number in the replicated state. */
   readonly #locks = new Map<number, WantedLck>()
   #lastOpened = 0
   #lastConnection = firstNumberOf(process.pid)
@@ -113,7 +113,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     return { connection: ++this.#lastConnection, opened: new Set(), blocked }
   }
 
-  /** `waitMs`: undefined for ever. */
+  /** Opens a resource. `waitMs`: the timeout, or undefined for none. */
   async open(user: LckUser, name: string, isCreating: boolean, waitMs: number | undefined): Promise<OpenedLck> {
     const opened: OpenedLck = { number: ++this.#lastOpened, name, user, locks: new Set(), isOpen: false }
     this.#opened.set(opened.number, opened)
@@ -131,7 +131,10 @@ export class LckState extends Claims<WantedLck, LckLock> {
     }
   }
 
-  /** Also releases their locks. Resolves when other clients can acquire them, or at once on a partitioned node. */
+  /**
+   * Closes resources and releases their locks. Resolves when other clients can acquire them, or at once on a
+   * partitioned node.
+   */
   async close(closed: readonly OpenedLck[]): Promise<void> {
     if (closed.length === 0) return
     for (const opened of closed) this.#forgetOpened(opened)
@@ -148,7 +151,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     if (results[0]!.status === 'rejected') this.#reconcile()
   }
 
-  /** To be waited for with `granted`. */
+  /** Creates a lock request. Call `granted` to submit it and wait for the result. */
   want(opened: OpenedLck, wish: LckWish): WantedLck {
     const lock: WantedLck = {
       id: nextId(this.replica.self.nodeId),
@@ -182,7 +185,10 @@ export class LckState extends Claims<WantedLck, LckLock> {
     }
   }
 
-  /** Also cancels a waiting request. Resolves when other clients can acquire it. `waitMs`: undefined for ever. */
+  /**
+   * Releases a lock or cancels a waiting request. Resolves when other clients can acquire it. `waitMs`: undefined for
+   * no timeout.
+   */
   unlock(lock: WantedLck, waitMs?: number): Promise<void> {
     return within(waitMs, this.#unlock(lock))
   }
@@ -191,7 +197,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     this.#forget(lock)
     if (lock.claim === undefined) {
       lock.control.abort(new SaError(SA_AIS_ERR_INTERRUPT))
-      // A partitioned node cancels it when it rejoins.
+      // A partitioned node cancels the request when it rejoins.
       if (this.isActive) await this.#submit(unlockLckCommand([lock.number]))
     } else if (lock.claim.state === 'held') {
       const answer = await this.finish(lock.claim, () => this.#release(lock.number))
@@ -199,7 +205,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     } else throw new SaError(SA_AIS_ERR_NOT_EXIST)
   }
 
-  /** 'absent': the other nodes have freed it before. */
+  /** Resolves with 'absent' if the cluster has already released the lock. */
   async #release(number: number): Promise<LckAnswer> {
     const command = unlockLckCommand([number])
     try {
@@ -256,7 +262,7 @@ export class LckState extends Claims<WantedLck, LckLock> {
     }
   }
 
-  /** For idempotent commands. */
+  /** Submits an idempotent command, and retries it while its outcome is unknown. */
   async #submit(command: Uint8Array): Promise<LckAnswer> {
     for (;;) {
       try {

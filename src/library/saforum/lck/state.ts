@@ -1,7 +1,6 @@
-// The lock service of the SA Forum as a state machine (spec: ais 7): resources, who has opened them, which locks are
-// granted or wait, and those that have outlived their program. In: commands in their order, owners that have left. Out:
-// answers; word of locks that have changed, and of holders that others wait for. Must not know: clocks, handles and
-// error codes of programs.
+// The lock service of the SA Forum as a state machine (spec: ais 7): resources, their open handles, and granted,
+// waiting and orphaned locks. In: ordered commands, departed owners. Out: results; notifications of lock changes and of
+// blocking holders. Must not know: clocks, client handles and error codes.
 
 import { decodeWith, encodeWith, FLAG, listOf, recordOf, TEXT, U32, U53, U64, versioned } from '../../codecs/codecs.js'
 import type { GatedLocks } from '../../coordination/state/grant-gate.js'
@@ -19,18 +18,18 @@ import {
   type LckVerdict,
 } from './locks.js'
 
-/** Of the whole cluster: held, waited for, or left behind by programs that died. */
+/** The maximum number of locks in the cluster, counting held, waiting and orphaned ones. */
 export const MAX_LCK_LOCKS = 65_536
 
 /** `absent`: there is no such resource, or it is not open. `full`: there are too many locks. */
 export type LckAnswer = LckVerdict | 'done' | 'absent' | 'full'
 
 export interface LckOutput {
-  /** It was granted, or is no longer there. */
+  /** Called when a lock is granted or removed. */
   changed(lock: LckLock): void
-  /** A resource is open, or no longer. */
+  /** Called when a resource is opened or closed. */
   openChanged(open: LckOpen, isOpen: boolean): void
-  /** `waiter` has begun to wait for `holder`, whose program wants to know. */
+  /** Called when `waiter` starts waiting for `holder`, if the holder's client has a waiter callback. */
   blocked(holder: LckLock, waiter: LckLock): void
 }
 
@@ -54,7 +53,7 @@ export class LckTable {
   readonly #connections = new Map<string, LckConnection>()
   readonly #opens = new TicketBook<LckOpen>()
   readonly #locks = new TicketBook<LckLock>()
-  /** Those that somebody waits for. */
+  /** The resources that have waiters. */
   readonly #contended = new Set<LckResource>()
   #count = 0
   #order = 0
@@ -64,12 +63,12 @@ export class LckTable {
     this.#limit = limit
   }
 
-  /** How many locks there are. */
+  /** The number of locks, including waiting and orphaned ones. */
   get size(): number {
     return this.#count
   }
 
-  /** Those that programs have open, or that have orphaned locks. */
+  /** The resources that are open or have orphaned locks. */
   get resources(): Iterable<LckResource> {
     return this.#resources.values()
   }
@@ -86,7 +85,7 @@ export class LckTable {
     return this.#opens.of([owner])
   }
 
-  /** For an owner that was not told: who waits for its locks, and has begun after that place in the order. */
+  /** Lists the waiters for an owner's locks that were queued after position `after`, to replay missed notifications. */
   *blockedBy(owner: Owner, after: number): Generator<readonly [holder: LckLock, waiter: LckLock]> {
     for (const holder of this.#locks.of([owner])) {
       if (!holder.isGranted) continue
@@ -96,7 +95,7 @@ export class LckTable {
     }
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
+  /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(bytes: Uint8Array, owner: Owner): LckAnswer {
     const command = readLckCommand(bytes)
     switch (command.kind) {
@@ -119,7 +118,7 @@ export class LckTable {
     }
   }
 
-  /** These owners have gone. Some of their locks stay, and belong to nobody. */
+  /** Releases the locks of departed owners. Granted locks with the orphan flag stay as orphans. */
   left(owners: readonly Owner[]): void {
     const locks = this.#locks.of(owners)
     for (const { isGranted, isOrphanable, isExclusive, open } of locks) {
@@ -142,7 +141,9 @@ export class LckTable {
     this.restore(encodeWith(SNAPSHOT, { order: this.#order, resources: [] }))
   }
 
-  /** Holders stay until their owners leave, so that their orphans tell of the interrupted work. */
+  /**
+   * Drops waiting requests. Holders stay until their owners leave, so that their orphans reveal the interrupted work.
+   */
   #dropWaiting(): void {
     for (const lock of [...this.#contended].flatMap(({ waiting }) => [...waiting])) this.#deleteLock(lock)
   }
@@ -184,7 +185,7 @@ export class LckTable {
     return 'done'
   }
 
-  /** All of them go before anything is granted: one that leaves gets nothing more. */
+  /** Removes all these locks and handles before granting any waiter, so that a departing owner is granted nothing. */
   #end(locks: readonly LckLock[], opens: readonly LckOpen[]): LckAnswer {
     const freed = new Set<LckResource>()
     for (const lock of locks) {
@@ -311,7 +312,7 @@ export class LckTable {
     return encodeWith(SNAPSHOT, { order: this.#order, resources })
   }
 
-  /** Replaces everything. Nobody is told: look for one's own locks afterwards. */
+  /** Replaces the whole state without notifications. Callers must look up their own locks afterwards. */
   restore(snapshot: Uint8Array): void {
     const { order, resources } = decodeWith(SNAPSHOT, snapshot)
     this.#order = order
@@ -335,7 +336,7 @@ function mustTell(holder: LckLock, waiter: LckLock): boolean {
   return isConflict && waiter.signal !== 0n && holder.open.connection.hasCallback
 }
 
-/** By number: in an order that a snapshot does not change. */
+/** The handle's locks sorted by number, an order that survives a snapshot. */
 function locksOf({ locks }: LckOpen): readonly LckLock[] {
   return [...locks].sort((a, b) => a.number - b.number)
 }

@@ -1,6 +1,6 @@
 // The message service of the SA Forum, B.03.01, under the names of its C header saMsg.h (spec: ais 6.2). In: calls.
-// Out: results, callbacks that the program dispatches. Here are its queues, and the checks that need no state; messages
-// and groups have files of their own. The rules are in state.ts, equal on all nodes.
+// Out: results, and callbacks that the client dispatches. This file has the queue calls and stateless checks; messages
+// and groups have their own files. The replicated rules are in state.ts.
 
 import {
   SA_AIS_ERR_NOT_EXIST,
@@ -48,7 +48,7 @@ export * from './group-calls.js'
 export * from './messages.js'
 export * from './types.js'
 
-/** What a message would take beside its data. It is not charged, so that old programs can fill an area exactly. */
+/** The nominal per-message overhead. It is not charged to an area, so that old clients can fill an area exactly. */
 const METADATA_BYTES = 16
 const LIMITS: Readonly<Record<SaMsgLimitIdT, SaSizeT>> = {
   1: MSG_LIMITS.area,
@@ -81,7 +81,7 @@ function openBody(
   return { kind: 'open', name, attributes, isEmptied: (openFlags & SA_MSG_QUEUE_EMPTY) !== 0 }
 }
 
-/** Whether the program wants to be told of messages. Throws INIT if it cannot be. */
+/** True if the client requests message callbacks. Throws INIT if it has not registered the callback. */
 function isToldOf({ callbacks }: MsgSession, openFlags: SaMsgQueueOpenFlagsT): boolean {
   const isTold = (openFlags & SA_MSG_QUEUE_RECEIVE_CALLBACK) !== 0
   if (isTold) registered(callbacks.saMsgMessageReceivedCallback)
@@ -109,7 +109,7 @@ export function saMsgDispatch(msgHandle: SaMsgHandleT, dispatchFlags: SaDispatch
   return MSG_SERVICE.dispatch(msgHandle, dispatchFlags)
 }
 
-/** Closes the queues that were opened with it. */
+/** Closes the handle, and all queues that were opened with it. */
 export function saMsgFinalize(msgHandle: SaMsgHandleT): SaResult {
   return MSG_SERVICE.finalize(msgHandle)
 }
@@ -148,7 +148,7 @@ export function saMsgQueueOpenAsync(
   })
 }
 
-/** Calls that wait for a message of it end with INTERRUPT. */
+/** Closes the queue. Calls that are waiting for a message from it fail with INTERRUPT. */
 export function saMsgQueueClose(queueHandle: SaMsgQueueHandleT): SaResult {
   return resultOf(async () => {
     await OPENED_QUEUES.get(queueHandle).session.close(queueHandle)
@@ -156,7 +156,7 @@ export function saMsgQueueClose(queueHandle: SaMsgQueueHandleT): SaResult {
   })
 }
 
-/** On a node that is cut off: what it knows. */
+/** On a partitioned node, this returns the local status, which may be stale. */
 export function saMsgQueueStatusGet(
   msgHandle: SaMsgHandleT,
   queueName: SaNameT,
@@ -179,7 +179,7 @@ export function saMsgQueueStatusGet(
   })
 }
 
-/** It counts from the next time that the queue is closed. */
+/** The new retention time applies from the next time that the queue is closed. */
 export function saMsgQueueRetentionTimeSet(queueHandle: SaMsgQueueHandleT, retentionTime: SaTimeT): SaResult {
   return resultOf(async () => {
     checkSa(typeof retentionTime === 'bigint' && retentionTime >= 0n && retentionTime <= SA_TIME_MAX)
@@ -189,12 +189,12 @@ export function saMsgQueueRetentionTimeSet(queueHandle: SaMsgQueueHandleT, reten
   })
 }
 
-/** Who has it open can use it until it is closed. The name is free at once. */
+/** Frees the name immediately. A client that has the queue open can use it until it closes it. */
 export function saMsgQueueUnlink(msgHandle: SaMsgHandleT, queueName: SaNameT): SaResult {
   return orderOfMsg(msgHandle, [queueName], { kind: 'unlink', name: queueName })
 }
 
-/** From which numbers of bytes on an area counts as full, and no longer does. */
+/** Sets the usage in bytes at which each priority area counts as full, and as available again. */
 export function saMsgQueueCapacityThresholdsSet(
   queueHandle: SaMsgQueueHandleT,
   thresholds: SaMsgQueueThresholdsT,

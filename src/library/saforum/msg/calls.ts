@@ -1,6 +1,6 @@
-// What the programs of this process ask of the message service (spec: ais 6.5). In: requests, word that the state has
-// changed, or that others may decide without this node. Out: one answer each. The state decides, not the messages: it
-// keeps each answer until this process has it, and after each interruption requests are looked up in it again.
+// This process's pending requests to the message service (spec: ais 6.5). In: requests, and notifications of state and
+// quorum changes. Out: one result each. The replicated state is the authority: it keeps each result until this process
+// acknowledges it, and requests are looked up again after every interruption.
 
 import { clock } from '../../coordination/backend/clock.js'
 import { ClusterError, CommandOutdatedError, ResultUnknownError } from '../../core/errors.js'
@@ -10,9 +10,9 @@ import { SaError } from '../common/session.js'
 import { encodeMsgCommand, type MsgAnswer, type MsgBody, msgAnswer } from './commands.js'
 import type { MsgRequest } from './requests.js'
 
-/** How long a call waits for the majority: an election takes less. */
+/** How long a call waits for a majority. This is longer than a leader election takes. */
 const PATIENCE_MS = 1000
-/** Until the state hears that a program has its message, unless another command tells it before. */
+/** The delay before a received message is acknowledged, unless another command carries the acknowledgement first. */
 const TAKEN_MS = 100
 const RETRY_MS = 100
 
@@ -20,9 +20,9 @@ export interface MsgShared {
   submit(command: Uint8Array): Promise<MsgAnswer>
   /** Resolves when the queues are deleted whose retention time passed before this process got the state. */
   catchUp(): Promise<void>
-  /** Resolves when this node knows everything that was answered before. */
+  /** Resolves when this node has applied every command that was acknowledged before. */
   sync(): Promise<unknown>
-  /** This process, as far as this node knows; 0 if it does not. */
+  /** This process's epoch in the local replica, or 0 if it has none. */
   epoch(): number
   find(number: number): MsgRequest | undefined
 }
@@ -33,9 +33,9 @@ interface Call {
   readonly body: MsgBody
   readonly resolve: (answer: MsgAnswer) => void
   readonly reject: (error: unknown) => void
-  /** `asking`: the state may not have it yet. */
+  /** `asking`: the request may not have reached the replicated state yet. */
   state: 'asking' | 'waiting' | 'over'
-  /** Its time has passed, and the state is asked whether it had an answer before. */
+  /** True after the timeout, while an `expire` command checks whether the request already had a result. */
   isExpiring: boolean
   timer: NodeJS.Timeout | undefined
 }
@@ -43,9 +43,9 @@ interface Call {
 export class MsgCalls {
   readonly #shared: MsgShared
   readonly #calls = new Map<number, Call>()
-  /** Answers that the programs have, and the state may still keep. */
+  /** The requests whose results were handed to the client, but not yet acknowledged to the state. */
   readonly #taken = new Set<number>()
-  /** What is no longer wanted, and may still be in the state. */
+  /** The abandoned requests and connections that may still be in the replicated state. */
   readonly #requests = new Set<number>()
   readonly #connections = new Set<number>()
   #flushing: NodeJS.Timeout | undefined
@@ -58,12 +58,14 @@ export class MsgCalls {
     this.#shared = shared
   }
 
-  /** Requests are decided here. */
+  /** True while this node can commit requests. */
   get isActive(): boolean {
     return this.#isActive
   }
 
-  /** `waitMs`: after that time the answer is 'expired'. Throws the code of a request that cannot be decided. */
+  /**
+   * Submits a request. After `waitMs` the result is 'expired'. Rejects with an error code if it cannot be committed.
+   */
   ask(connection: number, body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
     const number = ++this.#last
     return new Promise((resolve, reject) => {
@@ -82,7 +84,9 @@ export class MsgCalls {
     })
   }
 
-  /** Closes the queue that this request has opened. Resolves when others can have it, if they can be told. */
+  /**
+   * Closes the queue that request `open` opened. Resolves when other clients can open it, or at once without a quorum.
+   */
   closeQueue(open: number): Promise<void> {
     for (const call of this.#calls.values()) {
       if ('open' in call.body && call.body.open === open) this.#giveUp(call, msgAnswer('interrupted'))
@@ -91,10 +95,10 @@ export class MsgCalls {
     return this.#flush()
   }
 
-  /** Ends all that was asked there. */
+  /** Cancels all requests of a connection, and releases what they obtained. */
   closeConnection(connection: number): Promise<void> {
     for (const call of this.#calls.values()) {
-      // Whoever waits for a message hears the same as when only the queue is closed.
+      // A pending `get` has the same result as when only its queue is closed.
       const answer = msgAnswer(call.body.kind === 'get' ? 'interrupted' : 'lost')
       if (call.connection === connection) this.#giveUp(call, answer)
     }
@@ -102,13 +106,13 @@ export class MsgCalls {
     return this.#flush()
   }
 
-  /** The state has an answer. */
+  /** Called when the replicated state has a result for this request. */
   answered(number: number): void {
     const call = this.#calls.get(number)
     if (call !== undefined) this.#lookUp(call)
   }
 
-  /** The state is another one, or has lost what belonged to nodes that were cut off. */
+  /** Called when the state was replaced, or has dropped the requests of partitioned nodes. */
   replaced(): void {
     for (const call of this.#calls.values()) this.#lookUp(call)
   }
@@ -125,7 +129,7 @@ export class MsgCalls {
     }
   }
 
-  /** The state is no longer followed here: others know that this process has gone. */
+  /** Called when the replica has stopped, so the cluster treats this process as gone. */
   ended(error: Error): void {
     for (const call of this.#calls.values()) {
       if (call.state === 'asking') continue
@@ -156,7 +160,7 @@ export class MsgCalls {
     }
   }
 
-  /** Throws TRY_AGAIN if the majority does not come back soon. The first start takes what it takes. */
+  /** Throws TRY_AGAIN if the majority does not return soon. The first start of the replica has no such limit. */
   async #awaitActive(): Promise<void> {
     if (this.#isActive || !this.#wasActive) return
     let timer: NodeJS.Timeout | undefined
@@ -168,18 +172,18 @@ export class MsgCalls {
     if (!this.#isActive) throw new SaError(SA_AIS_ERR_TRY_AGAIN)
   }
 
-  /** Sends the command until it is clear what has become of it. The state counts it once. */
+  /** Resubmits the command until its outcome is known. The state applies it only once. */
   async #decide(call: Call): Promise<MsgAnswer> {
     const { number, connection, body } = call
     let isDoubtful = false
     for (;;) {
-      // The program has given up, so it must not be done later.
+      // The client has given up, so the command must not be applied later.
       if (call.state === 'over') throw new SaError(SA_AIS_ERR_TIMEOUT)
       const epoch = this.#shared.epoch()
       try {
         const answer = await this.#submit(number, connection, epoch, body)
         if (answer.state !== 'outdated') return answer
-        // The state has forgotten what this process had asked, so nobody knows.
+        // The state has dropped this process's requests, so the outcome of the earlier attempt is unknown.
         if (isDoubtful) throw new SaError(SA_AIS_ERR_TIMEOUT)
       } catch (error) {
         if (error instanceof ResultUnknownError) {
@@ -191,7 +195,7 @@ export class MsgCalls {
     }
   }
 
-  /** Throws TIMEOUT if the state cannot tell. */
+  /** Looks up a request whose outcome is unknown. Throws TIMEOUT if the state cannot determine it. */
   async #findAfterSync(number: number, epoch: number): Promise<MsgRequest | undefined> {
     try {
       await this.#shared.sync()
@@ -215,7 +219,7 @@ export class MsgCalls {
   }
 
   #lookUp(call: Call): void {
-    // A node that is cut off may know of an answer, and not of what came after it. `activeChanged` looks again.
+    // A partitioned node's result may be stale, so skip the lookup. `activeChanged` repeats it.
     if (!this.#isActive || call.state === 'asking' || call.state === 'over') return
     const request = this.#shared.find(call.number)
     if (request === undefined) this.#finish(call, msgAnswer('lost'))
@@ -235,9 +239,9 @@ export class MsgCalls {
     this.#calls.delete(call.number)
   }
 
-  /** The time of the program has passed. An answer that the state has given before counts. */
+  /** Handles the client's timeout. A result that the state produced earlier still counts. */
   async #expire(call: Call): Promise<void> {
-    // A message may be on its way, which would go back: a program with little time would never get it.
+    // Wait for a message that may be in flight. Otherwise a client with a short timeout would never receive one.
     const isAwaited = call.state === 'waiting' || call.body.kind === 'get'
     if (isAwaited && this.#isActive) {
       call.isExpiring = true
@@ -250,7 +254,7 @@ export class MsgCalls {
 
   #giveUp(call: Call, answer: MsgAnswer): void {
     if (call.state === 'over') return
-    // One that is on its way is abandoned when it has arrived.
+    // A request that is still in flight is abandoned when its result arrives.
     if (call.state !== 'asking') this.#abandon(call.number)
     this.#end(call)
     call.resolve(answer)
@@ -261,7 +265,7 @@ export class MsgCalls {
     this.#flushing ??= setTimeout(() => this.#flush(), 0)
   }
 
-  /** Resolves when everything that was abandoned so far is free, or cannot be freed now. */
+  /** Submits the pending acknowledgements and abandonments. Resolves when they are committed, or cannot be now. */
   async #flush(): Promise<void> {
     clearTimeout(this.#flushing)
     this.#flushing = undefined

@@ -26,7 +26,7 @@ export const MSG_PRIORITIES = 4
 /** The size of an unbounded receive buffer. */
 export const ANY_ROOM = Number.MAX_SAFE_INTEGER
 
-/** Sizes in bytes, and counts. Identical on all nodes (spec: ais 2.8). */
+/** The service's limits, as sizes in bytes or as counts. They are identical on all nodes (spec: ais 2.8). */
 export const MSG_LIMITS = {
   area: 2 ** 20,
   queue: 2 ** 22,
@@ -79,7 +79,7 @@ const ATTRIBUTES = recordOf({ isPersistent: FLAG, sizes: PER_PRIORITY, retention
 
 export const MSG_MESSAGE = recordOf({
   ...CONTENT,
-  /** Strictly increasing. */
+  /** The message id, which is strictly increasing. */
   id: U53,
   /** The sender's wall-clock time in microseconds. */
   sendTime: U53,

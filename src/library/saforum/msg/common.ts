@@ -1,5 +1,5 @@
-// What the calls of the message service have in common: its initializations, checks of arguments, times. In: arguments
-// of programs. Out: what the state wants to hear, or error codes as exceptions. Must not know: what a call is for.
+// Helpers shared by the calls of the message service: its sessions, argument checks and time conversion. Invalid
+// arguments throw an SaError. Must not know: what a call is for.
 
 import { SA_AIS_ERR_INVALID_PARAM, type SaAisErrorT, type SaNameT, type SaTimeT } from '../common/ais.js'
 import { checkSaName, resultOf, SaError, SaService } from '../common/session.js'
@@ -25,7 +25,7 @@ export function saTimeOf(microseconds: number): SaTimeT {
   return BigInt(microseconds) * NANOSECONDS_PER_MICROSECOND
 }
 
-/** For a command that is one order to the state. */
+/** Implements a call that validates its names and submits a single command. */
 export function orderOfMsg(msgHandle: SaMsgHandleT, names: readonly SaNameT[], body: MsgBody): SaResult {
   return resultOf(async () => {
     for (const name of names) checkSaName(name)

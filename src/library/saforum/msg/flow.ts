@@ -1,15 +1,15 @@
-// How messages get from a queue to the programs that wait for them (spec: ais 6.5). In: messages, requests, both in
-// their order. Out: answers. A program that waits gets a message also if the queue has no room for it. Must not know:
-// how a queue was found, who may ask.
+// Moves messages from a queue to the clients that wait for them (spec: ais 6.5). In: ordered messages and requests.
+// Out: results. A waiting client receives a message even if the queue has no room for it. Must not know: how a queue
+// was found, who may read it.
 
 import { type MsgAnswer, type MsgMessage, msgAnswer } from './commands.js'
 import { firstMessage, hasMsgSpace, type MsgQueue, putMessage, takeMessage } from './queues.js'
 import type { MsgRequest, MsgRequests } from './requests.js'
 
 export interface FlowOutput {
-  /** A request that has waited has its answer. */
+  /** Called when a waiting request gets its result. */
   answered(request: MsgRequest): void
-  /** A message has come, or come back, for which nobody waited. */
+  /** Called when a message arrives in a queue, or returns to it, while no request is waiting. */
   arrived(queue: MsgQueue): void
 }
 
@@ -17,7 +17,7 @@ export class MsgFlow {
   readonly #requests: MsgRequests
   readonly #output: FlowOutput
   readonly #usageChanged: (queue: MsgQueue) => void
-  /** Who waits for a message, by queue. */
+  /** The waiting `get` requests, keyed by queue id. */
   readonly #gets = new Map<number, Set<MsgRequest>>()
 
   constructor(requests: MsgRequests, output: FlowOutput, usageChanged: (queue: MsgQueue) => void) {
@@ -26,7 +26,7 @@ export class MsgFlow {
     this.#usageChanged = usageChanged
   }
 
-  /** Also one that has its answer already. */
+  /** Registers a request, whether it is waiting or already has a result. */
   add(request: MsgRequest): void {
     this.#requests.add(request)
     if (request.answer !== undefined || request.queue === 0) return
@@ -40,13 +40,13 @@ export class MsgFlow {
     this.#output.answered(request)
   }
 
-  /** Nobody wants its answer. */
+  /** Removes an abandoned request. */
   end(request: MsgRequest): void {
     this.#gets.get(request.queue)?.delete(request)
     this.#requests.delete(request)
   }
 
-  /** False if the queue is full. A program that waits gets the message also then. */
+  /** Returns false if the queue is full, unless a waiting client takes the message directly. */
   deliver(queue: MsgQueue, message: MsgMessage): boolean {
     const [get] = this.#gets.get(queue.id) ?? []
     const isAwaited = get !== undefined && message.data.length <= get.room && queue.areas[message.priority]!.size > 0
@@ -57,7 +57,10 @@ export class MsgFlow {
     return true
   }
 
-  /** So many messages are in the queue again. Its program may have read it meanwhile, and would wait for ever. */
+  /**
+   * Handles `count` messages that have returned to the queue. Signals their arrival again, or the client might never
+   * read them.
+   */
   returned(queue: MsgQueue, count: number): void {
     const awaited = this.#gets.get(queue.id)?.size ?? 0
     this.#settle(queue)
@@ -69,7 +72,7 @@ export class MsgFlow {
     this.#output.arrived(queue)
   }
 
-  /** Messages go to requests that wait, both in their order. */
+  /** Hands queued messages to waiting requests, both in FIFO order. */
   #settle(queue: MsgQueue): void {
     for (const get of this.#gets.get(queue.id) ?? []) {
       if (firstMessage(queue) === undefined) break
@@ -78,7 +81,7 @@ export class MsgFlow {
     this.#usageChanged(queue)
   }
 
-  /** The first message. One that does not fit stays. */
+  /** Takes the first message. If it is larger than `room`, it stays in the queue. */
   take(queue: MsgQueue, room: number): MsgAnswer {
     const size = firstMessage(queue)!.data.length
     if (size > room) return msgAnswer('no space', { size })
@@ -87,14 +90,14 @@ export class MsgFlow {
     return msgAnswer('done', { message, queue: queue.id })
   }
 
-  /** False if nobody waits for a message. */
+  /** Interrupts all requests that wait for a message. Returns false if there are none. */
   interrupt(queue: MsgQueue): boolean {
     const gets = [...(this.#gets.get(queue.id) ?? [])]
     for (const get of gets) this.answer(get, msgAnswer('interrupted'))
     return gets.length > 0
   }
 
-  /** The queue has gone. */
+  /** Drops the wait list of a deleted queue. */
   forget(queue: MsgQueue): void {
     this.#gets.delete(queue.id)
   }

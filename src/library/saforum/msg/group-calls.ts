@@ -1,5 +1,5 @@
-// Queue groups of the message service, under the names of saMsg.h (spec: ais 6.4). In: calls. Out: results, callbacks
-// that tell the members of a group. Which member gets a message, groups.ts decides.
+// Queue groups of the message service, under the names of saMsg.h (spec: ais 6.4). In: calls. Out: results, and
+// callbacks that report a group's members. groups.ts decides which member gets a message.
 
 import {
   SA_AIS_ERR_INVALID_PARAM,
@@ -25,7 +25,7 @@ export function saMsgQueueGroupCreate(
   queueGroupName: SaNameT,
   queueGroupPolicy: SaMsgQueueGroupPolicyT,
 ): SaResult {
-  // A bigint would throw.
+  // Check the type first, because the subtraction would throw for a bigint.
   const policy = MSG_POLICIES[Number.isInteger(queueGroupPolicy) ? queueGroupPolicy - 1 : -1]
   if (policy === undefined) return Promise.resolve({ rc: SA_AIS_ERR_INVALID_PARAM })
   return orderOfMsg(msgHandle, [queueGroupName], { kind: 'createGroup', name: queueGroupName, policy })
@@ -43,7 +43,7 @@ export function saMsgQueueGroupDelete(msgHandle: SaMsgHandleT, queueGroupName: S
   return orderOfMsg(msgHandle, [queueGroupName], { kind: 'deleteGroup', name: queueGroupName })
 }
 
-/** A list of the members at once, if there is a buffer; word of them, or of changes, by callbacks. */
+/** Returns the current members if a buffer is given. Otherwise they, like all changes, are passed to the callback. */
 export function saMsgQueueGroupTrack(
   msgHandle: SaMsgHandleT,
   queueGroupName: SaNameT,
@@ -64,7 +64,7 @@ export function saMsgQueueGroupTrack(
     session.track(group, trackFlags)
     const current = currentMembers(group)
     if (hasBuffer) {
-      // What does not fit is left out; the number says how much room it takes.
+      // Omit the entries that do not fit. `numberOfItems` still gives the full count.
       const notification = current.notification.slice(0, room)
       const rc = notification.length < current.numberOfItems ? SA_AIS_ERR_NO_SPACE : SA_AIS_OK
       return { rc, notificationBuffer: { ...current, notification } }
@@ -82,7 +82,7 @@ export function saMsgQueueGroupTrackStop(msgHandle: SaMsgHandleT, queueGroupName
   })
 }
 
-/** For programs that were written for C: there is nothing to free. */
+/** Exists for code ported from C. There is nothing to free. */
 export function saMsgQueueGroupNotificationFree(
   msgHandle: SaMsgHandleT,
   notification: SaMsgQueueGroupNotificationBufferT['notification'],

@@ -1,22 +1,22 @@
-// Groups of message queues: which member gets a message (spec: ais 6.4). In: members in the order in which they were
-// inserted, messages. Out: the member that accepts one, by the policy of the group. Whose turn it is belongs to the
-// state, and so does it for each node. Must not know: what accepts a message, commands.
+// Groups of message queues, and the routing of a message to a member (spec: ais 6.4). In: members in insertion order,
+// messages. Out: the member that accepts a message under the group's policy. The round-robin positions, global and per
+// node, are replicated state. Must not know: what accepts a message, commands.
 
 import { enumOf, FLAG, listOf, recordOf, TEXT, U32, U53 } from '../../codecs/codecs.js'
 import { MSG_POLICIES, MSG_PRIORITIES, type MsgPolicy } from './commands.js'
 import type { MsgQueue } from './queues.js'
 
 export interface MsgGroup {
-  /** Another group of that name has another one. */
+  /** A unique id, which distinguishes the group from a later one with the same name. */
   readonly id: number
   readonly name: string
   readonly policy: MsgPolicy
   readonly members: MsgQueue[]
-  /** Whose turn it is: a place in `members`. */
+  /** The round-robin position, as an index into `members`. */
   next: number
-  /** The same for senders of a node that has members of its own. */
+  /** The round-robin position for each sender node that has local members. */
   readonly nextOn: Map<number, number>
-  /** Per priority: all members are full. */
+  /** For each priority, true if all members are full. */
   readonly isReached: boolean[]
 }
 
@@ -36,7 +36,9 @@ function createMsgGroup(id: number, name: string, policy: MsgPolicy): MsgGroup {
   return { id, name, policy, members: [], next: 0, nextOn: new Map(), isReached }
 }
 
-/** `accept` puts the message into a queue, or is false if that is full. False if no member has accepted it. */
+/**
+ * Routes a message. `accept` enqueues it, or returns false if the queue is full. Returns false if no member accepts it.
+ */
 export function routeToGroup(
   group: MsgGroup,
   senderNode: number,
@@ -44,7 +46,7 @@ export function routeToGroup(
   accept: (queue: MsgQueue) => boolean,
 ): boolean {
   const { members, policy } = group
-  // Each of them gets it, also after one that has accepted it.
+  // Use `filter`, not `some`, so that every member gets the message.
   if (policy === 'broadcast') return members.filter(accept).length > 0
   const local = members.filter(({ opener }) => opener?.owner.nodeId === senderNode)
   if (policy === 'local best queue') {
@@ -66,7 +68,7 @@ export function routeToGroup(
   return false
 }
 
-/** False if it is no member. If it was its turn, it is that of the one behind it. */
+/** Returns false if the queue is not a member. If it was next in the round robin, its successor is. */
 function removeMember(group: MsgGroup, queue: MsgQueue): boolean {
   const { members, nextOn } = group
   const at = members.indexOf(queue)
@@ -78,7 +80,7 @@ function removeMember(group: MsgGroup, queue: MsgQueue): boolean {
   return true
 }
 
-/** The priorities in which all members have become full, or one no longer is. */
+/** Updates `isReached`, and returns the priorities for which it has changed. */
 function reviewGroupCapacity({ members, isReached }: MsgGroup): readonly number[] {
   return isReached.flatMap((before, priority) => {
     const after = members.length > 0 && members.every(({ areas }) => areas[priority]!.isReached)
@@ -92,7 +94,7 @@ function writtenGroup(group: MsgGroup): WrittenGroup {
   return { ...group, members: group.members.map(({ id }) => id), nextOn }
 }
 
-/** Throws for a member that is not there. */
+/** Restores a group from a snapshot. Throws if a member queue is missing. */
 function restoredGroup(written: WrittenGroup, queues: ReadonlyMap<number, MsgQueue>): MsgGroup {
   const members = written.members.map(id => {
     const queue = queues.get(id)
@@ -104,9 +106,9 @@ function restoredGroup(written: WrittenGroup, queues: ReadonlyMap<number, MsgQue
 }
 
 export interface GroupOutput {
-  /** Members have come, gone, were opened or closed, or the group has gone. */
+  /** Called when a member is added, removed, opened or closed, or the group is deleted. */
   groupChanged(group: MsgGroup): void
-  /** All members of a group, or a queue, are full now, or no longer are. */
+  /** Called when a queue, or every member of a group, becomes full or stops being full. */
   capacityChanged(destination: MsgQueue | MsgGroup, priority: number): void
 }
 
@@ -134,7 +136,7 @@ export class MsgGroups {
     this.#groups.set(name, createMsgGroup(id, name, policy))
   }
 
-  /** False if there is none. */
+  /** Returns false if there is no such group. */
   delete(name: string): boolean {
     const group = this.#groups.get(name)
     this.#groups.delete(name)
@@ -147,7 +149,7 @@ export class MsgGroups {
     this.#changed(group)
   }
 
-  /** False if it is no member. */
+  /** Returns false if the queue is not a member. */
   remove(group: MsgGroup, queue: MsgQueue): boolean {
     const isRemoved = removeMember(group, queue)
     if (isRemoved) this.#changed(group)
@@ -163,17 +165,17 @@ export class MsgGroups {
     for (const priority of reviewGroupCapacity(group)) this.#output.capacityChanged(group, priority)
   }
 
-  /** No group has it any more. */
+  /** Removes the queue from all groups. */
   queueGone(queue: MsgQueue): void {
     for (const group of this.#groups.values()) this.remove(group, queue)
   }
 
-  /** It was opened or closed. */
+  /** Called when a queue was opened or closed. */
   queueChanged(queue: MsgQueue): void {
     for (const group of this.#groups.values()) if (group.members.includes(queue)) this.#output.groupChanged(group)
   }
 
-  /** It is full now, or no longer is. */
+  /** Called when a queue has become full, or has stopped being full. */
   usageChanged(queue: MsgQueue): void {
     for (const group of this.#groups.values()) if (group.members.includes(queue)) this.#review(group)
   }
@@ -182,7 +184,7 @@ export class MsgGroups {
     return [...this.#groups.values()].map(writtenGroup)
   }
 
-  /** Replaces all. Throws before it changes anything. */
+  /** Replaces all groups. If the snapshot is invalid, throws before changing anything. */
   restore(written: readonly WrittenGroup[], queues: ReadonlyMap<number, MsgQueue>): void {
     const groups = written.map(group => restoredGroup(group, queues))
     this.#groups.clear()

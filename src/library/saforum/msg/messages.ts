@@ -1,5 +1,5 @@
-// Messages of the message service, under the names of saMsg.h (spec: ais 6.5). In: calls. Out: results, callbacks of
-// messages that were delivered. Which message comes when, flow.ts decides.
+// The calls that send and receive messages, under the names of saMsg.h (spec: ais 6.5). In: calls. Out: results, and
+// delivery callbacks. flow.ts decides the delivery order.
 
 import {
   SA_AIS_ERR_TIMEOUT,
@@ -46,9 +46,9 @@ function contentOf(message: SaMsgMessageT, limit: number): MsgContent {
   checkSa(isSaSize(priority) && priority < MSG_PRIORITIES)
   checkSa([type, version].every(value => isSaSize(value) && value < U32_LIMIT))
   if (senderName !== undefined) checkSaName(senderName)
-  // The machine checks it, too. There is no need to send it to all nodes for that.
+  // The state machine checks the size too, but this avoids sending an oversized message to all nodes.
   checkSa(data.length <= limit, SA_AIS_ERR_TOO_BIG)
-  // A copy: it may be sent later, and the program may use its buffer again.
+  // Copy the data, because it may be sent later and the caller may reuse its buffer.
   return { type, version, priority, senderName, data: data.slice() }
 }
 
@@ -68,7 +68,7 @@ function replyBody(message: SaMsgMessageT, senderId: SaMsgSenderIdT): MsgBody {
   return { kind: 'reply', senderNode, slot, content: contentOf(message, MSG_LIMITS.reply) }
 }
 
-/** Its end is told by a callback, if the program wants that. */
+/** Sends without waiting, and reports the result by callback if `ackFlags` requests it. */
 function sendLater(session: MsgSession, invocation: SaInvocationT, ackFlags: SaMsgAckFlagsT, body: MsgBody): void {
   const isTold = ackFlags === SA_MSG_MESSAGE_DELIVERED_ACK
   const tell = isTold ? registered(session.callbacks.saMsgMessageDeliveredCallback) : undefined
@@ -81,7 +81,7 @@ function sendLater(session: MsgSession, invocation: SaInvocationT, ackFlags: SaM
   )
 }
 
-/** Resolves when the message is in the queue, or with a program that waits for one. */
+/** Resolves when the message is in the queue, or has been handed to a waiting client. */
 export function saMsgMessageSend(
   msgHandle: SaMsgHandleT,
   destination: SaNameT,
@@ -96,7 +96,7 @@ export function saMsgMessageSend(
   })
 }
 
-/** What becomes of the message, only a callback tells, and only with SA_MSG_MESSAGE_DELIVERED_ACK. */
+/** The result is reported only by callback, and only with SA_MSG_MESSAGE_DELIVERED_ACK. */
 export function saMsgMessageSendAsync(
   msgHandle: SaMsgHandleT,
   invocation: SaInvocationT,
@@ -113,8 +113,8 @@ export function saMsgMessageSendAsync(
 }
 
 /**
- * The next message. `timeout` 0: if there is one. One that is larger than `bufferSize` stays in the queue: the result
- * is NO_SPACE then, with its size.
+ * Receives the next message. A `timeout` of 0 does not wait. A message larger than `bufferSize` stays in the queue, and
+ * the result is NO_SPACE with its size.
  */
 export function saMsgMessageGet(
   queueHandle: SaMsgQueueHandleT,
@@ -135,7 +135,7 @@ export function saMsgMessageGet(
   })
 }
 
-/** For programs that were written for C: there is nothing to free. */
+/** Exists for code ported from C. There is nothing to free. */
 export function saMsgMessageDataFree(msgHandle: SaMsgHandleT, data: Uint8Array): SaResult {
   return resultOf(() => {
     checkSa(data instanceof Uint8Array)
@@ -144,7 +144,7 @@ export function saMsgMessageDataFree(msgHandle: SaMsgHandleT, data: Uint8Array):
   })
 }
 
-/** Ends the calls that wait for a message of the queue, with INTERRUPT. */
+/** Makes all calls that are waiting for a message from the queue fail with INTERRUPT. */
 export function saMsgMessageCancel(queueHandle: SaMsgQueueHandleT): SaResult {
   return resultOf(async () => {
     const { session, queue, open } = OPENED_QUEUES.get(queueHandle)
@@ -168,9 +168,9 @@ export function saMsgMessageSendReceive(
     const answer = await MSG_SERVICE.get(msgHandle).ask(body, waitMs)
     const { state, message, size } = answer
     if (state === 'lost') {
-      // Throws if the program has finalized the service.
+      // Throws BAD_HANDLE if the client has finalized the service.
       MSG_SERVICE.get(msgHandle)
-      // This node was cut off, and the others no longer know who waits. The message was sent.
+      // The message was sent, but the cluster dropped the wait for its reply while this node was partitioned.
       return { rc: SA_AIS_ERR_TIMEOUT }
     }
     if (message === undefined) return { rc: msgCodeOf(answer), ...(size > 0 ? { size } : {}) }
@@ -178,7 +178,7 @@ export function saMsgMessageSendReceive(
   })
 }
 
-/** `senderId`: of the message that is answered. */
+/** `senderId`: the id that `saMsgMessageGet` returned with the original message. */
 export function saMsgMessageReply(
   msgHandle: SaMsgHandleT,
   replyMessage: SaMsgMessageT,

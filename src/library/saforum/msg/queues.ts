@@ -1,6 +1,6 @@
-// One queue of the message service: its priority areas and what is in them (spec: ais 6.3, 6.5, 6.6). In: messages.
-// Out: the most urgent one first, within a priority in their order; how full each area is. What is done with a queue
-// costs the same however many messages it has. Must not know: who asks, groups.
+// One queue of the message service, with its priority areas (spec: ais 6.3, 6.5, 6.6). In: messages. Out: messages by
+// priority, FIFO within a priority; the usage of each area. The cost of an operation does not depend on the queue's
+// length. Must not know: clients, groups.
 
 import { FLAG, listOf, optional, recordOf, TEXT, U32, U53, U64 } from '../../codecs/codecs.js'
 import { ITEM_BYTES } from '../../coordination/state/size-limit.js'
@@ -8,9 +8,9 @@ import type { Owner } from '../../coordination/state/tickets.js'
 import { OWNER } from '../../coordination/state/tickets.js'
 import { MSG_MESSAGE, type MsgAttributes, type MsgMessage } from './commands.js'
 
-/** Messages in their order. Two stacks: an array would move all messages when it loses the first one. */
+/** A FIFO of messages, built from two stacks because `Array.shift` would move every element. */
 export class MessageLine {
-  /** The first one is at the end. */
+  /** The front of the queue in reverse order, so the oldest message is last. */
   #front: MsgMessage[] = []
   #back: MsgMessage[] = []
 
@@ -34,7 +34,7 @@ export class MessageLine {
     return this.#front.pop()
   }
 
-  /** Before all others. */
+  /** Puts a message at the front of the queue. */
   unshift(message: MsgMessage): void {
     this.#front.push(message)
   }
@@ -45,13 +45,13 @@ export class MessageLine {
 }
 
 export interface MsgArea {
-  /** 0: it accepts nothing. */
+  /** The area's capacity in bytes. An area of size 0 accepts no message. */
   readonly size: number
   used: number
   readonly messages: MessageLine
-  /** From there on it counts as full. */
+  /** The usage in bytes at which the area counts as full. */
   reached: number
-  /** From there on it no longer does. */
+  /** The usage in bytes at which a full area counts as available again. */
   available: number
   isReached: boolean
 }
@@ -59,28 +59,28 @@ export interface MsgArea {
 export interface MsgOpener {
   readonly owner: Owner
   readonly connection: number
-  /** Of the request that has opened the queue. */
+  /** The number of the request that opened the queue. */
   readonly open: number
 }
 
 export interface MsgQueue {
-  /** Another queue of that name has another one. */
+  /** A unique id, which distinguishes the queue from a later one with the same name. */
   readonly id: number
   readonly name: string
   readonly isPersistent: boolean
-  /** Nanoseconds. */
+  /** The retention time in nanoseconds. */
   retention: bigint
   readonly areas: readonly MsgArea[]
   opener: MsgOpener | undefined
-  /** The time of day in microseconds; 0 while it is open. */
+  /** When the queue was closed, in wall-clock microseconds; 0 while it is open. */
   closeTime: number
-  /** Its name may belong to another queue. */
+  /** True if the queue was unlinked, so another queue may have its name. */
   isUnlinked: boolean
-  /** How long it stays in milliseconds; 0 for ever, and while it is open. */
+  /** How long the closed queue is retained, in ms; 0 if it is persistent or open. */
   ttlMs: number
-  /** How often it was closed: each time, its retention begins again. */
+  /** The number of times the queue was closed. Each close restarts its retention time. */
   renewals: number
-  /** Messages that have come since it was opened while nobody waited for one. */
+  /** The number of messages since the last open that arrived while no request was waiting. */
   arrivals: number
 }
 
@@ -126,11 +126,11 @@ export function createMsgQueue(id: number, name: string, { isPersistent, retenti
 
 export function hasMsgSpace({ areas }: MsgQueue, { priority, data }: MsgMessage): boolean {
   const { size, used, messages } = areas[priority]!
-  // Empty messages take room, too: no area has more messages than bytes.
+  // Empty messages are limited too: an area holds at most as many messages as it has bytes.
   return messages.length < size && used + data.length <= size
 }
 
-/** The bytes that its messages count against the size limit of the service. */
+/** The bytes that the queue's messages count against the size limit of the service. */
 export function storedBytesOf({ areas }: MsgQueue): number {
   return areas.reduce((sum, { used, messages }) => sum + used + messages.length * MESSAGE_OVERHEAD_BYTES, 0)
 }
@@ -141,7 +141,7 @@ export function putMessage({ areas }: MsgQueue, message: MsgMessage): void {
   area.used += message.data.length
 }
 
-/** It was taken and not used: it comes before all others of its priority. */
+/** Puts an unacknowledged message back at the front of its priority area. */
 export function returnMessage({ areas }: MsgQueue, message: MsgMessage): void {
   const area = areas[message.priority]!
   area.messages.unshift(message)
@@ -167,12 +167,12 @@ export function emptyQueueAreas({ areas }: MsgQueue): void {
   }
 }
 
-/** From now on its retention time runs. */
+/** Closes the queue, which starts its retention time. */
 export function closeMsgQueue(queue: MsgQueue, clock: number): void {
   queue.opener = undefined
   queue.closeTime = clock
   queue.renewals++
-  // Rounded up: never early.
+  // Round up, so that the queue never expires early.
   queue.ttlMs = queue.isPersistent ? 0 : Number((queue.retention + NANOSECONDS_PER_MS - 1n) / NANOSECONDS_PER_MS)
 }
 
@@ -183,7 +183,7 @@ export function openMsgQueue(queue: MsgQueue, opener: MsgOpener): void {
   queue.arrivals = 0
 }
 
-/** The priorities whose areas have become full, or no longer count as full. */
+/** Updates each area's `isReached`, and returns the priorities for which it has changed. */
 export function reviewCapacity({ areas }: MsgQueue): readonly number[] {
   return areas.flatMap((area, priority) => {
     const { size, used, reached, available, isReached } = area

@@ -1,5 +1,5 @@
-// The shared state of the message service in this process (spec: ais 6.7): its replica, what programs ask, how long
-// closed queues stay. In: requests, a cluster. Out: answers, and word of changes for those who watch.
+// This process's replica of the message service (spec: ais 6.7), with its pending requests and the retention timers of
+// closed queues. In: requests, a cluster. Out: results, and change notifications for watchers.
 
 import { clock } from '../../coordination/backend/clock.js'
 import { ServiceReplica } from '../../coordination/backend/service-replica.js'
@@ -21,11 +21,11 @@ export interface CapacityChange {
 }
 
 export interface MsgWatcher {
-  /** The queue that this process has opened by that request has got a message. */
+  /** Called when a message arrives in the queue that this process opened with request `open`. */
   arrived(open: number): void
   groupsChanged(): void
   capacityChanged(change: CapacityChange): void
-  /** The state is another one: any of it may have changed, except capacities, which are told. */
+  /** Called when the state was replaced, so anything may have changed. Capacity changes are reported separately. */
   replaced(): void
 }
 
@@ -33,7 +33,7 @@ export class MsgState {
   readonly replica: ServiceReplica<MsgTable, MsgAnswer>
   readonly #calls: MsgCalls
   readonly #watchers = new Set<MsgWatcher>()
-  /** Full queues and groups, as the watchers know them. */
+  /** The queues and groups that were last reported to the watchers as full. */
   #reached = new Map<string, CapacityChange>()
   readonly #retained: RetentionWatch<MsgQueue>
   #lastConnection = firstNumberOf(process.pid)
@@ -58,12 +58,12 @@ export class MsgState {
     })
   }
 
-  /** As far as this node knows. */
+  /** The local table, which may be stale. */
   get table(): MsgTable {
     return this.replica.machine
   }
 
-  /** With everything that was answered anywhere before. On a node that is cut off: what that knows. */
+  /** Returns the table with all acknowledged changes. A partitioned node returns its local table. */
   async read(): Promise<MsgTable> {
     const known = await this.replica.open()
     return this.#calls.isActive
@@ -74,12 +74,12 @@ export class MsgState {
       : known
   }
 
-  /** Everything of a connection is closed with it. */
+  /** Allocates a connection number. Closing a connection releases everything that it has opened. */
   connect(): number {
     return ++this.#lastConnection
   }
 
-  /** See `MsgCalls`. */
+  /** Submits a request; see `ask` of MsgCalls. */
   ask(connection: number, body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
     return this.#calls.ask(connection, body, waitMs)
   }
@@ -92,14 +92,14 @@ export class MsgState {
     return this.#calls.closeConnection(connection)
   }
 
-  /** Undefined if the queue is no longer open by that request of this process. */
+  /** Returns the queue, or undefined if this process no longer has it open through request `open`. */
   opened(id: number, open: number): MsgQueue | undefined {
     const queue = this.table.queueById(id)
     const opener = queue?.opener
     return opener?.open === open && this.replica.isOwn({ ...opener, number: open }) ? queue : undefined
   }
 
-  /** Call what it returns to end it. */
+  /** Registers a watcher. Returns a function that removes it. */
   watch(watcher: MsgWatcher): () => void {
     this.#watchers.add(watcher)
     return () => this.#watchers.delete(watcher)
@@ -152,13 +152,13 @@ export class MsgState {
     for (const watcher of this.#watchers) watcher.capacityChanged(change)
   }
 
-  /** Unless something still has the name. */
+  /** Drops the capacity status of a name, unless a queue or group still has that name. */
   #forgetCapacity(table: MsgTable, name: string): void {
     if (table.queue(name) !== undefined || table.group(name) !== undefined) return
     for (let priority = 0; priority < MSG_PRIORITIES; priority++) this.#reached.delete(`${priority} ${name}`)
   }
 
-  /** What was full and what is, where nobody was told of each change. */
+  /** Reports the capacity changes that were missed when the state was replaced. */
   #reviewCapacity(): void {
     const before = new Map(this.#reached)
     for (const destination of [...this.table.queues, ...this.table.groups]) {
@@ -168,7 +168,7 @@ export class MsgState {
         if (change.isReached !== wasReached) this.#tellCapacity(change)
       }
     }
-    // These have gone.
+    // The remaining entries belong to deleted queues and groups.
     for (const key of before.keys()) this.#reached.delete(key)
   }
 }
@@ -184,7 +184,7 @@ function capacityOf(destination: MsgQueue | MsgGroup, priority: number): Capacit
   return { destination: destination.name, isGroup, priority, isReached }
 }
 
-/** The one of this process. */
+/** Returns the process's single MsgState for this cluster. */
 export function msgStateOf(cluster: ClusterHandle): MsgState {
   return cluster.context.feature('sa messages', () => new MsgState(cluster))
 }

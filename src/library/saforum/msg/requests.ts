@@ -1,6 +1,6 @@
-// What the programs of the message service have asked for: requests that wait, and answers that their owners have
-// perhaps not got (spec: ais 6.5). In: requests by owner and number, answers. Out: the same request again is answered
-// as before. A message that was given to a program stays here until that has it. Must not know: queues.
+// The request table of the message service: waiting requests, and results that their owners have not acknowledged
+// (spec: ais 6.5). In: requests by owner and number, results. Out: the stored result for a retried request. A delivered
+// message stays here until its client acknowledges it. Must not know: queues.
 
 import { type Decoded, optional, recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { OWNER, type Owner, ownerKey } from '../../coordination/state/tickets.js'
@@ -10,14 +10,14 @@ const REQUEST = {
   owner: OWNER,
   number: U53,
   connection: U53,
-  /** The queue that it wants a message of; 0 for none. */
+  /** The queue from which the request wants a message; 0 for none. */
   queue: U53,
-  /** Where its reply comes; 0 if it wants none. */
+  /** The slot for the reply; 0 if no reply is expected. */
   slot: U32,
-  /** How many bytes fit in the program's buffer. */
+  /** The size of the client's receive buffer in bytes. */
   room: U53,
 }
-/** In a snapshot. `answer`: undefined while it waits. */
+/** A request in a snapshot. `answer` is undefined while it waits. */
 export const MSG_REQUEST = recordOf({ ...REQUEST, answer: optional(MSG_ANSWER) })
 const REQUEST_RECORD = recordOf(REQUEST)
 
@@ -27,9 +27,9 @@ export interface MsgRequest extends Decoded<typeof REQUEST_RECORD> {
 
 export const MSG_CLIENT = recordOf({ owner: OWNER, epoch: U53 })
 
-/** An owner. */
+/** An owner, with its epoch and requests. */
 export interface MsgClient extends Decoded<typeof MSG_CLIENT> {
-  /** By number. */
+  /** The owner's requests, keyed by number. */
   readonly requests: Map<number, MsgRequest>
 }
 
@@ -67,7 +67,7 @@ export class MsgRequests {
     this.#slots.delete(request.slot)
   }
 
-  /** Which request waits for that reply. */
+  /** Returns the request that is waiting for a reply in that slot. */
   atSlot(slot: number): MsgRequest | undefined {
     return this.#slots.get(slot)
   }

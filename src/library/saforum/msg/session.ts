@@ -1,6 +1,6 @@
-// One initialization of the message service: what it has opened and follows, and its callbacks. In: requests, word of
-// changes in the shared state. Out: results, callbacks that the program dispatches, error codes as exceptions. Must not
-// know: how the state is kept.
+// One session of the message service: its open queues, tracked groups and callbacks. In: requests, state change
+// notifications. Out: results, callbacks that the client dispatches, and error codes as exceptions. Must not know: how
+// the state is replicated.
 
 import {
   SA_AIS_ERR_BAD_HANDLE,
@@ -63,12 +63,12 @@ export function msgCodeOf({ state }: MsgAnswer): SaAisErrorT {
 /** A queue that this process has opened. */
 export interface OpenedQueue {
   readonly session: MsgSession
-  /** Of the queue in the state. */
+  /** The queue's id in the replicated state. */
   readonly queue: number
-  /** Of the request that has opened it. */
+  /** The number of the request that opened the queue. */
   readonly open: number
   readonly isTold: boolean
-  /** How many arrivals the program was told of. */
+  /** The number of arrivals that the client has been notified of. */
   arrivals: number
 }
 
@@ -78,7 +78,7 @@ export class MsgSession extends SaSession {
   readonly state: MsgState
   readonly callbacks: SaMsgCallbacksT
   readonly #connection: number
-  /** By the requests that have opened them. */
+  /** The queue handles, keyed by the number of the request that opened them. */
   readonly #queues = new Map<number, SaMsgQueueHandleT>()
   readonly #trackings = new Map<string, GroupTracking>()
 
@@ -109,7 +109,7 @@ export class MsgSession extends SaSession {
     return this.state.ask(this.#connection, body, waitMs)
   }
 
-  /** Throws the code of an answer that is not 'done'. */
+  /** Submits a request, and throws its error code unless the result is 'done'. */
   async order(body: MsgBody, waitMs?: number): Promise<{ readonly number: number } & MsgAnswer> {
     const answer = await this.ask(body, waitMs)
     if (answer.state !== 'done') throw new SaError(msgCodeOf(answer))
@@ -131,7 +131,7 @@ export class MsgSession extends SaSession {
     await this.state.closeQueue(open)
   }
 
-  /** Throws BAD_HANDLE if this node was cut off and has lost it. */
+  /** Throws BAD_HANDLE if the cluster closed the queue while this node was partitioned. */
   queueOf({ queue, open }: OpenedQueue): MsgQueue {
     this.checkConnected()
     const found = this.state.opened(queue, open)
@@ -139,7 +139,7 @@ export class MsgSession extends SaSession {
     return found
   }
 
-  /** Replaces what the program has asked for before. */
+  /** Starts tracking a group's changes, replacing any earlier tracking of it. */
   track(group: MsgGroup, trackFlags: number): void {
     if (tracksChanges(trackFlags)) this.#trackings.set(group.name, new GroupTracking(group, trackFlags))
   }

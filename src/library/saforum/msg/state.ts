@@ -1,6 +1,6 @@
-// The message service as a state machine (spec: ais 6): queues, groups, who has opened what, who waits for a message or
-// a reply. In: commands in their order, owners that have left. Out: answers, and word of what has changed. The rules of
-// one queue are in queues.ts, those of groups in groups.ts. Must not know: clocks of this host, error codes.
+// The message service as a state machine (spec: ais 6): queues, groups, open handles, and requests that wait for a
+// message or a reply. In: ordered commands, departed owners. Out: results and change notifications. The rules for one
+// queue are in queues.ts, those for groups in groups.ts. Must not know: clocks of this host, error codes.
 
 import { decodeWith, encodeWith, listOf, recordOf, U32, U53, versioned } from '../../codecs/codecs.js'
 import { RetentionStarts } from '../../coordination/state/retention-starts.js'
@@ -37,7 +37,7 @@ import {
 import { MSG_CLIENT, MSG_REQUEST, type MsgClient, type MsgRequest, MsgRequests } from './requests.js'
 
 export interface MsgOutput extends FlowOutput, GroupOutput {
-  /** It was opened, closed, or has gone. */
+  /** Called when a queue is opened, closed or deleted. */
   queueChanged(queue: MsgQueue): void
   /** The state continues with these replicas after a stop of all nodes. */
   restarted?(replicas: readonly Owner[]): void
@@ -69,21 +69,21 @@ export class MsgTable {
   readonly isBookkeeping = isMsgBookkeeping
   /** Counts the messages in queues. Queues and groups have limits of their own. */
   readonly stored = { bytes: 0, growthOf: (command: Uint8Array): number => this.#growthOf(command) }
-  /** By the id of the queue. */
+  /** The start of each closed queue's retention time, keyed by queue id. */
   readonly starts = new RetentionStarts()
   readonly retainedSince = this.starts.since
   /** Each queue's part of `stored`. */
   readonly #storedBytes = new Map<MsgQueue, number>()
   readonly #output: MsgOutput
   readonly #queues = new Map<number, MsgQueue>()
-  /** Without those that are unlinked. */
+  /** The queues by name, excluding unlinked ones. */
   readonly #names = new Map<string, MsgQueue>()
   readonly #groups: MsgGroups
   readonly #requests = new MsgRequests()
   readonly #flow: MsgFlow
-  /** Ids of queues, groups, messages and epochs of owners. */
+  /** The last id given to a queue, a group, a message or an owner's epoch. */
   #last = 0
-  /** The latest time of day that a command has told. */
+  /** The latest wall-clock time that any command has carried. */
   #clock = 0
 
   constructor(output: MsgOutput) {
@@ -92,7 +92,7 @@ export class MsgTable {
     this.#flow = new MsgFlow(this.#requests, output, queue => this.#reviewCapacity(queue))
   }
 
-  /** Those that have a name. */
+  /** All queues that are not unlinked. */
   get queues(): Iterable<MsgQueue> {
     return this.#names.values()
   }
@@ -113,7 +113,7 @@ export class MsgTable {
     return this.#groups.get(name)
   }
 
-  /** It is another one after the owner was gone; 0 if the state does not know it. */
+  /** The owner's epoch, which changes when it leaves and returns; 0 for an unknown owner. */
   epochOf(owner: Owner): number {
     return this.#requests.client(owner)?.epoch ?? 0
   }
@@ -122,7 +122,7 @@ export class MsgTable {
     return this.#requests.client(owner)?.requests.get(number)
   }
 
-  /** Throws for what is no command. All replicas do, so nothing changes. */
+  /** Applies a command. Throws on an invalid one; every replica does, so the state stays the same everywhere. */
   apply(command: Uint8Array, owner: Owner): MsgAnswer {
     const { header, body } = decodeMsgCommand(command)
     const known = this.#requests.client(owner)
@@ -143,7 +143,7 @@ export class MsgTable {
     return answer
   }
 
-  /** These owners have gone, and all that they had is closed. */
+  /** Closes the queues and drops the requests of departed owners. */
   left(owners: readonly Owner[]): void {
     const clients = owners.flatMap(owner => this.#requests.client(owner) ?? [])
     this.#release(clients, false, () => true)
@@ -254,7 +254,7 @@ export class MsgTable {
       if (sum > MSG_LIMITS.queue || sizes.some(size => size > MSG_LIMITS.area)) return 'too big'
     }
     if (known === undefined) {
-      // Queues and groups share their names.
+      // Queues and groups share one namespace.
       if (this.#groups.get(name) !== undefined) return 'exists'
       if (this.#queues.size >= MSG_LIMITS.queues) return 'no resources'
     } else if (known.opener !== undefined) return 'busy'
@@ -327,14 +327,17 @@ export class MsgTable {
     if (request?.owner.nodeId !== senderNode) return 'absent'
     const size = content.data.length
     if (size > MSG_LIMITS.reply) return 'too big'
-    // Both sides are told: the one that waits could not know otherwise.
+    // If the reply does not fit, report that to both sides, or the waiting client would never find out.
     const isFitting = size <= request.room
     const answer = isFitting ? { message: this.#newMessage(content, asking, 0) } : { size }
     this.#flow.answer(request, msgAnswer(isFitting ? 'done' : 'no space', answer))
     return isFitting ? 'done' : 'no space'
   }
 
-  /** Ends what these owners have asked for. Messages come back before anything is given: who leaves gets nothing. */
+  /**
+   * Cancels the selected requests and closes their queues. Messages are requeued before any is redelivered, so a
+   * departing client receives none.
+   */
   #release(
     clients: readonly MsgClient[],
     isByCommand: boolean,
@@ -347,7 +350,7 @@ export class MsgTable {
       if (request.answer?.message !== undefined) answers.push(request.answer)
     }
     const returned = new Map<MsgQueue, number>()
-    // The latest first: each comes before all others.
+    // Requeue the newest first, because each goes to the front of its queue.
     for (const { queue: id, message } of answers.sort((a, b) => b.message!.id - a.message!.id)) {
       const queue = this.#queues.get(id)
       if (queue === undefined) continue
@@ -388,7 +391,7 @@ export class MsgTable {
     this.#output.queueChanged(queue)
   }
 
-  /** Groups have their members by name. */
+  /** Frees the queue's name. Group membership is by name, so this also removes the queue from its groups. */
   #forgetName(queue: MsgQueue): void {
     if (this.#names.get(queue.name) !== queue) return
     this.#names.delete(queue.name)
@@ -404,7 +407,7 @@ export class MsgTable {
     return 'done'
   }
 
-  /** It was opened or closed. */
+  /** Reports that the queue was opened or closed. */
   #changed(queue: MsgQueue): void {
     this.#output.queueChanged(queue)
     this.#groups.queueChanged(queue)
@@ -419,7 +422,7 @@ export class MsgTable {
   }
 
   #newMessage(content: MsgContent, { header, owner }: Asking, slot: number): MsgMessage {
-    // Field by field: a copy by spreading takes several times as long.
+    // Copy field by field, because an object spread takes several times as long.
     const { type, version, priority, senderName, data } = content
     const id = ++this.#last
     return { type, version, priority, senderName, data, id, sendTime: header.clock, senderNode: owner.nodeId, slot }
@@ -442,7 +445,7 @@ export class MsgTable {
     })
   }
 
-  /** Replaces everything. Nobody is told of changes: look for one's own afterwards. */
+  /** Replaces the whole state without notifications. Callers must look up their own requests afterwards. */
   restore(snapshot: Uint8Array): void {
     const { last, lastSlot, clock, clients, requests, ...written } = decodeWith(SNAPSHOT, snapshot)
     const queues = new Map(written.queues.map(queue => [queue.id, restoredQueue(queue)]))

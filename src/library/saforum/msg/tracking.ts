@@ -1,6 +1,6 @@
-// Who follows the members of a queue group (spec: ais 3.3, 6.4). In: the state after each change. Out: what is
-// different from what the program was told last, as it wants to hear it. Must not know: what has changed the state,
-// how programs are told.
+// Tracks the members of a queue group for one client (spec: ais 3.3, 6.4). In: the state after each change. Out: the
+// differences since the last notification, in the requested form. Must not know: what changed the state, how clients
+// are notified.
 
 import { SA_TRACK_CHANGES, SA_TRACK_CHANGES_ONLY } from '../common/ais.js'
 import { MSG_POLICIES } from './commands.js'
@@ -38,7 +38,7 @@ function bufferOf(
   return { numberOfItems: notification.length, notification, queueGroupPolicy }
 }
 
-/** All members, without changes. */
+/** A notification buffer that lists all members as unchanged. */
 export function currentMembers(group: MsgGroup): SaMsgQueueGroupNotificationBufferT {
   return bufferOf(
     group,
@@ -57,12 +57,15 @@ export class GroupTracking {
     this.#known = membersOf(group)
   }
 
-  /** `group`: the one that has the name now. Undefined if the program has heard of everything. */
+  /**
+   * Returns the next notification, or undefined if nothing has changed. `group`: the group that now has the tracked
+   * name.
+   */
   review(group: MsgGroup | undefined):
     | {
         readonly buffer: SaMsgQueueGroupNotificationBufferT
         readonly numberOfMembers: number
-        /** The group has gone. */
+        /** True if the group was deleted, so this is the last notification. */
         readonly isLast: boolean
       }
     | undefined {
@@ -86,7 +89,7 @@ export class GroupTracking {
   }
 }
 
-/** Whether the program wants to hear of changes. */
+/** True if the flags request change notifications. */
 export function tracksChanges(trackFlags: number): boolean {
   return (trackFlags & (SA_TRACK_CHANGES | SA_TRACK_CHANGES_ONLY)) !== 0
 }

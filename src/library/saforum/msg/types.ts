@@ -7,7 +7,7 @@ import type { SaNotificationRoom } from '../common/session.js'
 
 export type SaMsgHandleT = bigint
 export type SaMsgQueueHandleT = bigint
-/** Where a reply goes; 0 for a message that wants none. */
+/** The address for a reply; 0 if the sender expects none. */
 export type SaMsgSenderIdT = bigint
 export type SaMsgAckFlagsT = number
 export type SaMsgQueueCreationFlagsT = number
@@ -57,9 +57,9 @@ export type SaMsgLimitIdT = 1 | 2 | 3 | 4 | 5 | 6 | 7
 
 export interface SaMsgQueueCreationAttributesT {
   readonly creationFlags: SaMsgQueueCreationFlagsT
-  /** Bytes for each priority. An area of 0 accepts nothing, and neither does one that is left out, as in C. */
+  /** The size in bytes of each priority area. An area that is 0 or omitted accepts no message, as in C. */
   readonly size: readonly SaSizeT[]
-  /** How long a closed queue stays that is not persistent. */
+  /** How long a non-persistent queue is kept after it is closed. */
   readonly retentionTime: SaTimeT
 }
 
@@ -72,7 +72,7 @@ export interface SaMsgQueueUsageT {
 export interface SaMsgQueueStatusT {
   readonly creationFlags: SaMsgQueueCreationFlagsT
   readonly retentionTime: SaTimeT
-  /** 0 while the queue is open. */
+  /** When the queue was closed; 0 while it is open. */
   readonly closeTime: SaTimeT
   readonly saMsgQueueUsage: readonly SaMsgQueueUsageT[]
 }
@@ -80,7 +80,7 @@ export interface SaMsgQueueStatusT {
 export interface SaMsgMessageT {
   readonly type: number
   readonly version: number
-  /** How many of the data are sent. Without it: all. A received message has it. */
+  /** The number of bytes of `data` to send, by default all. Always set in a received message. */
   readonly size?: SaSizeT
   readonly senderName?: SaNameT | undefined
   readonly data: Uint8Array
@@ -104,7 +104,7 @@ export interface SaMsgQueueGroupNotificationBufferT {
 
 export type SaMsgQueueGroupBufferSizeT = SaNotificationRoom
 
-/** One number for each priority. */
+/** The capacity thresholds in bytes, one for each priority. */
 export interface SaMsgQueueThresholdsT {
   readonly capacityReached: readonly SaSizeT[]
   readonly capacityAvailable: readonly SaSizeT[]
@@ -125,7 +125,7 @@ export interface SaMsgCallbacksT {
   ) => void
   readonly saMsgMessageDeliveredCallback?: (invocation: SaInvocationT, error: SaAisErrorT) => void
   readonly saMsgMessageReceivedCallback?: (queueHandle: SaMsgQueueHandleT) => void
-  /** Of any queue or group. In C this is a notification of the notification service. */
+  /** Reports a capacity change of any queue or group. In C, the notification service delivers this instead. */
   readonly saMsgCapacityStatusCallback?: (
     destination: SaNameT,
     priority: number,

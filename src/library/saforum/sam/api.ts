@@ -1,6 +1,6 @@
 // The Simple Availability Manager under the names of its C header sam.h. In: calls. Out: codes of cs_error_t, results.
-// Node.js cannot fork a running program: `sam_register` starts the same program again as the child, and stands by in
-// the parent. What runs before it runs in every process. Must not know: when a process is started again.
+// Node.js cannot fork a running process, so `sam_register` starts the same script again as a child, which the parent
+// supervises. Code before that call runs in every process. Must not know: when a process is restarted.
 
 import { constants } from 'node:os'
 import { CsError } from '../../../base/cs-errors.js'
@@ -21,7 +21,7 @@ export const SAM_RECOVERY_POLICY_QUORUM_RESTART = 0x0a
 export const SAM_RECOVERY_POLICY_CMAP = 0x10
 export const SAM_RECOVERY_POLICY_CONFDB = 0x10
 
-/** 0 if the program is well. */
+/** A health check callback, which returns 0 if the process is healthy. */
 export type sam_hc_callback_t = () => number
 
 interface Registration {
@@ -29,12 +29,12 @@ interface Registration {
   readonly policy: number
   state: 'initialized' | 'registered' | 'started' | 'finalized'
   warnSignal: NodeJS.Signals
-  /** What the child finds when it registers. */
+  /** The initial stored data, which the child receives when it registers. */
   data: Uint8Array
   callback: sam_hc_callback_t | undefined
-  /** In the child, from `sam_register` on. */
+  /** The connection to the supervisor. Set only in the child, after `sam_register`. */
   link: SupervisorConnection | undefined
-  /** In the parent, if the policy needs it. */
+  /** The cluster connection. Set only in the parent, if the policy needs it. */
   cluster: Awaited<ReturnType<typeof acquireCluster>> | undefined
 }
 
@@ -44,7 +44,7 @@ const INT_MAX = 0x7fffffff
 
 let registration: Registration | undefined
 
-/** Throws BAD_HANDLE in any other state than these. */
+/** Returns the registration, or throws BAD_HANDLE unless it is in one of these states. */
 function registered(...states: Registration['state'][]): Registration {
   if (registration !== undefined && states.includes(registration.state)) return registration
   throw new ClusterError(CsError.BAD_HANDLE, 'the call does not suit the state of the library')
@@ -81,7 +81,7 @@ export function sam_initialize(time_interval: number, recovery_policy: number): 
   })
 }
 
-/** Ends the health checks for good; the process may end as it likes. */
+/** Stops the health checks permanently. The process may then exit without being restarted. */
 export function sam_finalize(): Result {
   return resultOf(async () => {
     const { link, cluster } = registered('initialized', 'registered', 'started')
@@ -93,15 +93,15 @@ export function sam_finalize(): Result {
 }
 
 /**
- * Resolves in the child only. The parent starts this program again with the same arguments, watches it, and ends as it
- * ends.
+ * Resolves in the child only. The parent starts this script again with the same arguments, supervises it, and exits
+ * with its status.
  */
 export function sam_register(): Result<{ instance_id: number }> {
   return resultOf(async () => {
     const begun = registered('initialized')
     begun.state = 'registered'
     try {
-      // It must not become a supervisor itself.
+      // A child whose supervisor has exited must not become a supervisor itself.
       checkSupervisor()
       if (!isSupervised()) return await standBy(begun)
       begun.link = await SupervisorConnection.open()
@@ -133,7 +133,7 @@ async function standBy({ interval, policy, warnSignal, data, cluster }: Registra
   return new Promise(() => {})
 }
 
-/** Begins the health checks. With a policy of quorum it resolves when the node has it. */
+/** Starts the health checks. With a quorum policy, it resolves when the node is quorate. */
 export function sam_start(): Result {
   return resultOf(async () => {
     const begun = registered('registered')
@@ -153,7 +153,7 @@ export function sam_stop(): Result {
   })
 }
 
-/** A life sign. The child has to send one in every interval, unless it has registered a callback. */
+/** Sends a heartbeat. The child must send one in every interval, unless it has registered a callback. */
 export function sam_hc_send(): Result {
   return resultOf(() => {
     registered('started').link?.alive()
@@ -162,8 +162,8 @@ export function sam_hc_send(): Result {
 }
 
 /**
- * The callback is asked four times in every interval, which must not be 0. Without one, the program calls `sam_hc_send`
- * itself: undefined takes the last one back.
+ * Registers a callback that is called four times per interval, which must not be 0. Undefined removes it; the client
+ * must then call `sam_hc_send` itself.
  */
 export function sam_hc_callback_register(cb: sam_hc_callback_t | undefined): Result {
   return resultOf(() => {
@@ -185,7 +185,8 @@ export function sam_data_restore(): Result<{ data: Uint8Array }> {
 }
 
 /**
- * Undefined deletes what is stored. What a child stores before it registers is lost: the parent has run the same lines.
+ * Stores data across restarts; undefined deletes it. Data that a child stores before it registers is discarded, because
+ * the parent has run the same code.
  */
 export function sam_data_store(data: Bytes | undefined): Result {
   return resultOf(async () => {
@@ -201,7 +202,7 @@ function presentData(): Uint8Array {
   return link?.data ?? data
 }
 
-/** By number, as in C, or by name. SIGKILL: there is no warning. */
+/** Sets the warning signal, by number as in C, or by name. With SIGKILL there is no warning. */
 export function sam_warn_signal_set(warn_signal: number | NodeJS.Signals): Result {
   return resultOf(async () => {
     const begun = registered('initialized', 'registered', 'started')
@@ -213,7 +214,7 @@ export function sam_warn_signal_set(warn_signal: number | NodeJS.Signals): Resul
   })
 }
 
-/** The child is killed without a warning, and no other one is started. Only with SAM_RECOVERY_POLICY_CMAP. */
+/** Has the child killed without a warning, and not restarted. Requires SAM_RECOVERY_POLICY_CMAP. */
 export function sam_mark_failed(): Result {
   return resultOf(() => {
     const { policy, link } = registered('registered', 'started')

@@ -1,5 +1,5 @@
 // The timer service of the SA Forum, A.01.01, under the names of its C header saTmr.h (spec: ais 8). Timers are local
-// to the program. In: calls. Out: results, callbacks that the program dispatches.
+// to the process. In: calls. Out: results, and callbacks that the client dispatches.
 
 import {
   SA_AIS_ERR_INVALID_PARAM,
@@ -32,7 +32,7 @@ export type SaTmrTimeTypeT = typeof SA_TIME_ABSOLUTE | typeof SA_TIME_DURATION
 export interface SaTmrTimerAttributesT {
   readonly type: SaTmrTimeTypeT
   readonly initialExpirationTime: SaTimeT
-  /** 0 for a timer that expires once. */
+  /** The timer's period; 0 for a one-shot timer. */
   readonly timerPeriodDuration: SaTimeT
 }
 
@@ -43,12 +43,12 @@ export interface SaTmrCallbacksT {
 interface StartedTimer {
   readonly data: unknown
   attributes: SaTmrTimerAttributesT
-  /** Expirations of which the program has not heard. */
+  /** The expiration callbacks that the client has not dispatched yet. */
   readonly untold: Set<SaCallback>
 }
 
 const MS = Number(SA_TIME_ONE_MILLISECOND)
-/** Longer ones are looked at again before they expire. */
+/** The longest delay that setTimeout accepts. Longer timers are re-armed in steps. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** The time of day in nanoseconds. */
@@ -78,7 +78,7 @@ class TimerSession extends SaSession {
   reschedule(id: SaTmrTimerIdT, attributes: SaTmrTimerAttributesT): void {
     const timer = this.get(id)
     const plan = planOf(attributes)
-    // A timer stays periodic, or does not become so.
+    // Rescheduling cannot change a periodic timer into a one-shot timer, or the reverse.
     const wasPeriodic = timer.attributes.timerPeriodDuration > 0n
     if (plan.period > 0 !== wasPeriodic) throw new SaError(SA_AIS_ERR_INVALID_PARAM)
     timer.attributes = { ...attributes }
@@ -141,7 +141,7 @@ function planOf({ type, initialExpirationTime, timerPeriodDuration }: SaTmrTimer
   return { at: performance.now() + Number(wait) / MS, period: Number(timerPeriodDuration) / MS }
 }
 
-/** The handle has the name that it has in the C header of openais, and that of the specification. */
+/** The handle is returned under two names: that of the openais C header, and that of the specification. */
 export async function saTmrInitialize(
   timerCallbacks: SaTmrCallbacksT | undefined,
   version: SaVersionT | undefined,
@@ -167,7 +167,7 @@ export function saTmrFinalize(timerHandle: SaTmrHandleT): Promise<{ rc: SaAisErr
   return TMR.finalize(timerHandle)
 }
 
-/** `timerData`: given to the callback, and back by `saTmrTimerCancel`. */
+/** `timerData` is passed to the callback, and returned by `saTmrTimerCancel`. */
 export function saTmrTimerStart(
   timerHandle: SaTmrHandleT,
   timerAttributes: SaTmrTimerAttributesT,
@@ -198,7 +198,7 @@ export function saTmrTimerCancel(
   return resultOf(() => ({ timerData: TMR.get(timerHandle).cancel(timerId) }))
 }
 
-/** The next expiration is counted, and not told. */
+/** Skips the callback for the next expiration, which is still counted. */
 export function saTmrPeriodicTimerSkip(
   timerHandle: SaTmrHandleT,
   timerId: SaTmrTimerIdT,

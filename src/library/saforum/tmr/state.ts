@@ -1,23 +1,23 @@
-// Timers of one program (spec: ais 8): one-shot and periodic. In: the time, calls. Out: how often each has expired
-// since it was last asked. A periodic timer keeps its rhythm, and counts what was missed. Times are milliseconds of a
-// clock that never goes back. Must not know: what the timers are for, the time of day.
+// The one-shot and periodic timers of one client (spec: ais 8). In: the time, calls. Out: the expired timers with their
+// counts. A periodic timer does not drift, and counts missed expirations. Times are milliseconds of a monotonic clock.
+// Must not know: what the timers are for, the wall clock.
 
 export interface TimerPlan {
-  /** When it expires first. */
+  /** The time of the first expiration. */
   readonly at: number
-  /** 0 for a timer that expires once. */
+  /** The timer's period; 0 for a one-shot timer. */
   readonly period: number
 }
 
 export interface Expiration {
   readonly id: bigint
-  /** From 1. It is higher than the last one by more than 1 if some were missed or skipped. */
+  /** The number of expirations so far, from 1. It jumps by more than 1 if some were missed or skipped. */
   readonly count: number
 }
 
 interface Timer {
   plan: TimerPlan
-  /** Infinity for one that has expired and does not again. */
+  /** The time of the next expiration; Infinity for a one-shot timer that has expired. */
   next: number
   count: number
   skips: number
@@ -34,7 +34,7 @@ export class ProgramTimers {
     return this.#timers.get(id)?.plan
   }
 
-  /** It begins again from there; its count goes on. */
+  /** Restarts the timer with a new plan, keeping its expiration count. */
   reschedule(id: bigint, plan: TimerPlan): void {
     const timer = this.#timers.get(id)
     if (timer === undefined) return
@@ -42,12 +42,12 @@ export class ProgramTimers {
     timer.next = plan.at
   }
 
-  /** Also of one that has expired. False if there is no such timer. */
+  /** Removes a timer, even one that has expired. Returns false if there is no such timer. */
   cancel(id: bigint): boolean {
     return this.#timers.delete(id)
   }
 
-  /** One more expiration is counted, and not told. False if there is no such periodic timer. */
+  /** Suppresses the report of one more expiration. Returns false if there is no such periodic timer. */
   skip(id: bigint): boolean {
     const timer = this.#timers.get(id)
     if (timer === undefined || timer.plan.period === 0) return false
@@ -55,20 +55,20 @@ export class ProgramTimers {
     return true
   }
 
-  /** Until its next expiration; 0 for one that does not expire again. Undefined if there is no such timer. */
+  /** The time until the next expiration; 0 if there will be none. Undefined if there is no such timer. */
   remaining(id: bigint, now: number): number | undefined {
     const next = this.#timers.get(id)?.next
     return next === Number.POSITIVE_INFINITY ? 0 : next === undefined ? undefined : Math.max(0, next - now)
   }
 
-  /** When `expire` is to be called; Infinity for never. */
+  /** The time at which to call `expire` next; Infinity for never. */
   get nextDeadline(): number {
     let next = Number.POSITIVE_INFINITY
     for (const timer of this.#timers.values()) next = Math.min(next, timer.next)
     return next
   }
 
-  /** Those whose programs are to be told, each once, in the order of their times. */
+  /** Returns the expirations to report, at most one per timer, in time order. */
   expire(now: number): readonly Expiration[] {
     const expired: (Expiration & { readonly at: number })[] = []
     for (const [id, timer] of this.#timers) {
