@@ -167,10 +167,10 @@ function settled(run: Run): boolean {
 }
 
 function endState(run: Run): string {
-  if (ended(run)) return 'a node ended'
+  if (ended(run)) return 'a daemon exited'
   if (!quiet(run)) return run.reports.map(({ whileCut }) => recent(whileCut)).join(' ')
   if (!membersAgree(run.reports)) return 'a node without a ring'
-  return served(run) ? '**settled**' : 'stands still'
+  return served(run) ? '**settled**' : 'stalled'
 }
 
 function seconds(ms: number): string {
