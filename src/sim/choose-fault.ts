@@ -1,15 +1,18 @@
-// One fault from a name: the numbers that make it short or long, gentle or hard, drawn from a scenario's chance. In:
-// how many hosts there are, and how slow the timers. Must not know: when the fault comes.
+// Generates one fault of a given kind, with a random duration and severity. Input: the scenario's random generator, the
+// number of hosts and the timer scale. Must not depend on when the fault occurs.
 
 import type { DiskDamage } from './disk.js'
 import type { Fault, FaultName } from './faults.js'
 import type { Prng } from './prng.js'
 
-/** `scale`: timers against the short ones; `links`: between two hosts. Undefined where the cluster is too small. */
+/**
+ * `scale` is the ratio of the cluster's timers to the short timers, and `links` is the number of links between two
+ * hosts. Returns undefined if the cluster is too small for the fault.
+ */
 export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: number, links = 1): Fault | undefined {
   const host = prng.int(nodes)
   const other = nodes > 1 ? (host + 1 + prng.int(nodes - 1)) % nodes : host
-  // Shorter than a token timeout as often as longer.
+  // About half of the faults are shorter than a token timeout.
   const forMs = scale * (prng.chance(0.4) ? prng.exponential(150) : prng.between(300, 3000))
   if (nodes < 2 && NEEDS_TWO.has(name)) return undefined
   switch (name) {
@@ -34,7 +37,7 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
     }
     case 'bandwidth': {
       const hosts = prng.chance(0.3) ? everyHost(nodes) : [host]
-      // From so little that a full visit of the token takes longer than its timeout, to what is hardly noticed.
+      // The rate ranges from so low that a full token visit exceeds the token timeout, to barely noticeable.
       const bytesPerMs = ((nodes * 10) / scale) * 10 ** prng.between(0, 2)
       const queueBytes = Math.ceil(bytesPerMs * scale * prng.between(10, 300))
       return { kind: 'bandwidth', hosts, bytesPerMs, queueBytes, forMs }
@@ -80,7 +83,7 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
       return { kind: 'link', link: prng.int(links), senders, receivers, loss, extraMs, forMs }
     }
     case 'linkmtu': {
-      // The least that a link may carry is 508.
+      // The minimum MTU of a link is 508.
       const bytes = prng.pick([400, 520, 576, 1000, 1272, 1400])
       return { kind: 'linkmtu', link: prng.int(links), hosts: [host, other], bytes, told: prng.chance(0.5), forMs }
     }
@@ -93,7 +96,7 @@ export function chooseFault(prng: Prng, nodes: number, name: FaultName, scale: n
   }
 }
 
-/** Any subset of the hosts, any run of links, in either direction or both. */
+/** Generates a firewall fault on any subset of hosts and any range of links, in one or both directions. */
 export function chooseFirewall(prng: Prng, nodes: number, links: number, forMs: number): Fault {
   const hosts = prng.shuffled(everyHost(nodes)).slice(0, 1 + prng.int(nodes))
   const incoming = prng.chance(0.8)
@@ -101,7 +104,7 @@ export function chooseFirewall(prng: Prng, nodes: number, links: number, forMs: 
   return { kind: 'firewall', hosts, link: prng.int(links), count: 1 + prng.int(links), incoming, outgoing, forMs }
 }
 
-/** Number 0 is none. */
+/** The number of keys. Key 0 means no encryption. */
 const KEYS = 4
 
 const NEEDS_TWO: ReadonlySet<FaultName> = new Set([
@@ -118,7 +121,10 @@ const NEEDS_TWO: ReadonlySet<FaultName> = new Set([
   'forge',
 ])
 
-/** A link fails between two hosts, at one of them, or everywhere; one way or both. */
+/**
+ * Chooses the senders and receivers of a link fault: one pair of hosts, one host or all hosts, in one or both
+ * directions.
+ */
 function chooseEnds(prng: Prng, nodes: number, host: number, other: number): [number[], number[]] {
   const everybody = everyHost(nodes)
   const oneWay = prng.chance(0.4)

@@ -1,6 +1,6 @@
-// A host's own clock: how far ahead of virtual time it is, and how fast it runs. The two conversions fit together: a
-// deadline turned into virtual time is never early, so that a node called then finds its timer due (called a rounding
-// error too early it would ask for the same moment again, and virtual time would stand still).
+// A host's clock, with an offset from virtual time and a rate. A deadline converted to virtual time is never early, so
+// the node's timer is due when it is called. If a rounding error made the call early, the node would request the same
+// deadline again and virtual time would stall.
 
 export class HostClock {
   /** Own milliseconds per virtual millisecond. */
@@ -13,12 +13,12 @@ export class HostClock {
     this.rate = rate
   }
 
-  /** What this clock shows at a virtual time. Never goes backwards. */
+  /** Converts virtual time to this clock's time. Monotonic. */
   local(virtual: number): number {
     return this.#offset + virtual * this.rate
   }
 
-  /** The virtual time at which this clock shows `local` or, by less than anything measurable, more. */
+  /** Converts this clock's time to virtual time, rounding up by a negligible amount if necessary. */
   virtual(local: number): number {
     let virtual = (local - this.#offset) / this.rate
     if (this.local(virtual) >= local) return virtual
@@ -29,7 +29,7 @@ export class HostClock {
   }
 }
 
-/** Parts per million, with a sign: '+250 ppm'. */
+/** Formats a clock rate as a signed drift in parts per million, such as '+250 ppm'. */
 export function describeRate(rate: number): string {
   const ppm = Math.round((rate - 1) * 1e6)
   return `${ppm < 0 ? '' : '+'}${ppm} ppm`

@@ -1,5 +1,6 @@
-// The death notice of one incarnation of a simulated node. Nothing is forged here, so the secret is a counter and is
-// its own hash. In: the recipients that the node names. Out: the datagram that the host sends after a crash.
+// The death notice of one incarnation of a simulated node. The simulation forges no notices, so the secret is a counter
+// and serves as its own hash. Input: the recipients that the node lists. Output: the datagram that the host sends after
+// a crash.
 
 import { writeU32 } from '../base/wire/cursor.js'
 import {
@@ -10,7 +11,7 @@ import {
 } from '../base/wire/death-notice.js'
 import type { OwnDeathNotice } from '../engine/totem/types.js'
 
-/** When the copies leave after the crash. The real sender takes about 60 ms to start. */
+/** The delays after a crash at which copies of the notice are sent. The real sender takes about 60 ms to start. */
 export const NOTICE_COPIES_MS: readonly number[] = [60, 80, 160]
 
 export class SimDeathNotice implements OwnDeathNotice {

@@ -1,17 +1,17 @@
-// The part of a simulated host's disk that a node uses: the record of its ring sequence number. Outlives crashes; can
-// be lost, cut short, or found as it was some writes ago (the engine writes without fsync). Reads what a daemon would
-// read.
+// A simulated host's disk, which stores only the ring sequence number. The record survives crashes, but can be lost,
+// truncated or rolled back by some writes, because the engine writes without fsync. A damaged record is read exactly as
+// a daemon would read it.
 
 import { RING_SEQUENCE_LENGTH, readRingSequence, writeRingSequence } from '../engine/node/ring-sequence.js'
 
 export type DiskDamage =
   | { readonly kind: 'lost' }
-  /** So many bytes of the record are left. */
+  /** The record is truncated to `bytes` bytes. */
   | { readonly kind: 'torn'; readonly bytes: number }
-  /** The last so many writes have not reached the disk. */
+  /** The last `writes` writes did not reach the disk. */
   | { readonly kind: 'old'; readonly writes: number }
 
-/** Writes that can be undone; a host that lost more has lost the record. */
+/** The number of writes that can be rolled back. Rolling back more loses the record. */
 const WRITES_KEPT = 16
 
 export class SimDisk {

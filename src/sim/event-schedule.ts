@@ -1,6 +1,6 @@
-// What is going to happen, in order of virtual time: a binary heap of reused entries. Equal times keep the order in
-// which they were pushed, so that a run has exactly one order. In: arrivals of datagrams and actions of the laboratory
-// (faults, workload); out: the next one. Node timers are not in here, the simulation looks at them directly.
+// The queue of future events, ordered by virtual time: a binary heap of pooled entries. Events with equal times keep
+// their insertion order, so runs are deterministic. Input: datagram arrivals and actions (faults, workload). Output:
+// the next event. Node timers are not queued here; the simulation polls them directly.
 
 import type { Datagram } from './network.js'
 
@@ -46,7 +46,7 @@ export class EventSchedule {
     this.#siftUp(event)
   }
 
-  /** Takes the next entry out. It belongs to the caller until given back with `recycle`. */
+  /** Removes the next entry. The caller owns it until it calls `recycle`. */
   pop(): ScheduledEvent {
     const heap = this.#heap
     const first = heap[0]!

@@ -1,13 +1,14 @@
-// What the fields of each kind of fault are, as a table: a schedule is read from a file, renumbered when a host is
-// taken away, and made smaller by it. A new kind of fault gets its row here. Must not know: how faults are carried out.
+// A table of the fields of each kind of fault. It is used to parse a schedule, to renumber hosts when one is removed,
+// and to shrink a schedule. Every new kind of fault needs a row here. Must not depend on how faults are injected.
 
 import type { Fault, FaultKind } from './faults.js'
 
 /**
- * `host`: the index of one. `hosts`: a list of them, `pair`: two, of which it needs both. `sides`: disjoint lists.
- * `duration`: in ms, the gentler the shorter. `amount`: a number above 0 of which less is not gentler; `count`: a whole
- * one. `damage`: what happens to a disk; may be absent. `link`: the number of one. `share`: 0 to 1.
- * `key`: the number of one, or 0.
+ * The type of a fault's field.
+ * `host`: a host index. `hosts`: a list of host indices. `pair`: two hosts, both required. `sides`: disjoint lists.
+ * `duration`: milliseconds; shorter is milder. `amount`: a positive number, where smaller is not milder.
+ * `count`: an integer amount. `damage`: optional disk damage. `link`: a link number.
+ * `share`: a fraction from 0 to 1. `key`: a key number, or 0 for none.
  */
 export type FieldKind =
   | 'host'
@@ -63,12 +64,12 @@ export function withField(fault: Fault, name: string, value: unknown): Fault {
   return { ...fault, [name]: value } as Fault
 }
 
-/** Without a field that may be absent. */
+/** Returns a copy of the fault without the given optional field. */
 export function withoutField(fault: Fault, name: string): Fault {
   return Object.fromEntries(Object.entries(fault).filter(([other]) => other !== name)) as unknown as Fault
 }
 
-/** The same fault with hosts under other indices; undefined when too few of those that it needs are left. */
+/** Returns the fault with its host indices remapped, or undefined if too few of its hosts remain. */
 export function renumbered(fault: Fault, indexOf: (host: number) => number | undefined): Fault | undefined {
   const left = (hosts: readonly number[]) => hosts.map(indexOf).filter(host => host !== undefined)
   let result = fault

@@ -1,5 +1,5 @@
-// What can be done to a cluster: the faults as plain data, so that a schedule can be printed, stored and made smaller,
-// and the function that carries one out (and takes it back after its time). Must not know: what nodes are.
+// Fault injection. Faults are plain data, so that a schedule can be printed, stored and shrunk. `carryOut` injects a
+// fault and reverts it after its duration. Must not depend on the node implementation.
 
 import type { TotemState } from '../engine/totem/types.js'
 import { NOTICE_COPIES_MS } from './death-notice.js'
@@ -9,26 +9,26 @@ import type { SimHost } from './host.js'
 import { KEY_PHASES } from './host-configuration.js'
 import type { Network } from './network.js'
 
-/** Hosts are named by index. `forMs`: after this long the fault is taken back. */
+/** A fault. Hosts are identified by index, and the fault is reverted after `forMs`. */
 export type Fault =
   | { readonly kind: 'partition'; readonly sides: readonly (readonly number[])[]; readonly forMs: number }
   /** One way: nothing sent by `from` reaches `to`. */
   | { readonly kind: 'cut'; readonly from: number; readonly to: number; readonly forMs: number }
-  /** One way: what `from` sends reaches `to` only after the time, at once and in order. */
+  /** One way: datagrams from `from` to `to` are held, and delivered in order when the fault ends. */
   | { readonly kind: 'freeze'; readonly from: number; readonly to: number; readonly forMs: number }
-  /** One way: nothing arrives, what is under way included; afterwards each datagram held comes with a new delay. */
+  /** One way: all datagrams are held, including those in flight. When the fault ends, each gets a new delay. */
   | { readonly kind: 'clog'; readonly from: number; readonly to: number; readonly forMs: number }
   /** All paths from and to these hosts are clogged, host by host, and unclogged in the order of `back`. */
   | {
       readonly kind: 'swizzle'
       readonly hosts: readonly number[]
       readonly back: readonly number[]
-      /** Between one host and the next. */
+      /** The interval between one host and the next. */
       readonly everyMs: number
-      /** Between the last clogged and the first unclogged. */
+      /** The time from clogging the last host to unclogging the first. */
       readonly forMs: number
     }
-  /** One way: datagrams take so much longer. */
+  /** One way: datagrams are delayed by an additional `extraMs`. */
   | {
       readonly kind: 'latency'
       readonly from: number
@@ -36,7 +36,7 @@ export type Fault =
       readonly extraMs: number
       readonly forMs: number
     }
-  /** What these hosts send passes a narrow link, one datagram after the other, behind a queue of so many bytes. */
+  /** These hosts send through a rate-limited link with a queue of `queueBytes`. */
   | {
       readonly kind: 'bandwidth'
       readonly hosts: readonly number[]
@@ -44,9 +44,9 @@ export type Fault =
       readonly queueBytes: number
       readonly forMs: number
     }
-  /** Both ways between two hosts: longer datagrams vanish. */
+  /** Datagrams longer than `bytes` are dropped between two hosts, in both directions. */
   | { readonly kind: 'mtu'; readonly hosts: readonly [number, number]; readonly bytes: number; readonly forMs: number }
-  /** The host takes so long to read a datagram from its socket; what the buffer does not hold meanwhile is lost. */
+  /** The host needs `readMs` to read each datagram, and drops datagrams when its socket buffer is full. */
   | {
       readonly kind: 'overflow'
       readonly host: number
@@ -55,11 +55,11 @@ export type Fault =
       readonly forMs: number
     }
   | { readonly kind: 'pause'; readonly host: number; readonly forMs: number; readonly inputFirst: boolean }
-  /** `disk`: what the power failure did to the ring-id file; without it the disk is as the node left it. */
+  /** The node crashes. `disk`, if present, is the damage done to its ring-id file. */
   | { readonly kind: 'crash'; readonly host: number; readonly forMs: number; readonly disk?: DiskDamage }
-  /** The node dies with its host, which refuses and answers nothing until it starts again. */
+  /** The host loses power. It sends no refusals or echo replies until it restarts. */
   | { readonly kind: 'poweroff'; readonly host: number; readonly forMs: number }
-  /** On one link, a firewall of the host rejects what these hosts send. Its node runs, and is heard. */
+  /** The host's firewall rejects packets from `senders` on one link. Its node keeps running and can still send. */
   | {
       readonly kind: 'reject'
       readonly host: number
@@ -80,7 +80,7 @@ export type Fault =
       readonly outgoing: boolean
       readonly forMs: number
     }
-  /** `to` gets forged refusals in the name of `from`, on every link. */
+  /** `to` receives forged refusals that appear to come from `from`, on every link. */
   | {
       readonly kind: 'forge'
       readonly from: number
@@ -90,7 +90,7 @@ export type Fault =
     }
   | { readonly kind: 'leave'; readonly host: number; readonly forMs: number }
   | { readonly kind: 'interface'; readonly host: number }
-  /** One link: a share of what passes is lost, all of it at 1, and the rest takes longer. */
+  /** On one link, the fraction `loss` of datagrams is dropped and the rest are delayed by `extraMs`. */
   | {
       readonly kind: 'link'
       readonly link: number
@@ -101,8 +101,8 @@ export type Fault =
       readonly forMs: number
     }
   /**
-   * One link, both ways between two hosts: longer datagrams vanish, and the senders' kernels know it if they are
-   * `told`.
+   * On one link between two hosts, datagrams longer than `bytes` are dropped in both directions. If `told` is set, the
+   * senders' kernels know the reduced MTU.
    */
   | {
       readonly kind: 'linkmtu'
@@ -112,25 +112,25 @@ export type Fault =
       readonly told: boolean
       readonly forMs: number
     }
-  /** All configurations lose a link, and get it back. */
+  /** A link is removed from every host's configuration and later restored. */
   | { readonly kind: 'relink'; readonly link: number; readonly forMs: number }
-  /** All hosts change to another key (0: to packets in the clear), in three phases. */
+  /** All hosts switch to another key in three phases. Key 0 disables encryption. */
   | { readonly kind: 'rekey'; readonly key: number; readonly everyMs: number }
 
 export type FaultKind = Fault['kind']
 
 export interface ScheduledFault {
-  /** Virtual time, or time since the trigger. */
+  /** The virtual time of the fault, relative to the trigger if `after` is set. */
   readonly atMs: number
-  /** Waits until some node has entered this state for the nth time since the start. */
+  /** A trigger that fires the nth time in the run that any node enters this state. */
   readonly after?: { readonly state: TotemState; readonly nth: number }
   readonly fault: Fault
 }
 
 /**
- * Names by which campaigns choose. The first three are conditions of the network, 'clock' and 'misconfigured'
- * conditions of hosts, the others single faults. New names stand at the end: a list of others then gives the scenarios
- * that it gave.
+ * The fault names from which campaigns choose. The first three are network conditions, 'clock' and 'misconfigured' are
+ * host conditions, and the rest are single faults. Append new names, so that existing selections keep generating the
+ * same scenarios.
  */
 export const FAULT_NAMES = [
   'loss',
@@ -156,18 +156,18 @@ export const FAULT_NAMES = [
   'forge',
 ] as const
 
-/** The same for a transport that uses several links: with these behind the others. */
+/** The fault names for a transport with several links. The link faults come last. */
 export const LINK_FAULT_NAMES = [...FAULT_NAMES, 'link', 'linkmtu', 'rekey', 'relink'] as const
 export type FaultName = (typeof LINK_FAULT_NAMES)[number]
 
-/** The names for each transport. */
+/** The fault names that each transport supports. */
 export const KNOWN_FAULTS = {
   udpu: FAULT_NAMES,
   knet: LINK_FAULT_NAMES,
   rings: [...FAULT_NAMES, 'link'],
 } as const satisfies Record<string, readonly FaultName[]>
 
-/** Sets of faults under one name. */
+/** Named sets of faults. */
 export const FAULT_SETS: Readonly<Record<string, readonly FaultName[]>> = {
   none: [],
   network: ['loss', 'duplicate', 'reorder', 'partition', 'oneway', 'freeze', 'bandwidth', 'mtu', 'clog', 'swizzle'],
@@ -193,9 +193,9 @@ export interface FaultTarget {
   readonly network: Network
   readonly queue: EventSchedule
   tell(now: number, text: string): void
-  /** A disk has lost what its node wrote last. */
+  /** Reports that a host's disk lost the node's latest writes. */
   diskDamaged(host: SimHost): void
-  /** False once all faults have been taken back: what would be taken back later is undone already. */
+  /** False once all faults have been reverted, so that scheduled reverts are skipped. */
   readonly faulty: boolean
 }
 
@@ -422,13 +422,13 @@ function waysThroughFirewalls({ hosts, network }: FaultTarget, fault: Extract<Fa
   return ways.flatMap(links => [...links, ...links].slice(fault.link, fault.link + Math.min(fault.count, links.length)))
 }
 
-/** The least time between two forged refusals. */
+/** The minimum interval between two forged refusals. */
 const FORGERY_MS = 1
 
-/** Between two hosts that do the same as their configuration changes. */
+/** The delay between successive hosts applying the same configuration change. */
 const RELOAD_SPREAD_MS = 0.5
 
-/** A leaving node waits so long for its services' last words to come back, and looks so often. */
+/** How long a leaving node waits for its services' final messages to be delivered, and how often it checks. */
 const LAST_WORDS_MS = 500
 const LAST_WORDS_POLL_MS = 2
 

@@ -1,20 +1,20 @@
-// What may change in a host's configuration while its node runs: the key that seals packets, and the links. Says what
-// the file holds, and what the running node has yet to learn: a stopped one learns it when it goes on, one that starts
-// knows the file as it is. A change of keys has three phases, each at a moment of its own.
+// The parts of a host's configuration that can change at run time: the encryption key and the links. Tracks the file's
+// content and the changes that the running node has not applied yet. A paused node applies them when it resumes, and a
+// starting node reads the current file. A key change has three separately timed phases.
 
 import type { SimNode } from './sim-node.js'
 
-/** As KnetEndpointApi has them: accept both, send with the new one, forget the old one. */
+/** The phases of a key change, as in KnetEndpointApi: accept both keys, send with the new key, discard the old key. */
 export const KEY_PHASES = ['load', 'activate', 'cleanUp'] as const
 export type KeyPhase = (typeof KEY_PHASES)[number]
 
 export class HostConfiguration {
-  /** 0: packets are in the clear. */
+  /** The number of the configured key. 0 means no encryption. */
   key = 0
-  /** Phases that the node has not gone through, and how many of them are due. */
+  /** The phases that the node has not applied yet, and how many of them are due. */
   #phases: KeyPhase[] = []
   #phasesDue = 0
-  /** By link: reasons for which it is left out. */
+  /** For each link, the number of active faults that remove it. */
   readonly #removals: Uint16Array
   #linksChanged = false
 
@@ -44,14 +44,14 @@ export class HostConfiguration {
     if (this.#removals[link]! > 0 && --this.#removals[link]! === 0) this.#linksChanged = true
   }
 
-  /** All links are back, and all phases due. */
+  /** Restores all links and makes all remaining key phases due. */
   settle(): void {
     this.#phasesDue = this.#phases.length
     this.#linksChanged ||= this.#removals.some(reasons => reasons > 0)
     this.#removals.fill(0)
   }
 
-  /** The node has something to learn. */
+  /** Whether there are changes that the node has not applied. */
   get hasNews(): boolean {
     return this.#phasesDue > 0 || this.#linksChanged
   }
@@ -62,7 +62,7 @@ export class HostConfiguration {
     this.#linksChanged = false
   }
 
-  /** Another node has read all of it. */
+  /** Clears pending changes, because a restarted node reads the whole configuration. */
   restart(): void {
     this.#phases = []
     this.#phasesDue = 0

@@ -1,6 +1,6 @@
-// One simulated machine: runs at most one incarnation of a node, keeps its disk across crashes, has a clock of its own,
-// holds its input while it is paused or slow, and turns what the node sends into datagrams. In: datagrams, the passing
-// of time, faults; out: the node's output, on the network. Must not know: what a node is beyond SimNode.
+// A simulated host. It runs at most one incarnation of a node, keeps its disk across crashes, has its own clock,
+// buffers input while paused or slow, and puts the node's output on the network. Input: datagrams, timers and faults.
+// Output: datagrams. Must not depend on anything about a node beyond SimNode.
 
 import type { LogLevel, LogSink, Subsystem } from '../base/log-types.js'
 import { isDeathNotice, nodeIdOfDeathNotice } from '../base/wire/death-notice.js'
@@ -20,12 +20,12 @@ export type HostState = 'down' | 'running' | 'paused'
 /** A paused host's socket buffer takes this many datagrams; what comes later is lost. */
 const INPUT_LIMIT = 4096
 /**
- * A node that wants to be called at once (a ring of one hands its token round inside the node) is called after this
- * time, so that virtual time moves.
+ * The delay for a node whose deadline is immediate, so that virtual time advances. A single-node ring, for example,
+ * passes its token to itself.
  */
 const AT_ONCE_MS = 0.02
 
-/** What a host tells the simulation. */
+/** The events that a host reports to the simulation. */
 export interface HostEvents {
   readonly observer: (host: SimHost) => TotemObserver
   log(host: SimHost, level: LogLevel, subsystem: Subsystem, message: string): void
@@ -33,12 +33,12 @@ export interface HostEvents {
   shutdownRequested(host: SimHost, reason: string): void
   /** The node is up, no datagram has reached it yet. */
   started(host: SimHost): void
-  /** The node is about to leave in order: what runs on it ends first. */
+  /** The node is about to shut down cleanly, so its clients must close first. */
   leaving(host: SimHost): void
   paused(host: SimHost): void
-  /** Scheduled again, nothing of what has gathered meanwhile has been handed in yet. */
+  /** The process has resumed, but has not yet received its buffered input. */
   resumed(host: SimHost): void
-  /** The incarnation has ended; nothing of it will happen any more. */
+  /** The incarnation has exited and produces no more events. */
   ended(host: SimHost, how: 'crashed' | 'left'): void
 }
 
@@ -46,18 +46,18 @@ export class SimHost {
   readonly index: number
   readonly nodeId: number
   state: HostState = 'down'
-  /** Incarnations begun so far. */
+  /** The number of incarnations started so far. */
   incarnation = 0
   /** When the node wants to be called, in virtual time; Infinity while the host is down or paused. */
   deadline = Number.POSITIVE_INFINITY
-  /** Number under which the checker knows the running incarnation. */
+  /** The checker's process index for the running incarnation. */
   process = -1
   node: SimNode | undefined
-  /** Where the node's ring machine stands. */
+  /** The state of the node's Totem state machine. */
   totemState: TotemState = 'gather'
-  /** Between the halves of an orderly end. */
+  /** True between `prepareToLeave` and `leave`. */
   isLeaving = false
-  /** False from a power failure until the next start: the host refuses and answers nothing. */
+  /** False from a power failure until the next start. Meanwhile the host sends no refusals or echo replies. */
   hasPower = true
   readonly disk = new SimDisk()
   readonly clock: HostClock
@@ -69,25 +69,27 @@ export class SimHost {
   readonly #factory: SimNodeFactory
   readonly #network: Network
   readonly #nodeIds: readonly number[]
-  /** Of all hosts, link by link: sources of datagrams, and names for the node's log lines. */
+  /** The address of every host on every link, used as datagram sources and in log lines. */
   readonly #addresses: readonly (readonly string[])[]
   readonly #indexOf: Map<number, number>
   readonly #prng: Prng
   readonly #events: HostEvents
   /** Per host: whether it is in this one's member list. */
   readonly #listed: boolean[]
-  /** What the socket holds. */
+  /** The datagrams in the socket buffer. */
   readonly #input: Datagram[] = []
   #inputBytes = 0
-  /** Datagrams that the socket had no room for. */
+  /** The number of datagrams dropped because the socket buffer was full. */
   #overflows = 0
-  /** Per host, on this one's clock: when its last datagram was read, and when it last answered an echo request. */
+  /**
+   * For each peer, the local time at which its last datagram was read and at which it last answered an echo request.
+   */
   readonly #heardAt: Float64Array
   readonly #echoedAt: Float64Array
-  /** While the host is slow: time that it takes to read one datagram, and what its socket holds, in bytes. */
+  /** During an overflow fault, the time needed to read one datagram and the socket buffer size in bytes. */
   readonly #readMs = new Worst(1, 0, Math.max)
   readonly #bufferBytes = new Worst(1, Number.POSITIVE_INFINITY, Math.min)
-  /** When the slow host has read its next datagram; Infinity while there is none. */
+  /** The time at which the slow host finishes reading its next datagram, or Infinity if none is waiting. */
   #nextReadMs = Number.POSITIVE_INFINITY
   #services: HostServices | undefined
   /** The last incarnation's notice. Nodes that use no notices have none, like C daemons and older releases. */
@@ -121,7 +123,7 @@ export class SimHost {
     this.#heardAt = new Float64Array(nodeIds.length)
     this.#echoedAt = new Float64Array(nodeIds.length)
     this.configuration = new HostConfiguration(network.linksPerPair)
-    // No two hosts agree on the time.
+    // Every host gets a random clock offset.
     this.clock = new HostClock(prng.int(1_000_000), clockRate)
   }
 
@@ -148,13 +150,13 @@ export class SimHost {
     this.touched()
   }
 
-  /** The process dies between two instructions; the disk stays. */
+  /** Kills the process abruptly. The disk is preserved. */
   crash(): void {
     if (this.state === 'down') return
     this.#end('crashed')
   }
 
-  /** One copy of the notice of a dead incarnation leaves on every link. */
+  /** Sends one copy of a dead incarnation's notice on every link. */
   sendDeathNotice(now: number, { datagram, recipients }: SimDeathNotice): void {
     if (!this.hasPower) return
     for (const nodeId of recipients) {
@@ -164,7 +166,7 @@ export class SimHost {
     }
   }
 
-  /** First half of an orderly end. */
+  /** Starts a clean shutdown, which `leave` completes. */
   prepareToLeave(now: number): void {
     if (this.state === 'down' || this.isLeaving) return
     this.isLeaving = true
@@ -195,7 +197,7 @@ export class SimHost {
     this.#events.paused(this)
   }
 
-  /** The host takes so long to read a datagram, and what does not fit its socket buffer meanwhile is lost. */
+  /** Slows the host to `readMs` per datagram. Datagrams that do not fit in the socket buffer are dropped. */
   beginOverflow(readMs: number, bufferBytes: number): void {
     this.#readMs.begin(0, readMs)
     this.#bufferBytes.begin(0, bufferBytes)
@@ -207,7 +209,7 @@ export class SimHost {
     if (this.#readMs.inForce === 0) this.#catchUp(now)
   }
 
-  /** The configuration has changed: a node that runs learns it now. */
+  /** Applies pending configuration changes to a running node. */
   reload(now: number): void {
     if (this.state !== 'running' || !this.configuration.hasNews) return
     this.now = now
@@ -215,7 +217,7 @@ export class SimHost {
     this.touched()
   }
 
-  /** The host is as fast as ever, its socket as large, its configuration whole. */
+  /** Restores the host's normal speed, socket buffer size and configuration. */
   heal(now: number): void {
     this.configuration.settle()
     this.reload(now)
@@ -224,7 +226,9 @@ export class SimHost {
     this.#catchUp(now)
   }
 
-  /** The process is scheduled again: its timers are late, its socket is full of old input; either may be seen first. */
+  /**
+   * Resumes a paused process. `inputFirst` selects whether it handles its buffered input or its expired timers first.
+   */
   resume(now: number, inputFirst: boolean): void {
     if (this.state !== 'paused') return
     this.now = now
@@ -319,7 +323,7 @@ export class SimHost {
     this.#nextReadMs = this.#input.length > 0 ? now + this.#readMs.current[0]! : Number.POSITIVE_INFINITY
   }
 
-  /** Everything that the socket holds, at one moment, as long as the node lives. */
+  /** Reads all buffered datagrams at once, stopping if the node exits. */
   #readAll(now: number, node: SimNode): void {
     while (this.#input.length > 0 && this.node === node) this.#readOne(now)
     this.#nextReadMs = Number.POSITIVE_INFINITY
@@ -356,13 +360,16 @@ export class SimHost {
     return count
   }
 
-  /** Whether the incarnation that asks now will still live when it asks again: a dead one's output goes nowhere. */
+  /**
+   * Returns a function that reports whether the current incarnation is still running, so that a dead one's output is
+   * dropped.
+   */
   #lives(): () => boolean {
     const incarnation = this.incarnation
     return () => this.incarnation === incarnation && this.state !== 'down'
   }
 
-  /** The links of one incarnation. */
+  /** Creates the link interface for the current incarnation. */
   #links(): HostLinks {
     const alive = this.#lives()
     const network = this.#network
@@ -380,7 +387,7 @@ export class SimHost {
     }
   }
 
-  /** As the transports udp and udpu have them. */
+  /** Creates the liveness information that the udp and udpu transports provide. */
   #signs(): LifeSigns {
     const timeOf = (times: Float64Array, nodeId: number) =>
       times[this.#indexOf.get(nodeId) ?? -1] ?? Number.NEGATIVE_INFINITY
@@ -398,7 +405,7 @@ export class SimHost {
     }
   }
 
-  /** The output of one incarnation. */
+  /** Creates the output interface for the current incarnation. */
   #output(): NodeOutput {
     const alive = this.#lives()
     const log: LogSink = (level, subsystem, message) => this.#events.log(this, level, subsystem, message)

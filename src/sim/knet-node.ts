@@ -1,6 +1,6 @@
-// A node that talks by knet: any other node of the laboratory, and under it a knet endpoint, whose datagrams travel on
-// the links of the simulated network. It plays the driver of the endpoint: numbers the paths, and says what the kernel
-// says of them. Must not know: what the node above is, what datagrams hold.
+// Runs any simulated node on top of a knet endpoint, whose datagrams travel on the simulated links. It acts as the
+// endpoint's driver: it numbers the paths and reports kernel errors for them. Must not depend on the type of the
+// wrapped node or on datagram contents.
 
 import { KnetEndpoint } from '../engine/knet/endpoint.js'
 import { KNET_PACKET_MAX, type KnetOutput, type KnetPeer, type ProbeResult } from '../engine/knet/types.js'
@@ -9,7 +9,7 @@ import { type KnetPlan, plannedKnetSettings } from './knet-plan.js'
 import type { HostLinks, HostServices, SimNode, SimNodeConfig, SimNodeFactory } from './sim-node.js'
 import { ToySecurity } from './toy-security.js'
 
-/** IPv4 and UDP. */
+/** The size of the IPv4 and UDP headers. */
 const IP_OVERHEAD = 28
 
 interface Path {
@@ -28,10 +28,10 @@ export class KnetNode implements SimNode {
   readonly #wire: Wire
   readonly #linkCount: number
   readonly #processTime: boolean
-  /** What the host's clock showed when the endpoint's began. */
+  /** The host's time at which the endpoint's clock was zero. */
   #began = 0
   #now = 0
-  /** Datagrams are opened where they lie, and whoever got the same one needs it as it was. */
+  /** A copy of the received datagram. Decryption works in place, and other receivers share the original. */
   readonly #opened = new Uint8Array(KNET_PACKET_MAX)
 
   constructor(plan: KnetPlan, factory: SimNodeFactory, config: SimNodeConfig, services: HostServices) {
@@ -83,8 +83,7 @@ export class KnetNode implements SimNode {
             this.sentPackets += others.length
             this.endpoint.multicast(links.now() - this.#began, buf, off, len)
           },
-          // Input that the node throws away is lost with the heartbeats in it, as from a full socket. The daemon is
-          // gentler.
+          // Discarding input also drops the heartbeats in it, as a full socket would. The real daemon discards less.
           discardInput: () => output.network.discardInput(),
         },
       },
@@ -142,7 +141,7 @@ export class KnetNode implements SimNode {
     this.#node.deathNotice?.(now, nodeId, hash)
   }
 
-  /** On the host's clock. */
+  /** The time at which the peer was last heard from, on the host's clock. */
   #heardAt(nodeId: number): number {
     return this.endpoint.heardAt(nodeId) + this.#began
   }
@@ -184,13 +183,13 @@ function securityOf(key: number): ToySecurity | undefined {
   return key === 0 ? undefined : new ToySecurity(key)
 }
 
-/** What the endpoint sends by. Nothing waits here: every datagram is on the network before the next is made. */
+/** The endpoint's output. It has no queue: each datagram is sent before the next is built. */
 class Wire implements KnetOutput {
   readonly bytes = new Uint8Array(2 * KNET_PACKET_MAX)
   readonly links: HostLinks
   readonly #plan: KnetPlan
   readonly #paths: readonly Path[]
-  /** Paths on which the kernel took a datagram for too large. */
+  /** The paths on which the kernel rejected a datagram as too large. */
   readonly #tooLarge = new Set<number>()
 
   constructor(plan: KnetPlan, paths: readonly Path[], links: HostLinks) {
@@ -223,7 +222,7 @@ class Wire implements KnetOutput {
     return this.#tooLarge.size > 0
   }
 
-  /** What the kernel said of datagrams sent earlier. */
+  /** Reports kernel errors for earlier datagrams to the endpoint. */
   report(endpoint: KnetEndpoint, now: number): void {
     for (const path of this.#tooLarge) {
       if (this.#plan.namesMtu) endpoint.pathShrunk(now, path, this.#mtuOf(path))
@@ -232,7 +231,7 @@ class Wire implements KnetOutput {
     this.#tooLarge.clear()
   }
 
-  /** As the kernel knows it. */
+  /** The path MTU as known to the kernel. */
   #mtuOf(path: number): number {
     const { nodeId, link } = this.#paths[path]!
     return Math.min(this.#plan.mtu, this.links.knownMtu(nodeId, link) + IP_OVERHEAD)

@@ -1,31 +1,31 @@
-// What a scenario says about knet where nodes talk by it, and what follows from that: the parameters of links, and how
-// long the way back from faults takes. Must not know: how knet works inside.
+// The knet settings of a scenario, and the values derived from them: link parameters and the time to recover from
+// faults. Must not depend on knet internals.
 
 import { KNET_PACKET_MAX, type KnetLinkParameters, type KnetSettings, type LinkMode } from '../engine/knet/types.js'
 import { DEFAULT_TOTEM_PARAMETERS, type TotemParameters } from '../engine/totem/parameters.js'
 import type { Prng } from './prng.js'
 
 export interface KnetPlan {
-  /** Of each link, by its number; all hosts have all of them. */
+  /** The priority of each link, by link number. Every host has all links. */
   readonly priorities: readonly number[]
   readonly mode: LinkMode
-  /** Of the hosts' interfaces: size of IP packets. */
+  /** The MTU of the hosts' interfaces, as an IP packet size. */
   readonly mtu: number
-  /** Kernels say how large a packet may be, not only that one was too large. */
+  /** If true, the kernel reports the path MTU when a packet is too large, rather than only an error. */
   readonly namesMtu: boolean
-  /** What packets are sealed with at first; 0: they are in the clear. */
+  /** The initial encryption key. 0 means no encryption. */
   readonly key: number
   /**
-   * Pings tell the time since the process began, as if hosts restarted with it; otherwise since the host did, as those
-   * of daemons.
+   * If true, ping timestamps count from process start, as if the host rebooted too. Otherwise they count from host
+   * boot, as in the daemons.
    */
   readonly processTime: boolean
 }
 
-/** As the daemon derives them (engine/config/links.ts). */
+/** The same values that the daemon uses (engine/config/links.ts). */
 const PONG_COUNT = 2
 const PING_PRECISION = 2048
-/** Measurements of the path MTU, with the default token timeout. */
+/** The interval of path MTU discovery at the default token timeout. */
 const PMTUD_INTERVAL_MS = 30_000
 const MTUS = [1500, 1500, 1500, 9000]
 
@@ -49,7 +49,7 @@ export function plannedKnetSettings(plan: KnetPlan, totem: TotemParameters): Kne
 }
 
 const LINK_COUNTS = [1, 1, 2, 2, 2, 2, 2, 3, 8]
-/** Every pair of hosts watches all its links: larger clusters have two at most. */
+/** Larger clusters get at most two links, because every pair of hosts monitors every link. */
 const MANY_LINKS_NODES_MAX = 5
 
 export function chooseKnet(prng: Prng, nodes: number): KnetPlan {
@@ -65,14 +65,14 @@ export function chooseKnet(prng: Prng, nodes: number): KnetPlan {
   }
 }
 
-/** Packets of totem as long as with udpu, or as knet takes them. */
+/** Chooses Totem's packet size: the size used with udpu, or knet's maximum. */
 export function chooseNetMtu(prng: Prng, { netMtu }: TotemParameters): number {
   return prng.chance(0.5) ? KNET_PACKET_MAX : netMtu
 }
 
 /**
- * From the end of the faults until everybody can reach everybody: the next ping leaves within one interval, and the
- * last answer that a link needs belongs to the third.
+ * The time from the end of all faults until all links are up. The next ping is sent within one interval, and a link
+ * comes up with the reply to the third ping.
  */
 export function linksUpMs(totem: TotemParameters): number {
   const { pingIntervalMs, pongCount } = linkParameters(0, totem)

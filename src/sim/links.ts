@@ -1,16 +1,16 @@
-// The links by which hosts send: where one is narrow, datagrams leave one after the other, each taking its length, and
-// wait in a queue that has an end (tail drop). In: what a host sends; out: when its last byte has left, or that it
-// never does. Must not know: what happens to datagrams afterwards.
+// The hosts' outgoing links. A rate-limited link sends datagrams one at a time from a bounded queue with tail drop.
+// Input: the datagrams that a host sends. Output: the time at which the last byte leaves, or that the datagram is
+// dropped. Must not depend on what happens to datagrams afterwards.
 
 import { Worst } from './worst.js'
 
-/** `depart` of a datagram that found the queue full. */
+/** The result of `depart` when the queue is full. */
 export const DROPPED = -1
 
 export class Links {
   readonly #bytesPerMs: Worst
   readonly #queueBytes: Worst
-  /** Per host: when its link has sent everything it was given. */
+  /** For each host, the time at which its link becomes idle. */
   readonly #freeAt: Float64Array
 
   constructor(hosts: number) {
@@ -19,7 +19,7 @@ export class Links {
     this.#freeAt = new Float64Array(hosts)
   }
 
-  /** Whether any link is narrow: where none is, nothing need be asked. */
+  /** Whether any link is rate-limited. If none is, callers can skip `depart`. */
   get narrow(): boolean {
     return this.#bytesPerMs.inForce > 0
   }

@@ -1,15 +1,15 @@
-// Nodes whose configuration differs from that of the others: other timeouts, another window, a member list in which
-// somebody is missing. As plain data, with the generator and the description. A cluster with such a node need not
-// settle, but what it delivers has to be right.
+// Nodes whose configuration differs from the rest of the cluster: different timeouts, a different window or an
+// incomplete member list. This file defines the data, its generator and its description. Such a cluster need not
+// converge, but its deliveries must still be correct.
 
 import type { TotemParameters } from '../engine/totem/parameters.js'
 import type { Prng } from './prng.js'
 
-/** A host, by index, and what is different there. */
+/** A host index and the settings that differ on that host. */
 export interface Misconfiguration {
   readonly host: number
   readonly totem?: Partial<TotemParameters>
-  /** Hosts, by index, that this one's member list lacks: it sends them nothing and hears nothing of them. */
+  /** The indexes of hosts missing from this host's member list. It neither sends to them nor receives from them. */
   readonly unlisted?: readonly number[]
 }
 
@@ -25,7 +25,10 @@ export function chooseMisconfigurations(prng: Prng, nodes: number, totem: TotemP
   })
 }
 
-/** All timeouts of the token shorter or longer, as with another `token`; or a consensus shorter than is allowed. */
+/**
+ * Scales all token-related timeouts, as a different `token` setting would, or makes the consensus timeout illegally
+ * short.
+ */
 function otherTimeouts(prng: Prng, totem: TotemParameters): Partial<TotemParameters> {
   if (prng.chance(0.3)) return { consensusMs: Math.ceil(totem.consensusMs * prng.between(0.1, 0.9)) }
   const factor = prng.chance(0.5) ? prng.between(0.3, 0.9) : prng.between(1.2, 4)

@@ -1,7 +1,6 @@
-// The network between simulated hosts: loss, duplication, reordering, delay, how fast hosts can send, and for every way
-// (from one host to another, on one of the links that all hosts have) whether it is open, cut, frozen or clogged, what
-// it lets through and how slow it is. In: datagrams of hosts (copied here, once per send however many receive them);
-// out: arrivals on the event queue. Must not know: what is inside a datagram.
+// The network between simulated hosts. It models loss, duplication, reordering, delay and bandwidth. A "way" is one
+// direction between two hosts on one link; each way can be open, cut, frozen or clogged, and has its own MTU and delay.
+// Input: datagrams, copied once per send. Output: arrivals on the event queue. Must not depend on datagram contents.
 
 import type { EventSchedule } from './event-schedule.js'
 import { DROPPED, Links } from './links.js'
@@ -17,11 +16,11 @@ export interface NetworkConditions {
   jitterMs: number
   /** Probability that one receiver does not get a datagram. */
   loss: number
-  /** Probability that one receiver gets it twice. */
+  /** The probability that a receiver gets a datagram twice. */
   duplicate: number
   /** Probability that a datagram may be overtaken by later ones of its pair. */
   reorder: number
-  /** Mean of the additional delay of those. */
+  /** The mean additional delay of a reordered datagram. */
   reorderMs: number
 }
 
@@ -34,17 +33,17 @@ export const QUIET_NETWORK: NetworkConditions = {
   reorderMs: 0,
 }
 
-/** A datagram under way; shared by its receivers, given back when the last one has had it. */
+/** A datagram in flight. Its receivers share it, and it returns to the pool when the last one releases it. */
 export interface Datagram {
   buf: Uint8Array
   len: number
   /** Index of the sending host. */
   from: number
-  /** On which link it travels. */
+  /** The link on which the datagram travels. */
   link: number
-  /** Arrivals that still hold it. */
+  /** The reference count of the datagram. */
   holders: number
-  /** What a datagram without content means; it is for the kernel, not for the node. */
+  /** The type of an ICMP message, which has no payload and is handled by the host rather than the node. */
   icmp?: Icmp | undefined
 }
 
@@ -54,36 +53,36 @@ export type Icmp = 'refusal' | 'echo' | 'echoReply'
 const POOLED_SIZE = 2048
 /** A frozen or clogged path keeps this many datagrams, as the queues of a real one would; the newest are dropped. */
 const HELD_LIMIT = 2000
-/** A host reaches itself without the network. */
+/** The loopback delay. */
 const SELF_DELAY_MS = 0.01
 const NOTHING = new Uint8Array(0)
 
 export class Network {
   readonly conditions: NetworkConditions
-  /** Datagrams put on the wire, per receiver; and those that a receiver did not get. */
+  /** The number of datagrams sent and dropped, counted per receiver. */
   sent = 0
   dropped = 0
   readonly links: Links
-  /** From each host to each other. */
+  /** The number of links between each pair of hosts. */
   readonly linksPerPair: number
-  /** Whoever sends to a host that is down is told so, by a datagram without content. */
+  /** If true, a host whose node is down replies to datagrams with an ICMP refusal. */
   refuses = false
-  /** Hosts refuse no more often than Linux does. */
+  /** If true, refusals are rate-limited as on Linux. */
   limitsRefusals = false
   /** Per way: 1 while a firewall at its end rejects datagrams. */
   readonly rejected: Worst
   /** Per way: the longest datagram that passes, in bytes. */
   readonly mtu: Worst
-  /** Per way: the longest datagram that the sender's kernel believes to pass. */
+  /** For each way, the MTU known to the sender's kernel. */
   readonly knownMtu: Worst
-  /** Per way: delay above the ordinary one. */
+  /** For each way, the delay added by faults. */
   readonly extraDelayMs: Worst
-  /** Per way: share of the datagrams that is lost, if that is more than the ordinary one. */
+  /** For each way, the loss rate caused by faults. It applies if it exceeds the base rate. */
   readonly extraLoss: Worst
   readonly #size: number
   readonly #queue: EventSchedule
   readonly #prng: Prng
-  /** Reasons for which a way is cut; open at 0. */
+  /** For each way, the number of active faults that cut it. */
   readonly #cuts: Uint16Array
   readonly #freezes: Uint16Array
   readonly #clogs: Uint16Array
@@ -91,7 +90,7 @@ export class Network {
   readonly #clogged: Map<number, Datagram[]> = new Map()
   readonly #refusalLimit: RefusalLimit
   readonly #delayFactor: Float64Array
-  /** Earliest arrival that keeps the way in order. */
+  /** For each way, the earliest arrival time that preserves FIFO order. */
   readonly #lastArrival: Float64Array
   readonly #spare: Datagram[] = []
 
@@ -124,19 +123,19 @@ export class Network {
     this.release(datagram)
   }
 
-  /** To every other host of the sender's list (by index), reachable or not, up or not. */
+  /** Sends to every other host in the sender's member list, whether or not it is reachable or running. */
   multicast(now: number, from: number, listed: readonly boolean[], buf: Uint8Array, off: number, len: number): void {
     const datagram = this.#copy(from, 0, buf, off, len)
     for (let to = 0; to < this.#size; to++) if (to !== from && listed[to]) this.#send(now, to, datagram)
     this.release(datagram)
   }
 
-  /** The receiver (or whoever dropped the datagram) no longer needs it. */
+  /** Releases one reference to a datagram. */
   release(datagram: Datagram): void {
     if (--datagram.holders === 0 && datagram.buf.length === POOLED_SIZE) this.#spare.push(datagram)
   }
 
-  /** The way of a datagram, as a place in `mtu` and its like. */
+  /** The index of a way in `mtu` and the other per-way arrays. */
   way(from: number, to: number, link: number): number {
     return (from * this.#size + to) * this.linksPerPair + link
   }
@@ -146,12 +145,12 @@ export class Network {
     return Array.from({ length: this.linksPerPair }, (_, link) => this.way(from, to, link))
   }
 
-  /** One more reason for which nothing sent by `from` reaches `to`. */
+  /** Blocks all traffic from `from` to `to`. Calls are counted, so cuts may overlap. */
   cut(from: number, to: number): void {
     for (const way of this.ways(from, to)) this.#cuts[way]!++
   }
 
-  /** Takes one reason back. */
+  /** Reverts one call to `cut`. */
   uncut(from: number, to: number): void {
     for (const way of this.ways(from, to)) if (this.#cuts[way]! > 0) this.#cuts[way]!--
   }
@@ -167,19 +166,19 @@ export class Network {
     }
   }
 
-  /** Nothing arrives until it is unclogged, what is under way already included. */
+  /** Holds all datagrams until `unclog`, including those already in flight. */
   clog(from: number, to: number): void {
     for (const way of this.ways(from, to)) this.#clogs[way]!++
   }
 
-  /** What was held comes out with a new delay each. */
+  /** Releases the held datagrams, each with a new delay. */
   unclog(now: number, from: number, to: number): void {
     for (const way of this.ways(from, to)) {
       if (this.#clogs[way]! > 0 && --this.#clogs[way]! === 0) this.#pour(now, way, this.#clogged)
     }
   }
 
-  /** Nobody listens where a datagram arrives: its sender hears of it, if the way back is open. */
+  /** Sends a refusal for a datagram that reached a closed port. It arrives only if the return path is open. */
   refuse(now: number, to: number, datagram: Datagram): void {
     const { from, link } = datagram
     if (!this.refuses || datagram.icmp !== undefined) return
@@ -207,7 +206,7 @@ export class Network {
     return true
   }
 
-  /** Ends every fault: all ways open and as wide as ever, nothing lost, doubled or reordered from now on. */
+  /** Ends all faults: every way is open with its normal capacity, and loss, duplication and reordering stop. */
   heal(now: number): void {
     this.#cuts.fill(0)
     this.#freezes.fill(0)

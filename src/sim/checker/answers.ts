@@ -1,17 +1,18 @@
-// R3: what submitters of replicated state machines are answered is linearizable, object by object. In: calls and
-// answers of commands, and which command led from which state to which. Out: violations, and how many objects were left
-// undecided.
+// Checks R3: the results that clients get from replicated state machines are linearizable for each object. Input:
+// calls, results, and the state transition that each command caused. Output: violations, and the number of undecided
+// objects.
 //
-// Replicas without quorum confirm nothing to each other, so a state may give way to that of another side, and its
-// commands with it (docs/reference/library.md). What was answered from such a state is not demanded. It is known by the
-// lineage: the states through which the final one came about. A state may give way only when nodes part or meet, or
-// when the last replica that has it ends. From the last such loss on every answer counts.
+// Replicas without quorum do not acknowledge commands to each other, so after a merge one side's state may be discarded
+// along with its commands (docs/reference/library.md). Results computed from a discarded state are not checked. They
+// are recognised by the lineage, the chain of states that led to the final state. A state may be discarded only on a
+// partition or merge, or when the last replica that holds it exits. Every result returned after the last such event is
+// checked.
 
 import { Call, type CallJudge, type JudgedCall } from './calls.js'
 import type { Process } from './model.js'
 import type { ObjectCommand } from './objects.js'
 
-/** `state`: the one from which it was answered. */
+/** A call, with the replica state from which its result was computed. */
 class AnsweredCall extends Call {
   state: string | undefined
 }
@@ -19,12 +20,12 @@ class AnsweredCall extends Call {
 export class AnswerChecker {
   readonly #judge: CallJudge
   readonly #calls: AnsweredCall[] = []
-  /** Per state: the command that led there, and from where. */
+  /** For each state, the command that produced it and the preceding state. */
   readonly #origins: Map<string, { readonly name: string; readonly from: string }> = new Map()
-  /** Counts calls and answers, in the order in which the simulation comes to them. */
+  /** A logical clock that advances with every call and result. */
   #clock = 0
   #lastLoss = 0
-  /** By client: the state of each replica that has the one that its group goes by. */
+  /** For each client whose replica holds the group's current state, a getter for that state. */
   readonly #holders: Map<number, () => string> = new Map()
 
   constructor(judge: CallJudge) {
@@ -37,7 +38,7 @@ export class AnswerChecker {
     return call
   }
 
-  /** `state`: the one that the answering replica has. */
+  /** Records a result. `state` is the state of the replica that returned it. */
   answered(call: AnsweredCall, output: string, state: string): void {
     call.answered = ++this.#clock
     call.output = output
@@ -48,22 +49,25 @@ export class AnswerChecker {
     if (!this.#origins.has(to)) this.#origins.set(to, { name, from })
   }
 
-  /** Nodes have parted or met, or one has died: what was answered until now may be lost. */
+  /** Records a partition, merge or crash: commands acknowledged so far may be lost. */
   mayLose(): void {
     this.#lastLoss = this.#clock
   }
 
-  /** The replica has got the state, or has begun it. */
+  /** Records that the replica has received or created the group's state. */
   holds(client: number, state: () => string): void {
     this.#holders.set(client, state)
   }
 
-  /** The group goes by another state than the replica has. */
+  /** Records that the replica no longer holds the group's current state. */
   lacks(client: number): void {
     this.#holders.delete(client)
   }
 
-  /** `group`: the replicas that it saw last. One that is cut off and behind will never get its later commands. */
+  /**
+   * Records that a replica exited. `group` lists the replicas in its last membership; a lagging replica outside that
+   * list never receives its later commands.
+   */
   ended(client: number, group?: readonly number[]): void {
     const state = this.#holders.get(client)?.()
     this.#holders.delete(client)
@@ -72,13 +76,13 @@ export class AnswerChecker {
     for (const [otherClient, holder] of this.#holders) {
       const other = holder()
       const catchesUp = states.has(other) && (group?.includes(otherClient) ?? true)
-      // One that has no command yet may be the beginning of another state.
+      // A state without any command may be the start of a different lineage, so it does not count.
       if (this.#origins.has(other) && (catchesUp || this.#lineageOf(other).states.has(state))) return
     }
     this.mayLose()
   }
 
-  /** `state`: the one that prevails in the end; undefined when no replica has one. */
+  /** Runs the final check. `state` is the surviving state, or undefined if no replica has one. */
   finish(state: string | undefined): void {
     const { states, places } = this.#lineageOf(state)
     const judged: JudgedCall[] = []
@@ -88,13 +92,16 @@ export class AnswerChecker {
         this.#judge.fail(call, 'was answered and is lost, although no node was cut off and the state had holders')
         return
       }
-      // Without an answer that counts, it may still have happened.
+      // A command may have taken effect even if its result is missing or not checked.
       if (counts || places.has(call.name)) judged.push({ call, counts, place: places.get(call.name) ?? 0 })
     }
     this.#judge.judge(judged)
   }
 
-  /** The states on the way to this one, and the places of the commands that led through them: the last has -1. */
+  /**
+   * Returns the states that led to `last`, and the positions of the commands between them. The last command has
+   * position -1.
+   */
   #lineageOf(last: string | undefined): { readonly states: Set<string>; readonly places: Map<string, number> } {
     const states = new Set<string>()
     const places = new Map<string, number>()

@@ -1,9 +1,13 @@
-// B1 - B6 on packets: nothing invented, doubled, misplaced, altered or out of its sender's order. Each function looks
-// at one event before the model takes it in, and returns whether the event makes enough sense to be looked at further.
+// Checks B1 - B6 on packets: none is invented, duplicated, delivered on the wrong ring, altered or reordered against
+// its sender's order. Each function checks one event before the model records it, and returns whether further checks
+// apply to the event.
 
 import { type Process, type ProcessOnRing, type RingRecord, type TraceModel, UNSEEN_HASH } from './model.js'
 
-/** What a process did on `ring`. Undefined, and a violation, when it acts on a packet while it is not there. */
+/**
+ * Returns the process's record for `ring`. Reports a violation and returns undefined if the process is not on that
+ * ring.
+ */
 function viewOf(
   model: TraceModel,
   process: Process,
@@ -25,7 +29,7 @@ function viewOf(
   return view
 }
 
-/** A packet is about to be numbered on `ring` by `process`. */
+/** Checks that `process` may assign a sequence number on `ring`. */
 export function checkNumbered(model: TraceModel, process: Process, ring: RingRecord, seq: number): boolean {
   if (viewOf(model, process, ring, seq, 'numbered') === undefined) return false
   if (process.passing !== null) {
@@ -35,7 +39,7 @@ export function checkNumbered(model: TraceModel, process: Process, ring: RingRec
   return true
 }
 
-/** A packet is about to be delivered to `process`. */
+/** Checks a packet before it is delivered to `process`. */
 export function checkDelivered(
   model: TraceModel,
   process: Process,

@@ -1,13 +1,12 @@
-// Calls of commands on replicated registers and queues, with their answers, judged object by object (R3): is there an
-// order of the commands that explains all answers? In: calls. Out: violations, and how many objects were
-// left undecided.
+// Checks calls on replicated registers and queues for linearizability (R3), one object at a time. Input: calls and
+// their results. Output: violations, and the number of undecided objects.
 
 import { checkLinearizable, type Operation } from './linearizable.js'
 import type { Process, TraceModel } from './model.js'
 import { type ObjectCommand, objectOf, stepOf } from './objects.js'
 
 export class Call {
-  /** Names the command; no two have the same. */
+  /** The unique name of the command. */
   readonly name: string
   readonly command: ObjectCommand
   readonly client: number
@@ -27,14 +26,14 @@ export class Call {
 
 export interface JudgedCall {
   readonly call: Call
-  /** False: the answer, if there was one, explains nothing. The command may have happened all the same. */
+  /** If false, the result is ignored, but the command may still have taken effect. */
   readonly counts: boolean
-  /** A guess at its place among the others. */
+  /** The estimated position of the call in the linearization. */
   readonly place: number
 }
 
 export class CallJudge {
-  /** Objects whose operations were too many to judge. */
+  /** The number of objects that had too many operations to check. */
   undecided = 0
   judged = 0
   readonly #model: TraceModel

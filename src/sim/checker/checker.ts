@@ -1,6 +1,6 @@
-// The judge of a trace of packets and configurations: takes events in their order, has each looked at by the checks of
-// every group of properties, then lets the model remember it. The events may come from a simulation as it runs, from a
-// test that wrote them by hand, or from a recording. Violations collect in `violations`.
+// Checks a trace of packets and configurations. Each event goes through the checks for every group of properties, and
+// the model then records it. Events may come from a running simulation, a hand-written test or a recording. Violations
+// accumulate in `violations`.
 
 import type { ConfigurationChange, RingIdentity } from '../../engine/totem/types.js'
 import { checkDelivered, checkNumbered } from './basic.js'
@@ -24,24 +24,24 @@ export class Checker {
     return this.model.violations
   }
 
-  /** Virtual time of the events that follow. */
+  /** Sets the virtual time of the following events. */
   at(now: number): void {
     this.model.now = now
   }
 
-  /** A new incarnation begins; the number by which further events name it. */
+  /** Registers a new incarnation of a node and returns the index by which later events refer to it. */
   start(nodeId: number): number {
     const process = new Process(this.model.processes.length, nodeId)
     this.model.processes.push(process)
     return process.index
   }
 
-  /** The incarnation crashed, or left in order. */
+  /** Records that the incarnation crashed or shut down cleanly. */
   end(index: number): void {
     this.#process(index).alive = false
   }
 
-  /** The disk of a node that is down was damaged: the highest ring sequence number that it still knows. */
+  /** Records disk damage on a stopped node. `remains` is the highest ring sequence number left on the disk. */
   diskDamaged(nodeId: number, remains: number): void {
     this.model.forget(nodeId, remains)
   }
@@ -62,7 +62,7 @@ export class Checker {
     this.#install(process, ring, members)
   }
 
-  /** `hash`: of the payload, the same function on both ends. */
+  /** Records that a packet got its sequence number. `hash` is the payload hash, computed the same way on delivery. */
   numbered(index: number, ringId: RingIdentity, seq: number, hash: number): void {
     const process = this.#process(index)
     const model = this.model
@@ -89,20 +89,23 @@ export class Checker {
     this.#deliver(process, view, place, originNodeId, hash)
   }
 
-  /** Nothing will happen any more, and everything that was sent has had the time to arrive. */
+  /** Runs the final checks, after all sent packets have had time to arrive. */
   finish(): void {
     checkConfigurationsAtEnd(this.model)
     checkDeliveriesAtEnd(this.model)
   }
 
-  /** The cluster has not settled: whoever has stood in one configuration since `before` stands there for good. */
+  /**
+   * Runs the final checks for a cluster that has not converged. A process that has been in one configuration since
+   * `before` is assumed to stay in it.
+   */
   unsettled(before: number): void {
     checkConfigurationsAtEnd(this.model, before)
   }
 
-  // ---- what a recording misses -------------------------------------------------------------------------------------
+  // ---- gaps in recordings ----
 
-  /** The process goes on behind events that were not seen, with this installation, which is taken as it is. */
+  /** Resumes a process after a gap in the recording. The given ring is installed without checks. */
   resume(index: number, ringId: RingIdentity, members: readonly number[]): void {
     const process = this.#process(index)
     const ring = this.model.ring(ringId)
@@ -110,10 +113,7 @@ export class Checker {
     this.#enter(process, ring, null)
   }
 
-  /**
-   * The next packet of a ring, numbered out of sight. `index`: a process that stands for its sender's node, of which
-   * nothing else is known.
-   */
+  /** Adds a packet whose sending was not recorded. `index` is a placeholder process for the sender's node. */
   numberedUnseen(index: number, ringId: RingIdentity, seq: number): void {
     const ring = this.model.ring(ringId)
     if (ring.senders.length === 0) ring.firstSeq = seq
@@ -149,7 +149,7 @@ export class Checker {
         deliveredCount: 0,
         deliveredHash: 0,
       }
-      // First installations have no ring in common, hence nothing to compare.
+      // First installations share no previous ring, so there is nothing to compare.
       if (from !== null) ring.moves.push(move)
     }
     process.passing = move
@@ -192,7 +192,7 @@ export class Checker {
     else view.beyond.push(index)
     if (index > view.last) view.last = index
     view.deliveredCount++
-    // A sum over the set, so that the order of delivery (which has a check of its own) does not enter.
+    // A sum makes the hash independent of the delivery order, which is checked separately.
     view.deliveredHash = (view.deliveredHash + Math.imul(index + 1, 0x9e3779b1)) | 0
     if (sender === process) {
       view.ownDelivered++

@@ -1,28 +1,29 @@
-// Replicated state that answers when committed. R4: there is one history, of which every replica has a beginning that
-// only grows, and another one begins only when no replica remembers the last. R2: what submitters are told of their
-// commands is true. R3: their answers, and what is read after a sync, are linearizable. In: what the machine of each
-// replica is told; calls and answers. Out: violations. Must not know: terms, logs, voters of the core.
+// Checks replicas that acknowledge a command once it is committed. R4: there is one history, every replica holds a
+// growing prefix of it, and a new history starts only when no replica remembers the previous one. R2: the reported
+// outcome of each command is correct. R3: results, and reads after a sync, are linearizable. Input: the entries that
+// each state machine applies, calls and results. Output: violations. Must not depend on the core's terms, logs or
+// voters.
 //
-// R3 is checked in two ways. The history is an order that has to explain the answers: what is called after an answer
-// comes behind it. And for each object some order has to, whatever the history says.
+// R3 is checked in two ways. The history must respect real time: a command called after a result was returned comes
+// later in it. Independently of the history, each object must have some valid linearization.
 
 import { Call, type CallJudge, type JudgedCall } from './calls.js'
 import type { Process, TraceModel } from './model.js'
 import type { ObjectCommand } from './objects.js'
 
-/** How much of which history a state has in it. Histories are known by their first entry. */
+/** A position in a history. A history is identified by its first entry. */
 export interface HistoryPlace {
   readonly origin: string
-  /** Entries: commands, and changes of the members. */
+  /** The number of entries: commands and membership changes. */
   readonly count: number
 }
 
-/** One replica, from its join to its end. */
+/** One replica, from joining until it exits. */
 export class CommittedCopy {
   readonly name: string
   readonly process: Process
   place: HistoryPlace = { origin: '', count: 0 }
-  /** How many histories had begun when it started. */
+  /** The number of histories that had started when this replica started. */
   since = 0
 
   constructor(name: string, process: Process) {
@@ -32,9 +33,9 @@ export class CommittedCopy {
 }
 
 class CommittedCall extends Call {
-  /** What was answered before the call: the entries up to there. */
+  /** The latest history position that a result had exposed before this call. */
   readonly after: HistoryPlace
-  /** The entries up to here explain the answer. */
+  /** The history position from which the result was computed. */
   place = 0
 
   constructor(after: HistoryPlace, ...call: ConstructorParameters<typeof Call>) {
@@ -44,35 +45,35 @@ class CommittedCall extends Call {
 }
 
 export class CommittedChecker {
-  /** Counts, so that a test can tell that something was going on. */
+  /** Counters that let a test verify that the run exercised something. */
   committed = 0
   answered = 0
   reads = 0
   refused = 0
   restored = 0
-  /** Histories that have begun. */
+  /** The number of histories started. */
   histories = 0
-  /** Ends at which no command could be committed. */
+  /** The number of runs that ended while no command could be committed. */
   waits = 0
-  /** Replicas keep their state on disk: what is committed outlasts them all. */
+  /** True if replicas persist their state, so that committed entries survive the exit of all replicas. */
   isDurable = false
   readonly #model: TraceModel
   readonly #judge: CallJudge
   readonly #copies = new Set<CommittedCopy>()
-  /** Nodes on which a replica has ended since the present history began. */
+  /** The nodes on which a replica has exited since the current history started. */
   readonly #forgetful = new Set<number>()
-  /** Of the present history. */
+  /** The first entry of the current history. */
   #origin = ''
   #entries: string[] = []
-  /** By entry. */
+  /** The position of each entry in the current history. */
   #places = new Map<string, number>()
-  /** Digests of states, by place; only where one was asked for. */
+  /** State digests by history position, only for positions at which one was computed. */
   #digests = new Map<number, number>()
   readonly #refused = new Set<string>()
-  /** Entries up to here show in answers. */
+  /** The highest history position that a result has exposed. */
   #shown = 0
   #calls: CommittedCall[] = []
-  /** Counts calls and answers. */
+  /** A logical clock that advances with every call and result. */
   #clock = 0
 
   constructor(model: TraceModel, judge: CallJudge) {
@@ -85,13 +86,13 @@ export class CommittedChecker {
     this.#copies.add(copy)
   }
 
-  /** What the replica has in memory is lost. */
+  /** Records that the replica exited and lost its in-memory state. */
   ended(copy: CommittedCopy): void {
     this.#copies.delete(copy)
     this.#forgetful.add(copy.process.nodeId)
   }
 
-  /** Replicas that have something of the present history, or were there before it began, without a break. */
+  /** The replicas that hold part of the current history, or have run continuously since before it started. */
   get remembering(): readonly CommittedCopy[] {
     const { histories, isDurable } = this
     if (isDurable) return [...this.#copies]
@@ -101,14 +102,14 @@ export class CommittedChecker {
     })
   }
 
-  /** It has something of the present history. */
+  /** Whether the replica holds at least one entry of the current history. */
   #has({ place }: CommittedCopy): boolean {
     return place.count > 0 && place.origin === this.#origin
   }
 
-  // What the machines are told.
+  // Entries applied to the state machines.
 
-  /** `place`: of the state after this entry. */
+  /** Records an applied entry. `place` is the history position after it. */
   told(copy: CommittedCopy, words: string, place: HistoryPlace, repeated: boolean): void {
     const { origin, count } = place
     if (repeated) this.#fail('R2', copy, `applies ${words} again, or after a later one`)
@@ -138,7 +139,7 @@ export class CommittedChecker {
     this.#shown = 0
   }
 
-  /** The replica has got the state of another one. */
+  /** Records that the replica restored its state from another replica. */
   takesOver(copy: CommittedCopy, place: HistoryPlace, digest: number): void {
     this.restored++
     this.#compare(copy, place, digest)
@@ -149,7 +150,7 @@ export class CommittedChecker {
     copy.place = place
   }
 
-  /** The program looks at its own replica, which may be behind. */
+  /** Checks a local read, which may be stale. */
   looked(copy: CommittedCopy, place: HistoryPlace, digest: number): void {
     this.#compare(copy, place, digest)
     const { origin, count } = copy.place
@@ -163,7 +164,7 @@ export class CommittedChecker {
     else if (known !== digest) this.#fail('R4', copy, `has another state after ${count} entries than others had`)
   }
 
-  // What programs want, and are told.
+  // Client calls and their results.
 
   called(name: string, command: ObjectCommand, client: number, { process }: CommittedCopy): CommittedCall {
     const after = { origin: this.#origin, count: this.#shown }
@@ -179,7 +180,7 @@ export class CommittedChecker {
     else this.#answered(copy, call, output, place)
   }
 
-  /** The answer comes from the state of the copy, after a sync. */
+  /** Records a read that was served from the replica's state after a sync. */
   answeredRead(copy: CommittedCopy, call: CommittedCall, output: string): void {
     this.reads++
     this.#answered(copy, call, output, copy.place.count)
@@ -196,19 +197,22 @@ export class CommittedChecker {
     this.#shown = Math.max(this.#shown, place)
   }
 
-  /** The submitter was told that the command is not applied, and never will be. */
+  /** Records that the client was notified that the command was not and never will be applied. */
   wasRefused(copy: CommittedCopy, name: string): void {
     this.refused++
     this.#refused.add(name)
     if (this.#places.has(name)) this.#fail('R2', copy, `refuses ${name}, which is applied`)
   }
 
-  /** The submitter was told that the command is applied, without its result. */
+  /** Records that the client was notified that the command was applied, but got no result. */
   wasClaimed(copy: CommittedCopy, name: string): void {
     if (!this.#places.has(name)) this.#fail('R2', copy, `takes ${name} for applied`)
   }
 
-  /** All is at rest. `isWaiting`: for memory that is lost, or for nodes. Otherwise all replicas have everything. */
+  /**
+   * Runs the final check. All replicas must hold the whole history, unless `isWaiting` says that they are blocked by
+   * lost state or missing nodes.
+   */
   finish(isWaiting: boolean, digestOf: (copy: CommittedCopy) => number): void {
     if (isWaiting) this.waits++
     for (const copy of this.#copies) {
@@ -221,7 +225,7 @@ export class CommittedChecker {
     this.#judgeCalls()
   }
 
-  /** Those that have no answer may still be applied in the next history. */
+  /** Checks the calls so far. Calls without a result are kept, because the next history may still apply them. */
   #judgeCalls(): void {
     const judged: JudgedCall[] = []
     const open: CommittedCall[] = []

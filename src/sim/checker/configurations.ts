@@ -1,13 +1,13 @@
-// C1 - C7: what a process may be told about configurations, and what the others must then have been told. Events are
-// looked at before the model takes them in; what can only be known later (C5, C6) is looked at when a later change
-// decides it, and at the end of the run.
+// Checks C1 - C7: each configuration change is valid and consistent with those delivered to other processes. Events are
+// checked before the model records them. C5 and C6 are checked when a later change decides them, and at the end of the
+// run.
 //
-// The identity of a configuration is (ring id, kind, previous ring): the sides of a merge pass through different
-// transitional configurations under one ring id (Move in the model).
+// A configuration is identified by (ring id, kind, previous ring), because the sides of a merge pass through different
+// transitional configurations with the same ring id (see Move in the model).
 
 import { type Move, type Process, type ProcessOnRing, type RingRecord, sameMembers, type TraceModel } from './model.js'
 
-/** A transitional configuration is about to be delivered. */
+/** Checks a transitional configuration before it is delivered. */
 export function checkTransitional(
   model: TraceModel,
   process: Process,
@@ -29,7 +29,7 @@ export function checkTransitional(
     model.fail('C4', process, `${where} names ${previous?.name ?? 'none'} as previous, it was ${from?.name ?? 'none'}`)
     return false
   }
-  // The first installation of an incarnation has nobody to come along with.
+  // An incarnation's first transitional configuration may contain no other node.
   if (from === null) {
     if (members.some(member => member !== process.nodeId)) model.fail('C4', process, `${where} as the first of all`)
     return true
@@ -50,7 +50,7 @@ export function checkTransitional(
   return true
 }
 
-/** A regular configuration is about to be installed. */
+/** Checks a regular configuration before it is installed. */
 export function checkRegular(
   model: TraceModel,
   process: Process,
@@ -92,13 +92,13 @@ export function checkRegular(
   return true
 }
 
-/** C5 between this process and those that have installed the ring already, in both directions. */
+/** Checks C5 in both directions between this process and those that have already installed the ring. */
 function checkMovedTogether(model: TraceModel, process: Process, move: Move): void {
   const ring = move.to
   for (const member of move.members) {
     const other = ring.installerOf(member)
     if (other === undefined || move.installers.includes(other)) continue
-    // A new incarnation at the other end: the one meant has crashed.
+    // The member crashed, and a new incarnation of it installed the ring.
     if (move.from?.installerOf(member) !== other) continue
     model.fail('C5', process, `installed ${ring.name} together with ${member}, which came to it from another ring`)
   }
@@ -114,7 +114,7 @@ function checkMovedTogether(model: TraceModel, process: Process, move: Move): vo
   }
 }
 
-/** C7 in its strong form: by the time a ring numbers its first packet, every member has installed it. */
+/** Checks the strong form of C7: every member installs a ring before the ring numbers its first packet. */
 export function checkEverybodyInstalled(model: TraceModel, process: Process, ring: RingRecord): void {
   if (ring.installers.length >= ring.members.length) return
   const missing = ring.members.filter(member => ring.installerOf(member) === undefined && !model.unseen(member, ring))
@@ -123,8 +123,8 @@ export function checkEverybodyInstalled(model: TraceModel, process: Process, rin
 }
 
 /**
- * When nothing will happen any more, to those in the same configuration since `before` at least: whoever still stands
- * in a configuration must not stand there half alone.
+ * Final check for processes whose configuration has not changed since `before`: all members of that configuration must
+ * have installed it.
  */
 export function checkConfigurationsAtEnd(model: TraceModel, before = Number.POSITIVE_INFINITY): void {
   for (const process of model.processes) {

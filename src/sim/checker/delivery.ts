@@ -1,9 +1,9 @@
-// D1 - D7: agreement of processes on what was delivered and in which order. Looks at an event before the model takes it
-// in (`beforeDelivery`, `beforeTransitional`, `beforeRegular`), and at the end of the run.
+// Checks D1 - D7: processes agree on which packets were delivered and in which order. Each event is checked before the
+// model records it, and some properties again at the end of the run.
 
 import type { Process, ProcessOnRing, RingRecord, TraceModel } from './model.js'
 
-/** D4, the sending half: a sequence number of a ring belongs to one packet, and the numbers are given out in order. */
+/** Checks the sender's side of D4: each sequence number of a ring is assigned once, and in order. */
 export function checkNumbering(model: TraceModel, process: Process, ring: RingRecord, seq: number): boolean {
   const index = ring.firstSeq < 0 ? 0 : ring.indexOf(seq)
   if (index === ring.senders.length) return true
@@ -12,7 +12,10 @@ export function checkNumbering(model: TraceModel, process: Process, ring: RingRe
   return false
 }
 
-/** The delivery has passed the basic checks: the packet exists, is of this ring, and is new to the process. */
+/**
+ * Checks the order of a delivery that passed the basic checks: the packet exists, belongs to this ring and is not a
+ * duplicate.
+ */
 export function checkOrder(
   model: TraceModel,
   process: Process,
@@ -38,7 +41,7 @@ export function checkOrder(
   checkHoles(model, process, view, index)
 }
 
-/** D3 and D6: a delivery behind a hole, in the transitional configuration. */
+/** Checks D3 and D6 for a packet delivered after a gap, in the transitional configuration. */
 function checkHoles(model: TraceModel, process: Process, view: ProcessOnRing, index: number): void {
   const ring = view.ring
   const members = process.passing!.members
@@ -65,8 +68,8 @@ function checkHoles(model: TraceModel, process: Process, view: ProcessOnRing, in
     }
   }
   if (view.last >= hole) return
-  // The first hole: nobody who came along may have the packet. Later ones may, for what is behind the first hole is
-  // delivered only if its sender came along.
+  // No member of the transitional configuration may have the packet at the first gap. Members may have later skipped
+  // packets, because after the first gap only packets sent by those members are delivered.
   for (const member of members) {
     if (ring.installerOf(member)?.views.get(ring)?.has(hole)) {
       model.fail('D6', process, `skipped index ${hole} of ${ring.name}, which ${member} has`)
@@ -74,7 +77,7 @@ function checkHoles(model: TraceModel, process: Process, view: ProcessOnRing, in
   }
 }
 
-/** A transitional configuration is an event of the total order too: all who pass through it do so at the same place. */
+/** Checks that all processes deliver a transitional configuration at the same position in the total order. */
 export function checkTransitionPlace(model: TraceModel, process: Process, next: RingRecord): void {
   const view = process.view
   if (view === null) return
@@ -88,7 +91,10 @@ export function checkTransitionPlace(model: TraceModel, process: Process, next: 
   }
 }
 
-/** The process leaves `view` for good: D1 for its own packets, D2 and D4 against those that made the same move. */
+/**
+ * Checks a process that leaves `view`: D1 for its own packets, and D2 and D4 against processes that made the same
+ * transition.
+ */
 export function checkDeparture(model: TraceModel, process: Process, view: ProcessOnRing): void {
   checkOwn(model, process, view)
   const move = process.passing!
@@ -130,7 +136,7 @@ function firstDifference(a: ProcessOnRing, b: ProcessOnRing | undefined): string
   return ''
 }
 
-/** When the network has been quiet for long enough: D1 and D2 hold in the last configuration too. */
+/** Checks D1 and D2 in the last configuration, once the network has been idle for long enough. */
 export function checkDeliveriesAtEnd(model: TraceModel): void {
   for (const process of model.processes) {
     const view = process.view

@@ -1,49 +1,50 @@
-// The same properties one floor up, on closed process groups: messages of programs (B2, B5, B6, D1, D2), membership
-// events (S2, S5), who may receive what and when (S1, S4), and that all members see one interleaving (S3). In: what
-// programs asked for and what they were told; out: violations in the model that the packet checks use too.
+// Checks the delivery properties at the level of closed process groups: client messages (B2, B5, B6, D1, D2),
+// membership events (S2, S5), which client may receive a message and when (S1, S4), and a single order for all members
+// (S3). Input: client requests and the events delivered to clients. Output: violations, in the model shared with the
+// packet checks.
 //
-// A session is one membership of one program in one group, from its join to its end; its pid is unique in the run.
+// A session is one client's membership in one group, from join to end. Its pid is unique in the run.
 
 import { type CpgAddress, type CpgMembershipChange, CpgReason } from '../../engine/services/cpg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
 import { isMessage, MESSAGE_HEADER_LENGTH, readCounter } from '../workload/message.js'
 import type { Process, TraceModel } from './model.js'
 
-/** The next message of this sender may be any: it was not a member all the time. */
+/** Accepts any counter as the sender's next message, because the sender was not a member continuously. */
 const ANY = -1
 
 export class Session {
   readonly pid: number
   readonly group: string
   readonly process: Process
-  /** Requested its leave, was closed, or its node ended. */
+  /** How the session is ending: it asked to leave, it was closed, or its node stopped. */
   ending: 'no' | 'leave' | 'closed' | 'node' = 'no'
-  /** Its leave may still be delivered when its node has ended meanwhile. */
+  /** True once a leave was requested. The leave may be delivered even after the node has stopped. */
   askedToLeave = false
-  /** Between the event of its own join and that of its own leave. */
+  /** True between the session's own join event and its own leave event. */
   joined = false
   over = false
-  /** False from the installation of a ring until the group service says that it is synchronised. */
+  /** False from the installation of a ring until the group service reports that it is synchronised. */
   synchronised = true
-  /** Members as the events so far tell, pid by pid. */
+  /** The members according to the events so far, as a map from pid to node id. */
   readonly members: Map<number, number> = new Map()
-  /** Messages accepted so far: place in the pattern and length. */
+  /** The pattern offset and length of each message accepted for sending. */
   readonly places: number[] = []
   readonly lengths: number[] = []
-  /** Packet (ring name and index) whose delivery completed the message, at its first receiver. */
+  /** For each message, the packet (ring name and index) that completed it at its first receiver. */
   readonly deliveredRing: string[] = []
   readonly deliveredIndex: number[] = []
-  /** Per sender pid: counter of the message that has to come next; ANY when unknown. */
+  /** For each sender pid, the counter of the next expected message, or ANY if unknown. */
   readonly expected: Map<number, number> = new Map()
-  /** Per sender pid: highest counter delivered here. */
+  /** For each sender pid, the highest counter delivered to this session. */
   readonly highest: Map<number, number> = new Map()
   delivered = 0
-  /** The membership events of the present ring and the packets with which they came, as hashes. */
+  /** Hashes of the membership events on the current ring, including the packet at which each occurred. */
   readonly log: number[] = []
-  /** The replicated log: hash of the messages since the beginning that was agreed on; its length, -1 before. */
+  /** The hash and length of the replicated log since its agreed start. The length is -1 before the start. */
   replica = 0
   replicaLength = -1
-  /** Counter of the first own message that belongs to it. */
+  /** The counter of this session's first message in the replicated log. */
   firstOfReplica = Number.POSITIVE_INFINITY
 
   constructor(pid: number, group: string, process: Process) {
@@ -57,20 +58,20 @@ export class GroupChecker {
   readonly sessions: Map<number, Session> = new Map()
   readonly #model: TraceModel
   /**
-   * Per process: the rings it went through since its group service was last synchronised before the present ring, and
-   * since it was last synchronised at all. Who has the same behind him is told the same.
+   * For each process, the rings it passed through since its group service last synchronised: `entry` as of entering the
+   * current ring, `current` as of now. Processes with the same path must receive the same events.
    */
   readonly #paths: Map<Process, { entry: string; current: string }> = new Map()
-  /** Per group and path: the longest log of a member that went it. */
+  /** The longest event log seen for each group and path. */
   readonly #logs: Map<string, { log: number[]; pid: number }> = new Map()
-  /** Per group: the message with which the replicated log begins, and the members that have to see it. */
+  /** For each group, the message that starts the replicated log and the members that must receive it. */
   readonly #beginnings: Map<string, { pid: number; counter: number; members: Session[] }> = new Map()
 
   constructor(model: TraceModel) {
     this.#model = model
   }
 
-  /** A join request was accepted. */
+  /** Records an accepted join request. */
   begin(pid: number, group: string, process: Process): Session {
     const session = new Session(pid, group, process)
     this.sessions.set(pid, session)
@@ -84,7 +85,7 @@ export class GroupChecker {
     session.deliveredIndex.push(-1)
   }
 
-  /** The replicated log of a group begins with this message. */
+  /** Marks this message as the start of the group's replicated log. */
   beginReplica(session: Session, counter: number): void {
     const members = [...this.sessions.values()].filter(
       other => other.group === session.group && other.joined && !other.over && other.process.alive,
@@ -99,7 +100,7 @@ export class GroupChecker {
     if (how !== 'leave') session.over = true
   }
 
-  /** No living member counts this session, which is over, among the members any more. */
+  /** Whether every live member has removed this finished session from its member list. */
   isForgotten(session: Session): boolean {
     for (const other of this.sessions.values()) {
       if (other.group !== session.group || other.over || !other.process.alive) continue
@@ -147,7 +148,7 @@ export class GroupChecker {
     const own = change.joined.some(joined => joined.pid === receiver.pid)
     if (own) {
       receiver.joined = true
-      // The first event names the members so far; from now on they follow from the events.
+      // The first event lists the existing members. Later memberships are derived from the events.
       for (const member of change.members) known.set(member.pid, member.nodeId)
     }
     if (!receiver.joined || receiver.over) {
@@ -177,7 +178,7 @@ export class GroupChecker {
     }
   }
 
-  /** The group service is synchronised on this ring. */
+  /** Records that the group service has synchronised on this ring. */
   ringChanged(receiver: Session, ring: RingIdentity): void {
     const view = receiver.process.view
     if (view === null || view.ring.nodeId !== ring.nodeId || view.ring.seq !== ring.seq) return
@@ -185,7 +186,10 @@ export class GroupChecker {
     this.#pathOf(receiver.process).current = view.ring.name
   }
 
-  /** `process` has installed a regular configuration: what its members saw on the ring before is complete (S3). */
+  /**
+   * Records that `process` installed a regular configuration, and compares its sessions' event logs of the previous
+   * ring (S3).
+   */
   installed(process: Process): void {
     const { ring } = process.view!
     const path = this.#pathOf(process)
@@ -199,7 +203,10 @@ export class GroupChecker {
     path.current = path.entry
   }
 
-  /** Nothing is under way any more: every survivor has its own messages, members agree on members and on the log. */
+  /**
+   * Final check, with no message in flight: every survivor has received its own messages, and members agree on the
+   * membership and the log.
+   */
   finish(): void {
     const living = new Map<string, Session[]>()
     for (const session of this.sessions.values()) {
@@ -223,7 +230,7 @@ export class GroupChecker {
   #pathOf(process: Process): { entry: string; current: string } {
     let path = this.#paths.get(process)
     if (path === undefined) {
-      // Nobody else has this process's beginning behind him.
+      // A new process starts with a path that no other process shares.
       path = { entry: `process ${process.index}`, current: `process ${process.index}` }
       this.#paths.set(process, path)
     }
@@ -243,7 +250,7 @@ export class GroupChecker {
     if (beginning === undefined) return
     const sender = this.sessions.get(beginning.pid)!
     for (const member of beginning.members) {
-      // It had asked to leave when the log began.
+      // The member had already asked to leave when the log started.
       if (member.over) continue
       if (member.replicaLength !== sender.replicaLength || member.replica !== sender.replica) {
         this.#fail(
@@ -256,7 +263,7 @@ export class GroupChecker {
     }
   }
 
-  /** Which message of the sender is this? Checks B2, B5, B6 and D2 on the way. */
+  /** Returns the sender's counter for this message, and checks B2, B5, B6 and D2. */
   #identify(receiver: Session, sender: Session, buf: Uint8Array, off: number, len: number): number {
     const expected = receiver.expected.get(sender.pid) ?? ANY
     const highest = receiver.highest.get(sender.pid) ?? -1
@@ -275,7 +282,7 @@ export class GroupChecker {
     return counter
   }
 
-  /** S3: a message is completed by one packet, the same at every receiver. */
+  /** Checks S3: the same packet completes a message at every receiver. */
   #checkPlace(receiver: Session, sender: Session, counter: number): void {
     const view = receiver.process.view!
     const name = view.ring.name
@@ -284,7 +291,7 @@ export class GroupChecker {
       sender.deliveredRing[counter] = name
       sender.deliveredIndex[counter] = view.last
     } else if (known !== name) {
-      // Two rings may complete the same message only where the sender is in both; it is in one.
+      // The sender is on only one ring at a time, so two rings cannot complete the same message.
       this.#fail('S3', receiver, `message ${counter} of ${sender.pid} on ring ${name}, elsewhere on ${known}`)
     } else if (sender.deliveredIndex[counter] !== view.last) {
       this.#fail('S3', receiver, `message ${counter} of ${sender.pid} with another packet than elsewhere`)
@@ -292,8 +299,8 @@ export class GroupChecker {
   }
 
   /**
-   * Counts are messages sent since the beginning: an earlier one may straddle the last change. Short messages do not
-   * count, not every receiver can tell which they are.
+   * Adds a message to the replicated log. Messages sent before the log started are skipped, because they may span the
+   * last configuration change. So are short messages, which not every receiver can identify.
    */
   #replicate(receiver: Session, sender: Session, counter: number, len: number): void {
     if (len < MESSAGE_HEADER_LENGTH || counter < sender.firstOfReplica) return
@@ -309,8 +316,9 @@ export class GroupChecker {
   }
 
   /**
-   * S3 for membership events: logs of members that made the same moves end alike (a later joiner has only the end).
-   * Messages are not compared here: one whose fragments straddle a change may be for some of them only.
+   * Checks S3 for membership events: members that made the same transitions have logs with the same suffix (a later
+   * joiner has only the suffix). Messages are not compared, because one whose fragments span a change may reach only
+   * some members.
    */
   #compare(session: Session, key: string): void {
     const known = this.#logs.get(key)
@@ -358,7 +366,7 @@ export class GroupChecker {
     }
   }
 
-  /** A leave may be reported a second time, when the program ended as well. */
+  /** A leave may be reported twice if the client also exited. */
   #isRepeat(left: CpgAddress): boolean {
     return this.sessions.get(left.pid)?.ending !== 'no'
   }

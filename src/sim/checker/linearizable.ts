@@ -1,12 +1,16 @@
-// Linearizability of one object, by the search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993): is
-// there an order of the operations, one at a time, that explains every answer, and in which an operation that was
-// answered comes before all that were called later? In: the operations, with what each does to the object. Out: a
-// verdict. What was tried is remembered as the set of operations placed and the state they lead to (Lowe, "Testing for
-// linearizability", 2017), so that orders that come to the same are followed once.
+// Checks one object for linearizability with the search of Wing and Gong ("Testing and Verifying Concurrent Objects",
+// 1993). It looks for a sequential order of the operations that explains every result, and in which a completed
+// operation precedes all that were called later. Input: the operations and their effects. Output: a verdict. The search
+// memoizes each set of placed operations with its resulting state (Lowe, "Testing for linearizability", 2017), so
+// equivalent orders are explored once.
 //
-// Operations of one client also keep the order of their calls, as the library promises for what one replica submits.
+// The operations of one client must also keep their call order, which the library guarantees for commands submitted
+// through one replica.
 
-/** An operation alone on the object. Equal states are equal texts; a new object is the empty text. */
+/**
+ * The sequential specification of an operation. States are compared as strings, and the initial state is the empty
+ * string.
+ */
 export type ObjectStep = (state: string) => ObjectOutcome
 
 export interface ObjectOutcome {
@@ -17,29 +21,35 @@ export interface ObjectOutcome {
 export interface Operation {
   readonly client: number
   readonly step: ObjectStep
-  /** When it was called and answered, on one clock that never shows the same twice. */
+  /** The time of the call, on a logical clock that never repeats a value. */
   readonly called: number
-  /** Infinity: there was no answer. The operation may have happened at any time after its call, or not at all. */
+  /**
+   * The time of the result, or Infinity if there was none. In that case the operation may have taken effect at any time
+   * after its call, or never.
+   */
   readonly answered: number
-  /** Undefined without an answer. */
+  /** The result, or undefined if there was none. */
   readonly output: string | undefined
-  /** A guess at its place in the order, which says what is tried first. The time of the answer will do. */
+  /**
+   * The estimated position in the order, which decides what the search tries first. The time of the result is a good
+   * estimate.
+   */
   readonly place: number
 }
 
 export type OrderVerdict =
   | { readonly kind: 'linearizable' }
-  /** Too many operations were open at a time, or there was too much to try. */
+  /** The search gave up: too many operations were concurrent, or there were too many orders to try. */
   | { readonly kind: 'undecided' }
-  /** `operation`: the one expected next where most had a place. */
+  /** No valid order exists. `operation` is the one expected next at the furthest point of the search. */
   | { readonly kind: 'violated'; readonly operation: Operation }
 
 /**
- * Open operations of which each may be the next one; with more, the orders to try may be too many. Those that wait for
- * the answer of an earlier one of their client do not count.
+ * The limit on concurrent operations that could each come next; beyond it the search may explode. Operations that must
+ * follow an earlier one of the same client do not count.
  */
 export const MAX_OPEN_OPERATIONS = 64
-/** Sets of operations with their states that are tried: about a second, and 50 MB where a state has 1000 bytes. */
+/** The limit on search positions. Reaching it takes about a second, and 50 MB with states of 1000 bytes. */
 const MAX_TRIED = 50_000
 
 export function checkLinearizable(operations: readonly Operation[]): OrderVerdict {
@@ -54,26 +64,29 @@ function byPlace(a: Operation, b: Operation): number {
   return a.place === b.place ? byCall(a, b) : a.place - b.place
 }
 
-/** Operations are known by their index; those in `placed` are in the order already, or can no longer get there. */
+/**
+ * A node of the search tree. Operations are identified by index; those in `placed` are already ordered or permanently
+ * skipped.
+ */
 interface Position {
   readonly state: string
-  /** What may come next, the most likely first. */
+  /** The operations that may come next, most likely first. */
   readonly candidates: readonly number[]
-  /** How many of them have been tried. */
+  /** The number of candidates tried so far. */
   tried: number
-  /** What was placed to get here, and what `#first` was before. */
+  /** Undo information: the operations placed by this step, and the previous value of `#first`. */
   readonly placed: readonly number[]
   readonly first: number
 }
 
 class Search {
-  /** By call: those with an answer, then those without. */
+  /** The completed operations, then the incomplete ones, each in call order. */
   readonly #operations: readonly Operation[]
   readonly #answered: number
-  /** Per operation: the one that its client called before it; -1 when there is none. */
+  /** For each operation, the previous operation of the same client, or -1. */
   readonly #before: readonly number[]
   readonly #placed: Uint8Array
-  /** The first operation with an answer that has no place. */
+  /** The index of the first completed operation that is not yet placed. */
   #first = 0
   readonly #seen: Set<string> = new Set()
   #mostOpen = 0
@@ -116,7 +129,10 @@ class Search {
     return { kind: 'linearizable' }
   }
 
-  /** Undefined when the operation would have another output here, or this leads to what has been tried. */
+  /**
+   * Places an operation next. Returns undefined if its output would differ or the resulting position was already
+   * visited.
+   */
   #place(index: number, from: string): Position | undefined {
     const { step, output } = this.#operations[index]!
     const outcome = step(from)
@@ -135,7 +151,10 @@ class Search {
     this.#first = first
   }
 
-  /** The operation, and the earlier ones of its client that had no answer: they have not happened, and never will. */
+  /**
+   * Returns the operation together with its client's earlier incomplete operations, which are then treated as never
+   * taking effect.
+   */
   #withSkipped(index: number): number[] {
     const all = [index]
     for (let each = this.#before[index]!; each >= 0 && this.#placed[each] === 0; each = this.#before[each]!) {
@@ -144,12 +163,13 @@ class Search {
     return all
   }
 
-  /** Undefined when this has been reached before, by another order. */
+  /** Creates a search position. Returns undefined if another order already reached it. */
   #enter(state: string, placed: readonly number[], first: number): Position | undefined {
     const operations = this.#operations
-    // Whatever was called after the first answer that is still to be explained comes after that operation.
+    // An operation called after the earliest unexplained result cannot come next.
     let deadline = Number.POSITIVE_INFINITY
-    // Per client: when it called the first operation that has an answer and no place. Later ones come after it.
+    // For each client, the call time of its first unplaced completed operation. Its later operations must follow that
+    // one.
     const firstCalls = new Map<number, number>()
     const open: number[] = []
     let key = `${this.#first}`
@@ -177,7 +197,7 @@ class Search {
     return { state, candidates, tried: 0, placed, first }
   }
 
-  /** For the verdict: how far the search has come. */
+  /** Records the furthest point of the search, for the verdict. */
   #note(next: number | undefined): void {
     if (next === undefined || this.#first <= this.#furthest) return
     this.#furthest = this.#first

@@ -1,9 +1,9 @@
-// L4: what a node holds in memory is bounded. In: the parts of a node that hold frames and half messages, where it
-// shows them. Out: violations in the model.
+// Checks L4: a node's memory use is bounded. Input: the node's frame pool and reassembly buffers, if it exposes them.
+// Output: violations in the model.
 //
-// Frames: all queues together have so many places, whatever the peers do. At rest, when everything has been delivered
-// everywhere, none is in use: one that is has been forgotten, and there will be more. Half messages: one per member and
-// phase (before and after a change), each of bounded length.
+// Frames are limited by the total capacity of the queues, whatever the peers do. When everything has been delivered
+// everywhere, a frame that is still in use is a leak. Partial messages are limited to one per member and phase (before
+// and after a configuration change), each of bounded length.
 
 import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
 import { RETRANS_QUEUE_SIZE } from '../../engine/totem/recovery.js'
@@ -11,14 +11,17 @@ import { SORT_QUEUE_SIZE } from '../../engine/totem/sort-queue.js'
 import type { SimNode } from '../sim-node.js'
 import type { Process, TraceModel } from './model.js'
 
-/** Sort queues (of the ring installed and of the one being recovered), send queues (new and transitional), phases. */
+/**
+ * A node has two sort queues (installed and recovering ring), two send queues (new and transitional) and two reassembly
+ * phases.
+ */
 const SORT_QUEUES = 2
 const SEND_QUEUES = 2
 const PHASES = 2
-/** The packet that is being packed. */
+/** One more frame holds the packet that is being filled. */
 const OPEN_FRAMES = 1
 
-/** At any time. */
+/** Checks the limit on frames in use, which holds at all times. */
 export function checkFrames(model: TraceModel, process: Process, node: SimNode): void {
   const { ring } = node
   if (ring === undefined) return
@@ -27,7 +30,7 @@ export function checkFrames(model: TraceModel, process: Process, node: SimNode):
     model.fail('L4', process, `holds ${ring.pool.inUse} frames, its queues have ${most} places`)
 }
 
-/** In a configuration of that many members. */
+/** Checks the limits on partially reassembled messages, for a ring of `members` nodes. */
 export function checkHalfMessages(model: TraceModel, process: Process, node: SimNode, members: number): void {
   const reassembly = node.layer?.reassembly
   if (reassembly === undefined) return
@@ -39,7 +42,7 @@ export function checkHalfMessages(model: TraceModel, process: Process, node: Sim
   if (heldBytes > most) model.fail('L4', process, `holds ${heldBytes} bytes for half messages, ${most} at most`)
 }
 
-/** When nothing has been sent for a while. */
+/** Checks that an idle node holds no frames. */
 export function checkAtRest(model: TraceModel, process: Process, node: SimNode): void {
   const frames = node.ring?.pool.inUse ?? 0
   if (frames > 0) model.fail('L4', process, `still holds ${frames} frames of a ring at rest`)

@@ -1,6 +1,6 @@
-// The trace as the checkers see it: processes (incarnations), the rings they installed, the packets numbered on each
-// ring, and for every process and ring what it delivered there. Only remembers; whether any of it is right is the
-// business of the files beside this one. Packets are known by their index on the ring: 0 is the first one numbered.
+// The checkers' model of a trace: processes (incarnations), the rings they installed, the packets numbered on each
+// ring, and what each process delivered on each ring. It only records; the checks are in the neighbouring files.
+// Packets are identified by their index on the ring, starting at 0.
 
 import { type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { RingIds } from './ring-ids.js'
@@ -13,7 +13,7 @@ export interface Violation {
   readonly text: string
 }
 
-/** One of the moves from ring to ring that some process made: `from` is null for a first installation. */
+/** A transition from one ring to another, made by at least one process. `from` is null for a first installation. */
 export interface Move {
   readonly from: RingRecord | null
   readonly to: RingRecord
@@ -22,43 +22,44 @@ export interface Move {
   /** Length of the contiguous prefix at which the transitional configuration was delivered. */
   readonly prefix: number
   readonly installers: Process[]
-  /** What the first installer had delivered in com(from). */
+  /** The count and hash of the packets that the first installer delivered in com(from). */
   deliveredCount: number
   deliveredHash: number
 }
 
 /** Hash of a packet whose numbering was not seen. */
 export const UNSEEN_HASH = -1
-/** Sender of a packet of which nothing was seen at all: no node has this id. */
+/** The sender id of a packet that is entirely missing from the trace. No node has this id. */
 export const NOBODY = 0
 
 export class RingRecord {
   readonly nodeId: number
   readonly seq: number
-  /** Unique: a ring whose id was used before has a number behind it. */
+  /** A unique name. A ring that reuses an id gets a numeric suffix. */
   readonly name: string
-  /** Number of the process that formed it. */
+  /** The index of the process that formed the ring. */
   readonly creator: number
-  /** Processes that had begun when it was first heard of. */
+  /** The number of processes that had started when the ring first appeared in the trace. */
   readonly bornAt: number
-  /** Node ids of the regular configuration, ascending; empty until somebody installs it. */
+  /** Node ids of the regular configuration, ascending. Empty until a process installs it. */
   members: readonly number[] = []
   readonly installers: Process[] = []
   readonly moves: Move[] = []
-  /** Sequence number of the packet with index 0; -1 before. */
+  /** The sequence number of the packet with index 0, or -1 while there is no packet. */
   firstSeq = -1
   /**
-   * Per packet: who numbered it, its hash, its place among all packets of the sender, what the sender had delivered.
+   * For each packet: its sender, its hash, its position among the sender's packets, and how many packets the sender had
+   * delivered.
    */
   readonly senders: Process[] = []
   readonly hashes: number[] = []
   readonly counters: number[] = []
   readonly seen: number[] = []
-  /** Per packet: hash and origin at its first delivery; -1 before. */
+  /** For each packet, the hash and origin at its first delivery, or -1 if it is not yet delivered. */
   readonly firstHash: number[] = []
   readonly firstOrigin: number[] = []
 
-  /** `use`: 1 for the first ring of that id. */
+  /** `use` counts the rings that have had this id, starting at 1. */
   constructor(ring: RingIdentity, use: number, creator: number, bornAt: number) {
     this.nodeId = ring.nodeId
     this.seq = ring.seq
@@ -83,12 +84,12 @@ export class RingRecord {
   }
 }
 
-/** What one process did on one ring, the transitional configuration after it included. */
+/** The activity of one process on one ring, including the transitional configuration that follows it. */
 export class ProcessOnRing {
   readonly ring: RingRecord
   /** Packets 0 .. prefix-1 are delivered. */
   prefix = 0
-  /** Packets delivered behind the first hole, ascending. */
+  /** The packets delivered after the first gap, ascending. */
   readonly beyond: number[] = []
   /** Highest packet delivered; -1 when none. */
   last = -1
@@ -96,7 +97,7 @@ export class ProcessOnRing {
   deliveredHash = 0
   ownNumbered = 0
   ownDelivered = 0
-  /** How the process came here; null when this was its first ring. */
+  /** The transition that brought the process to this ring, or null for its first ring. */
   readonly into: Move | null
   next: RingRecord | null = null
   /** When the process installed the ring. */
@@ -116,21 +117,22 @@ export class ProcessOnRing {
 export class Process {
   readonly index: number
   readonly nodeId: number
-  /** Ended: crashed or left. */
+  /** False once the process has crashed or left. */
   alive = true
-  /** Stood in one of two rings of the same id while both were lived in, or in a ring with somebody who had. */
-  entangled = false
   /**
-   * The regular configuration last installed, or the one that the present transitional configuration leads away from.
+   * True if the process was on one of two rings that were active with the same id, or later shared a ring with such a
+   * process.
    */
+  entangled = false
+  /** The regular configuration installed last. It remains set during the following transitional configuration. */
   view: ProcessOnRing | null = null
   readonly views: Map<RingRecord, ProcessOnRing> = new Map()
-  /** The transitional configuration being passed through; null in a regular one. */
+  /** The current transitional configuration, or null in a regular configuration. */
   passing: Move | null = null
-  /** Regular configurations installed. */
+  /** The number of regular configurations installed. */
   installs = 0
   numbered = 0
-  /** Own packets delivered, on all rings. */
+  /** The number of this process's own packets that it delivered, on all rings. */
   ownDeliveries = 0
   /** Per sender (by process index): its highest packet counter delivered here. */
   readonly lastFrom: number[] = []
@@ -145,11 +147,11 @@ export class TraceModel {
   readonly processes: Process[] = []
   readonly violations: Violation[] = []
   /**
-   * What a node did on a ring may be missing from the trace: recordings of real rings are incomplete, simulations are
-   * not. Nothing follows from the absence of such events.
+   * Whether a node's events on a ring may be missing from the trace, in which case their absence is no violation.
+   * Recordings of real rings have gaps; simulations do not.
    */
   unseen: (nodeId: number, ring: RingRecord) => boolean = () => false
-  /** What entangled processes did wrong: nothing can be demanded of them. */
+  /** Violations by entangled processes, for which the properties are not guaranteed. */
   readonly excused: Violation[] = []
   /** Highest ring sequence number that each node has installed and not forgotten, in any incarnation. */
   readonly highestRing: Map<number, number> = new Map()
@@ -158,8 +160,8 @@ export class TraceModel {
   #lastRing: RingRecord | null = null
 
   /**
-   * The ring that `process` means by this id: one that it is in, enters or was in, else one that it may enter. Without
-   * a process: the ring that had the id last.
+   * Resolves a ring id for `process`: a ring that it is on, is entering or was on, or else one that it may enter.
+   * Without a process, returns the latest ring with that id.
    */
   ring(id: RingIdentity, process?: Process): RingRecord {
     const current = process?.view?.ring
@@ -179,9 +181,8 @@ export class TraceModel {
   }
 
   /**
-   * The disk of a node was damaged while it was down: what it says now is `remains`. From here on rings of higher
-   * numbers are unknown to it: it may install lower ones than before (C3), and form rings whose ids have been used
-   * (C2).
+   * Records that a stopped node's disk was damaged and now holds ring sequence number `remains`. The node may then
+   * install rings with lower numbers than before (C3) and reuse ring ids (C2).
    */
   forget(nodeId: number, remains: number): void {
     const highest = this.highestRing.get(nodeId)
@@ -189,15 +190,14 @@ export class TraceModel {
     this.#rings.forget(nodeId, remains)
   }
 
-  /** Whether two rings of one id are lived in: neither can notice the other. */
+  /** Whether two rings with the same id are active. Neither can detect the other. */
   get sharesId(): boolean {
     return this.#rings.shared
   }
 
   /**
-   * Somebody has installed `ring`. Where another ring of its id is lived in, packets and tokens of the one are taken
-   * for those of the other: those who stand in either are entangled, and so is whoever is in a ring with such a one
-   * later.
+   * Updates `entangled` after a process installs `ring`. Two active rings with the same id accept each other's packets
+   * and tokens, so their members are marked, as is any process that later shares a ring with one of them.
    */
   entangle(ring: RingRecord): void {
     if (!this.#rings.anyReusable) return
@@ -211,8 +211,8 @@ export class TraceModel {
   }
 
   /**
-   * Something is wrong on a ring that `process` may not have installed yet. Where the ring's representative has lost
-   * its disk, another ring may have the same id, and the tokens of the one are taken for those of the other.
+   * Reports a violation on a ring that `process` may not have installed yet. It is excused if the representative's disk
+   * was damaged, because tokens may then come from another ring with the same id.
    */
   failOnRing(property: string, process: Process, ring: RingIdentity, text: string): void {
     const excused = this.#rings.hasForgotten(ring.nodeId)

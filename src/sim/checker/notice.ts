@@ -1,5 +1,6 @@
-// The short bound of L1: when one node of a calm cluster dies, the others have a ring without it soon, whatever the
-// token timeout is. In: the scenario, its faults as they come. Out: the bound for a fault, if it has one.
+// The short bound of L1: when one node of a stable cluster fails, the others soon form a ring without it, regardless of
+// the token timeout. Input: the scenario and each fault as it occurs. Output: the time bound for the fault, if one
+// applies.
 
 import { fieldKinds, fieldOf } from '../fault-fields.js'
 import type { Fault } from '../faults.js'
@@ -7,22 +8,22 @@ import type { Network } from '../network.js'
 import type { Scenario } from '../scenario.js'
 import { rotationMsOf } from './rest.js'
 
-/** Until the verdict about a dead daemon, and about a silent host. */
+/** The time allowed for detecting a dead daemon and a silent host. */
 const DEAD_DAEMON_MS = 250
 const SILENT_HOST_MS = 1400
-/** For the suspect's answer, the commit token and the recovery of messages. */
+/** The token rotations allowed for the suspect's reply, the commit token and message recovery. */
 const ROTATIONS = 8
-/** A refusal is remembered for less than this. */
+/** An upper bound on how long nodes remember a refused datagram. */
 const AFTERMATH_MS = 2000
-/** A host that was down a moment ago may have used up its refusals. */
+/** The refusals that a host must still be able to send. One that was down recently may have reached its rate limit. */
 const REFUSALS_LEFT = 4
 
 export class NoticeBound {
-  /** Grows with every fault and start. A bound holds only if nothing else happens before it. */
+  /** Counts faults and node starts. A bound applies only if this count does not change before its deadline. */
   disturbances = 0
   readonly #scenario: Scenario
   readonly #network: Network
-  /** Earlier faults have no effect any more from this time on. */
+  /** The time from which earlier faults have no more effect. */
   #calmFrom = 0
 
   constructor(scenario: Scenario, network: Network) {
@@ -31,8 +32,8 @@ export class NoticeBound {
   }
 
   /**
-   * Call this before a fault is carried out. `ring`: the hosts that run, if they are in one ring. Returns the time in
-   * which the others must have gone on, or undefined if the fault has no short bound.
+   * Call this before injecting a fault. `ring` lists the running hosts if they form one ring. Returns the time within
+   * which the survivors must form a new ring, or undefined if no short bound applies.
    */
   faultComes(now: number, fault: Fault, ring: readonly number[] | undefined): number | undefined {
     const { totem, nodeIds, conditions, clockRates, misconfigured, passive = [] } = this.#scenario
@@ -58,7 +59,7 @@ export class NoticeBound {
   }
 }
 
-/** An upper bound: some faults take their times once for each host, there and back. */
+/** An upper bound on the duration of a fault. Some faults repeat their durations twice per host. */
 function lastingMs(fault: Fault, hosts: number): number {
   const durations = fieldKinds(fault.kind).filter(([, kind]) => kind === 'duration')
   const sum = durations.reduce((total, [name]) => total + (fieldOf(fault, name) as number), 0)

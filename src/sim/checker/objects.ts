@@ -1,6 +1,5 @@
-// What the commands of simulated clients do to one register or one queue, as the checker of linearizability has to know
-// it. Written from the meaning of the commands, not from the machines that the replicas hold, so that a fault of those
-// shows. Must not know: replicas, histories.
+// The sequential specification of a register and a queue, for the linearizability checker. It is written independently
+// of the replicas' state machines, so that it can expose their bugs. Must not depend on replicas or histories.
 
 import { type KeyValueCommand, QUEUE_LENGTH, type QueueCommand, type ReadCommand } from '../workload/machines.js'
 import type { ObjectOutcome, ObjectStep } from './linearizable.js'

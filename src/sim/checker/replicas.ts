@@ -1,22 +1,22 @@
-// Replicated state machines: R1, all copies are equal, and R2, what submitters are told is true. In: which copy applied
-// which command and what its state is then, at which place of the order; what submitters were told. Out: violations in
-// the model that the other checks use too. Must not know: what the states mean, how they get from copy to copy.
+// Checks replicated state machines for R1 (all replicas are equal) and R2 (the reported outcome of each command is
+// correct). Input: the commands that each replica applies, its resulting state and position in the total order, and the
+// outcomes reported to clients. Output: violations in the shared model. Must not depend on the meaning of states or on
+// how they are transferred.
 //
-// R1 is checked in two ways that do not rest on each other. By place: copies that hold the state are equal after the
-// same message of the same ring, whatever they say of their histories. By history: equal fingerprints mean equal
-// states, also on sides of a partition that do not hear each other, and between a copy and one that got its state much
-// later.
+// R1 is checked in two independent ways. By position: replicas that hold the state are equal after the same message on
+// the same ring, whatever history they report. By history: equal fingerprints imply equal states, even across a
+// partition or for a replica that received its state much later.
 
 import { AnswerChecker } from './answers.js'
 import { CallJudge } from './calls.js'
 import { CommittedChecker } from './committed.js'
 import type { Process, TraceModel } from './model.js'
 
-/** One replica, from its join to its end. */
+/** One replica, from joining until it exits. */
 export class Copy {
   readonly name: string
   readonly process: Process
-  /** The packet with which its last message came, and how many messages of the group came with it before. */
+  /** The packet that carried the replica's last message, and the number of earlier group messages in that packet. */
   place = ''
   ordinal = 0
 
@@ -27,25 +27,25 @@ export class Copy {
 }
 
 export interface AppliedHere {
-  /** Names the command; no two have the same. */
+  /** The unique name of the command. */
   readonly command: string
-  /** The state had a later command of the same submitter in it, or this very one. */
+  /** True if the state already contained this command, or a later one from the same client. */
   readonly repeated: boolean
-  /** So many more nodes would have to be in the group for commands to be applied. */
+  /** The number of additional nodes that the group needs before commands may be applied. */
   readonly missingNodes: number
   /** Fingerprint of the history up to this command. */
   readonly history: string
-  /** Of the state after it, and what the command returned. */
+  /** A digest of the resulting state and the command's return value. */
   readonly digest: number
 }
 
-/** How a copy stands when everything has come to rest. */
+/** The condition of a replica at the end of the run. */
 export interface FinalCopy {
   readonly copy: Copy
-  /** It holds the state. */
+  /** True if the replica holds the group's state. */
   readonly current: boolean
   readonly digest: number
-  /** Replicas that it sees in the group, itself included. */
+  /** The number of replicas that it sees in the group, including itself. */
   readonly members: number
 }
 
@@ -55,15 +55,15 @@ interface Known {
 }
 
 export class ReplicaChecker {
-  /** Counts, so that a test can tell that something was going on. */
+  /** Counters that let a test verify that the run exercised something. */
   applied = 0
   restored = 0
   discarded = 0
   refused = 0
-  /** R3. */
+  /** Checks linearizability (R3). */
   readonly judge: CallJudge
   readonly answers: AnswerChecker
-  /** R4, for replicas that answer when committed. */
+  /** Checks R4, for replicas that acknowledge commands once they are committed. */
   readonly committed: CommittedChecker
   readonly #model: TraceModel
   readonly #byPlace: Map<string, Known> = new Map()
@@ -87,16 +87,14 @@ export class ReplicaChecker {
     this.#compare(copy, this.#byHistory, history, digest, `after history ${history}`)
   }
 
-  /** The submitter was told that nobody has applied the command, or ever will. */
+  /** Records that the client was notified that no replica has applied or will apply the command. */
   commandRefused(copy: Copy, command: string): void {
     this.refused++
     this.#refusedCommands.add(command)
     if (this.#appliedCommands.has(command)) this.#fail('R2', copy, `${command} was refused and has been applied`)
   }
 
-  /**
-   * A message of the replicas' group has been delivered to the copy; `digest` undefined: it does not hold the state.
-   */
+  /** Records the delivery of a group message. `digest` is undefined if the replica does not hold the state. */
   messageDelivered(copy: Copy, digest: number | undefined): void {
     const place = placeOf(copy.process)
     copy.ordinal = place === copy.place ? copy.ordinal + 1 : 0
@@ -126,8 +124,8 @@ export class ReplicaChecker {
 }
 
 /**
- * The packet being delivered. Where a ring is left the sides may go different ways, so that packets behind the
- * transitional configuration are told apart by where it leads.
+ * Identifies the packet being delivered. The sides of a partition may diverge, so packets in a transitional
+ * configuration are also identified by the next ring.
  */
 function placeOf(process: Process): string {
   const view = process.view

@@ -1,48 +1,48 @@
-// L3: a ring in which nobody sends is quiet. The representative keeps the token and hands it round once per hold time;
-// beside that it says once per merge time that it is there, and all members call for those that the ring was formed
-// without, and probe their neighbours. In: the cluster's parameters. Out: how long to wait until the ring has to be
-// quiet, how long to look, and how many datagrams there may be in that time.
+// Checks L3: an idle ring sends little traffic. The representative holds the token, releases it once per hold time, and
+// announces itself once per merge interval. All members poll absent nodes and probe their neighbours. Input: the
+// cluster's parameters. Output: how long the ring may take to become idle, how long to observe it, and the datagram
+// limit for that period.
 
 import { PROBE_MS } from '../../engine/totem/failure-detector.js'
 import type { TotemParameters } from '../../engine/totem/parameters.js'
 import type { NetworkConditions } from '../network.js'
 
-/** The ring is watched for so many hold times. */
+/** The observation period, in token hold times. */
 const HOLDS_WATCHED = 10
-/** Visits beyond those that have to find nothing new. */
+/** Extra token visits allowed on top of the idle visits that must precede a hold. */
 const SPARE_VISITS = 5
-/** Calls for each one that is absent, in a token and a consensus timeout. */
+/** The polls sent to each absent node within one token timeout plus one consensus timeout. */
 const CALLS_PER_ROUND = 4
-/** The slowest pair of hosts, and a host that reaches itself (Network, SimHost). */
+/** The delay factor of the slowest pair of hosts, and the loopback delay (see Network and SimHost). */
 const DELAY_FACTOR_MAX = 1.3
 const SELF_DELAY_MS = 0.02
-/** From a delivery everywhere until every member knows that the message is safe, with one to spare. */
+/** Token rotations from delivery on all members until all know that the message is safe, plus one spare. */
 const ROTATIONS_TO_SAFE = 4
-/** Exponential delays add up to more than their mean in some runs. */
+/** A safety factor, because exponential delays add up to more than their mean in some runs. */
 const PATIENCE = 2
 
 export interface Quiet {
-  /** From the last delivery on, until it is safe to every member, where somebody waits for that. */
+  /** The time from the last delivery until it is safe on every member, if a client waits for that. */
   readonly safeMs: number
-  /** From the last message on, until the token is held. */
+  /** The time from the last message until the token is held. */
   readonly calmMs: number
   readonly watchMs: number
-  /** Datagrams in `watchMs`, counted once per receiver. */
+  /** The maximum number of datagrams in `watchMs`, counted once per receiver. */
   readonly datagramsMax: number
 }
 
 export interface RestingCluster {
-  /** All that there are: a multicast is sent to those that are down too. */
+  /** The total number of hosts. Multicasts are also sent to hosts that are down. */
   readonly hosts: number
-  /** Of the ring. */
+  /** The number of ring members. */
   readonly members: number
   /** Members that send no probes, like C daemons. */
   readonly passive?: number
-  /** Rate of the fastest clock; 1 is right. */
+  /** The rate of the fastest clock; 1 is real time. */
   readonly fastest: number
 }
 
-/** An upper bound. */
+/** An upper bound on the duration of one token rotation. */
 export function rotationMsOf({ delayMs, jitterMs }: NetworkConditions, members: number): number {
   return PATIENCE * members * (DELAY_FACTOR_MAX * delayMs + jitterMs + SELF_DELAY_MS)
 }
@@ -51,14 +51,14 @@ export function quietOf(totem: TotemParameters, conditions: NetworkConditions, c
   const { hosts, members, passive = 0, fastest } = cluster
   const rotationMs = rotationMsOf(conditions, members)
   const watchMs = HOLDS_WATCHED * totem.holdMs
-  // Both ends of the time may cut one in two.
+  // Add one, because the observation period may start and end in the middle of an interval.
   const times = (everyMs: number) => Math.ceil((watchMs * fastest) / everyMs) + 1
   const rounds = times(totem.holdMs)
-  // Where a round takes longer than that, everybody sends the token again.
+  // If a rotation exceeds the retransmit timeout, every member retransmits the token.
   const again = (rotationMs + totem.holdMs) * fastest < totem.tokenRetransmitMs ? 0 : times(totem.tokenRetransmitMs)
   const merges = times(totem.mergeMs)
   const calls = members * (hosts - members) * times((totem.tokenTimeoutMs + totem.consensusMs) / CALLS_PER_ROUND)
-  // Each member is probed from both sides. A passive one is also asked whether it is there, less often than that.
+  // Each member is probed by both neighbours. A passive member also gets liveness queries, at a lower rate.
   const watches = totem.removesDeadDaemons || totem.removesSilentHosts
   const probes = watches ? 2 * (members + (totem.removesSilentHosts ? passive : 0)) * times(PROBE_MS) : 0
   return {

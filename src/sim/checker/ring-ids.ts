@@ -1,11 +1,14 @@
-// Which ring an id means. Ids are unique as long as every node remembers the highest number it has used; a node whose
-// disk was damaged may form a ring under an id that it used before. Then the id stands for two rings with different
-// members, and each process means one of them. Knows of memberships and damaged disks only what the trace tells.
+// Resolves ring ids to rings. Ids are unique as long as every node remembers the highest sequence number it has used. A
+// node with a damaged disk may reuse an id, which then denotes two rings with different members, and each process
+// refers to one of them. Uses only the memberships and disk damage recorded in the trace.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 import type { Process, RingRecord } from './model.js'
 
-/** A disk damaged after so many processes had begun; it still knew numbers up to `remains`. */
+/**
+ * Disk damage that occurred after `processes` processes had started, and left ring sequence number `remains` on the
+ * disk.
+ */
 interface Damage {
   readonly nodeId: number
   readonly remains: number
@@ -14,7 +17,7 @@ interface Damage {
 
 export class RingIds {
   readonly #processes: readonly Process[]
-  /** Per id: the rings that had it, in the order of their use. */
+  /** For each id, the rings that used it, oldest first. */
   readonly #rings: Map<string, RingRecord[]> = new Map()
   readonly #reused: RingRecord[][] = []
   readonly #damages: Damage[] = []
@@ -36,7 +39,7 @@ export class RingIds {
     this.#damages.push({ nodeId, remains, processes: this.#processes.length })
   }
 
-  /** The ring that `process` means; undefined when it is about to enter one that nobody has been in. */
+  /** The ring that `id` denotes for `process`, or undefined if the process is the first to enter it. */
   find(id: RingIdentity, process: Process | undefined): RingRecord | undefined {
     const rings = this.#rings.get(keyOf(id))
     if (rings === undefined || process === undefined) return rings?.at(-1)
@@ -45,7 +48,7 @@ export class RingIds {
     return undefined
   }
 
-  /** Which use of the id the next ring of it is, from 1. */
+  /** The use count that the next ring with this id gets, starting at 1. */
   nextUse(id: RingIdentity): number {
     return (this.#rings.get(keyOf(id))?.length ?? 0) + 1
   }
@@ -60,19 +63,20 @@ export class RingIds {
     if (rings.length === 2) this.#reused.push(rings)
   }
 
-  /** The rings under an id of this ring, itself included, in which somebody alive stands. */
+  /** All rings with this id that have a live process on them. */
   livedIn(id: RingIdentity): RingRecord[] {
     return (this.#rings.get(keyOf(id)) ?? []).filter(isLivedIn)
   }
 
-  /** Whether two rings of one id are lived in. */
+  /** Whether two rings with the same id are active. */
   get shared(): boolean {
     return this.#reused.some(rings => rings.filter(isLivedIn).length > 1)
   }
 
   /**
-   * The incarnation of the representative that formed a ring first heard of now. One that has installed nothing yet has
-   * formed nothing: every node begins alone. Then it was the one before, and its ring outlived it.
+   * Finds the incarnation of the representative that formed a newly seen ring. Every node starts on a ring of its own,
+   * so an incarnation that has installed no ring cannot be the creator; the ring then outlived the previous
+   * incarnation.
    */
   creatorOf(id: RingIdentity, process: Process | undefined): number {
     if (process?.nodeId === id.nodeId) return process.index
@@ -83,7 +87,7 @@ export class RingIds {
     return -1
   }
 
-  /** Its creator's node has lost the memory of it since: the id may come a second time. */
+  /** Whether the creator's node has since lost its record of this ring, so that the id may be reused. */
   #isForgotten(ring: RingRecord): boolean {
     return this.#damages.some(
       ({ nodeId, remains, processes }) => nodeId === ring.nodeId && ring.seq > remains && ring.creator < processes,
@@ -92,9 +96,9 @@ export class RingIds {
 }
 
 /**
- * Whether a process can be entering a ring that its creator's node has forgotten: a member that ran before it was
- * formed. (All members have committed to a ring by the time that one of them installs it, and whoever has done so
- * refuses a later ring of the same number.)
+ * Whether a process can be entering a ring that the creator's node has forgotten. It must be a member that was running
+ * before the ring formed. (All members commit to a ring before any installs it, and then reject later rings with the
+ * same number.)
  */
 function mayEnter(process: Process, ring: RingRecord): boolean {
   if (process.nodeId === ring.nodeId) return process.index === ring.creator

@@ -1,6 +1,6 @@
-// D8 - D10 and S7: what "safe" promises. In: how far each process says that every member has the messages. Judged by
-// what the members had when the token last left them (TokenChecker), and by what they have delivered. Out: violations
-// in the model.
+// Checks D8 - D10 and S7, the guarantees of safe delivery. Input: the sequence number up to which each process reports
+// messages as safe. It is compared with what the members had received when they last forwarded the token
+// (TokenChecker), and with what they have delivered. Output: violations in the model.
 
 import { seqLess } from '../../engine/totem/sequence.js'
 import type { Process, RingRecord, TraceModel } from './model.js'
@@ -24,7 +24,7 @@ export class SafeChecker {
     this.#tokens = tokens
   }
 
-  /** To the process, all messages up to `seq` of the ring that it has installed are safe. */
+  /** Checks a report by `process` that all messages up to `seq` on its current ring are safe. */
   reached(process: Process, seq: number): void {
     const ring = process.view?.ring
     if (ring === undefined) {
@@ -47,7 +47,7 @@ export class SafeChecker {
     this.#note(process, ring, index + 1)
   }
 
-  /** Nothing has been sent for a while, and programs wait to hear that the last message is safe. */
+  /** Checks that a process on an idle ring has reported the last message as safe, while clients wait for that. */
   checkAtRest(process: Process): void {
     const ring = process.view?.ring
     if (ring === undefined) return
@@ -62,7 +62,7 @@ export class SafeChecker {
     if (received !== undefined && seqLess(received, seq)) {
       this.#fail('D8', process, ring, `calls message ${seq} safe, ${member.nodeId} has them up to ${received}`)
     }
-    // What every member has received at its visit, it delivers at the end of that visit.
+    // A member delivers the messages it has received by the end of its token visit.
     if (member.alive && member.views.get(ring)!.prefix <= index) {
       this.#fail('D9', process, ring, `calls message ${seq} safe, which ${member.nodeId} has not delivered`)
     }

@@ -1,6 +1,6 @@
-// T1 - T7: the token's rules, visit by visit. In: the token as a processor accepts it and as it leaves, the processor's
-// marks, what it numbers and what it lets go of. Out: violations in the model that the other checks use too. Rules that
-// span the ring are kept per ring, the others per processor and ring. Nothing is allocated in a visit.
+// Checks the token rules T1 - T7 on every visit. Input: the token as a processor accepts and forwards it, the
+// processor's aru and highest received number, and the messages it numbers and frees. Output: violations in the shared
+// model. State is kept per ring for ring-wide rules, and otherwise per processor and ring. A visit allocates no memory.
 
 import { type OrfToken, RETRANSMIT_ENTRIES_MAX, sameRingId } from '../../base/wire/generation.js'
 import { visitShare } from '../../engine/totem/adaptive-window.js'
@@ -13,7 +13,7 @@ import type { Process, TraceModel } from './model.js'
 export type TokenLimits = Pick<TotemParameters, 'maxMessages' | 'windowSize' | 'missCountConst'>
 type ConfiguredLimits = TokenLimits & Pick<TotemParameters, 'windowOffer'>
 
-/** What the rules allow to nodes that are configured like this; a window that is not the same for all bounds nobody. */
+/** Derives the limits from the nodes' configurations. If their window sizes differ, no window limit applies. */
 export function tokenLimits(configured: readonly ConfiguredLimits[]): TokenLimits {
   const windows = configured.map(({ windowSize, windowOffer }) => windowOffer || windowSize)
   return {
@@ -25,13 +25,13 @@ export function tokenLimits(configured: readonly ConfiguredLimits[]): TokenLimit
   }
 }
 
-/** What is true of a ring's token, whoever has it. */
+/** The ring-wide state of a token, independent of its current holder. */
 class TokenTrace {
   readonly nodeId: number
   readonly seq: number
-  /** Those that have accepted the token. */
+  /** The processes that have accepted the token. */
   readonly processes: Process[] = []
-  /** Of the token accepted last. */
+  /** The token sequence number of the most recently accepted token. */
   tokenSeq = 0
   /** Highest message number that the token has carried. */
   messageSeq = 0
@@ -42,10 +42,10 @@ class TokenTrace {
   }
 }
 
-/** What one processor did with the token of the ring it is in, or forms. */
+/** One processor's token visits on the ring that it is on or is forming. */
 class Visits {
   trace: TokenTrace | null = null
-  /** Accepted here on this ring. */
+  /** The number of tokens that the processor has accepted on this ring. */
   count = 0
   tokenAru = 0
   previousTokenAru = 0
@@ -56,9 +56,9 @@ class Visits {
   numbered = 0
   firstNumbered = 0
   lastNumbered = 0
-  /** Message numbers that the token carried at the last visits, the present one at `count - 1`; modulo its length. */
+  /** A circular buffer of the token's message number at recent visits. The current visit is at `count - 1`. */
   readonly carried: Uint32Array
-  /** The requests with which the token came. */
+  /** The retransmit requests that the token carried on arrival. */
   readonly requests = new Uint32Array(RETRANSMIT_ENTRIES_MAX)
   requestCount = 0
 
@@ -72,7 +72,7 @@ class Visits {
     this.hasAru = false
   }
 
-  /** The token came with a request for this message. */
+  /** Whether the token arrived with a retransmit request for this message. */
   came(seq: number): boolean {
     for (let i = 0; i < this.requestCount; i++) if (this.requests[i] === seq) return true
     return false
@@ -96,7 +96,7 @@ export class TokenChecker {
     this.#limits = limits
   }
 
-  /** The token as it came, before anything is done with it. */
+  /** Checks the token on arrival, before the processor modifies it. */
   accepted(process: Process, ringNodeId: number, token: OrfToken): void {
     const visits = this.#visitsOf(process)
     let trace = this.#trace(ringNodeId, token.ring.seq)
@@ -124,7 +124,7 @@ export class TokenChecker {
     for (let i = 0; i < visits.requestCount; i++) visits.requests[i] = token.retransmitSeqs[i]!
   }
 
-  /** A message of the processor's own got this number. */
+  /** Records that the processor assigned `seq` to one of its own messages. */
   numbered(process: Process, seq: number): void {
     const visits = this.#visitsOf(process)
     if (visits.numbered++ === 0) visits.firstNumbered = seq
@@ -132,8 +132,8 @@ export class TokenChecker {
   }
 
   /**
-   * The token as it is about to leave. `aru`, `high`: the processor has received everything up to, and something at
-   * most at. `multicasts`: sent in this visit, retransmissions included.
+   * Checks the token before it is forwarded. The processor has all messages up to `aru` and none above `high`.
+   * `multicasts` counts the messages sent in this visit, including retransmissions.
    */
   sent(process: Process, token: OrfToken, aru: number, high: number, multicasts: number): void {
     const visits = this.#visitsOf(process)
@@ -158,7 +158,7 @@ export class TokenChecker {
     visits.hasAru = true
   }
 
-  /** The processor has let go of its messages up to `seq`, in the ring that it has installed. */
+  /** Checks that the processor may free the messages up to `seq` on its installed ring. */
   released(process: Process, seq: number): void {
     const visits = this.#visitsOf(process)
     const { trace } = visits
@@ -185,7 +185,10 @@ export class TokenChecker {
     }
   }
 
-  /** What the process had of this ring when the token last left it; undefined if it has no token of it, or another. */
+  /**
+   * The process's aru when it last forwarded this ring's token. Undefined if it has not, or has moved to another ring's
+   * token.
+   */
   receivedUpTo(process: Process, ring: RingIdentity): number | undefined {
     const visits = this.#visits[process.index]
     const trace = visits?.trace
@@ -220,7 +223,8 @@ export class TokenChecker {
         this.#fail('T6', process, trace, `asks for ${seq} of a ring of sequence ${token.retransmitRings[i]!.seq}`)
       }
       if (visits.came(seq)) continue
-      // Missing at so many visits, the present one included: the token carried it at the first of them.
+      // The message must have been missing for missCountConst visits including this one, so the token already covered
+      // it at the first of them.
       const first = visits.count - missCountConst
       if (first < 0 || seqLess(visits.carried[first % missCountConst]!, seq)) {
         this.#fail('T7', process, trace, `asks for ${seq}, which it has missed for fewer than ${missCountConst} visits`)
@@ -252,7 +256,10 @@ export class TokenChecker {
     return trace
   }
 
-  /** Nobody is left in the ring: one of the same id is another ring (C3 says whether it may be). */
+  /**
+   * Whether all processes have left the ring. The same id then denotes a new ring, and C3 decides whether that is
+   * legal.
+   */
   #isOver(trace: TokenTrace): boolean {
     for (const process of trace.processes) {
       if (process.alive && this.#visits[process.index]!.trace === trace) return false

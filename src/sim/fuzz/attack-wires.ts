@@ -1,4 +1,5 @@
-// What an attacker reads and writes with. In: the plan of a ring. Out: a wire generation for each byte order.
+// The codecs that the simulated attacker uses. Input: the plan of a ring. Output: a wire generation for each byte
+// order.
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { createLegacyGeneration } from '../../base/wire/generation-legacy.js'
@@ -6,13 +7,13 @@ import { createGeneration3 } from '../../base/wire/generation3.js'
 import { wireOfHost } from '../wire.js'
 import type { RingPlan } from './ring.js'
 
-/** Of a host that is in no ring. */
+/** The attacker's node id, which belongs to no ring. */
 const ATTACKER_ID = 0x6fffffff
 const ATTACKER_ADDRESS = Uint8Array.of(192, 0, 2, 1)
 
 /**
- * The older generations name processors by handles of their own, so there is one object for both: it writes in the
- * order of most hosts.
+ * Returns a codec for each byte order. Legacy codecs identify processors by per-instance handles, so one little-endian
+ * instance serves as both.
  */
 export function attackWires(plan: RingPlan): readonly [WireGeneration, WireGeneration] {
   const { wire: name } = plan

@@ -1,13 +1,12 @@
-// The attacker: makes datagrams out of what was captured and out of nothing, in four tempers.
+// The simulated attacker. It builds datagrams from captured traffic or from scratch, in four modes ("tempers"):
 //
-//   garbage    no member can take it for legal at any moment: what is wrong is known by construction, no decoder is
-//              asked
-//   replay     what an honest member has sent, to the letter, to somebody it was sent to
-//   outsider   hearsay about membership from anybody in any name, and messages of rings that nobody is in
-//   insider    anything about the rings that live: tokens, multicasts, commit tokens of theirs, spliced, flipped,
-//              altered
+// - garbage: invalid for every member at all times. This holds by construction; no decoder is consulted.
+// - replay: an exact copy of an honest member's datagram, sent to one of its original recipients.
+// - outsider: membership messages with any claimed sender, and messages of rings that have no members.
+// - insider: tokens, multicasts and commit tokens of live rings, spliced, bit-flipped or altered.
 //
-// In: chance, captures. Out: one datagram after another, in a buffer that is used again. Must not know: nodes, judges.
+// Input: a random generator and captures. Output: one datagram at a time, in a reused buffer. Must not depend on nodes
+// or checkers.
 
 import { copyRingId, FRAME_SIZE_MAX, PROCESSOR_COUNT_MAX, type WireGeneration } from '../../base/wire/generation.js'
 import { WRAPPER } from '../../engine/totem/receive-log.js'
@@ -18,7 +17,7 @@ import { MessageForge } from './message-forge.js'
 import type { Payload, PayloadForge } from './payload.js'
 import type { Values } from './values.js'
 
-/** What the attack counts datagrams by: their kind, or that of the one they were made from. */
+/** The category under which a datagram is counted: its kind, or the kind of the datagram it was derived from. */
 export type Label = Kind | Payload
 
 /** A datagram, valid until the next one is made. */
@@ -48,7 +47,7 @@ const LONGEST = 65507
 
 type Flaw = 'truncated' | 'header' | 'type' | 'count' | 'number' | 'nobody' | 'stranger'
 
-/** What can be wrong with which message, so that it is legal for nobody. */
+/** For each message kind, the flaws that make it invalid for every receiver. */
 const FLAWS: Readonly<Record<Kind, readonly Flaw[]>> = {
   orf_token: ['truncated', 'header', 'type', 'count', 'count', 'number'],
   mcast: ['truncated', 'header', 'type', 'number', 'nobody', 'stranger'],
@@ -79,7 +78,7 @@ export class Attacker {
   readonly #frameSize: number
   readonly #shot: Shot = { label: 'orf_token', buf: new Uint8Array(BUFFER_LENGTH), len: 0, to: 0 }
   #order: 0 | 1 = 0
-  /** Kinds that an insider forges at present. */
+  /** The message kinds currently forged in insider mode. */
   #taste: readonly Kind[] = KINDS
   readonly #forge: MessageForge
 
@@ -103,14 +102,19 @@ export class Attacker {
     return this.#layouts[this.#order]
   }
 
-  /** Chooses anew what an insider forges: one kind alone meets states that a mixture breaks up at once. */
+  /**
+   * Picks new message kinds for insider mode. A single kind reaches states that a mixture would disrupt immediately.
+   */
   choose(): void {
     this.#taste = this.#prng.chance(0.3) ? KINDS : this.#prng.pick(TASTES)
   }
 
   // ---- garbage ---------------------------------------------------------------------------------------------------
 
-  /** `settled`: all members stand in the ring seen last, and stay there. */
+  /**
+   * Builds an invalid datagram. `settled` means that all members are on the most recently seen ring and will stay
+   * there.
+   */
   garbage(settled: boolean): Shot {
     const prng = this.#prng
     const shot = this.#begin(prng.pick(KINDS))
@@ -119,7 +123,8 @@ export class Attacker {
     this.#load(kind)
     let flaw = prng.pick(FLAWS[kind])
     if (flaw === 'stranger' && !settled) flaw = 'truncated'
-    // In the older generations a message without a target is shorter, and legal. So is a join without notes.
+    // Remove optional fields, because truncating them leaves a valid message: the target in legacy generations, and the
+    // notes of a join.
     if (flaw === 'truncated') this.#forge.merge.targetNodeId = 0
     this.#forge.join.notes = undefined
     if (flaw === 'nobody') this.#forge.nameNobody(kind)
@@ -139,20 +144,20 @@ export class Attacker {
         this.#miscount(kind)
         break
       case 'number':
-        // Beyond what an integer holds; no ring has counted so far.
+        // Make the ring sequence number exceed the safe integer range, which no real ring reaches.
         shot.buf[this.#layout.ringSeqHigh[kind]] = 1 + prng.int(255)
         break
     }
     return shot
   }
 
-  /** A count of what is not there; or of more than may be, and all of it there. */
+  /** Corrupts a count: it either exceeds the entries present, or exceeds the limit with all entries present. */
   #miscount(kind: Kind): void {
     const prng = this.#prng
     const shot = this.#shot
     const field = prng.pick(this.#layout.counts[kind]!)
     if (field.entryLength === 0) {
-      // An index: beyond the list.
+      // This field is an index, so point it past the end of the list.
       setCount(field, shot.buf, this.#forge.commit.members.length + 1 + prng.int(1000), this.#wire.littleEndian)
     } else if (prng.chance(0.5)) {
       const most = Math.floor((LONGEST - shot.len) / field.entryLength)
@@ -172,7 +177,7 @@ export class Attacker {
     }
   }
 
-  /** A multicast of this ring in the name of one that is not in it, or of two at once. */
+  /** Makes the multicast claim the current ring and a non-member sender, or two different senders. */
   #asStranger(): void {
     const mcast = this.#forge.mcast
     const stranger = this.#values.strangerId()
@@ -184,7 +189,7 @@ export class Attacker {
 
   // ---- replay ----------------------------------------------------------------------------------------------------
 
-  /** Undefined while there is nothing to replay. */
+  /** Copies a captured datagram. Returns undefined if there is none yet. */
   replay(): Shot | undefined {
     const shot = this.#begin(this.#prng.pick(KINDS))
     const captured = this.#pick(shot.label as Kind)
@@ -193,7 +198,7 @@ export class Attacker {
     shot.len = captured.bytes.length
     shot.to = captured.to
     if (captured.to === EVERYBODY) {
-      // To one of those whom it reached; the sender itself did not hear it.
+      // Pick one of the original recipients, which exclude the sender.
       shot.to = (captured.from + 1 + this.#prng.int(this.#hosts - 1)) % this.#hosts
     }
     return shot
@@ -201,7 +206,7 @@ export class Attacker {
 
   // ---- outsider --------------------------------------------------------------------------------------------------
 
-  /** `oldest`: every ring with a smaller sequence number is gone for all members. */
+  /** Builds an outsider's datagram. All members have left every ring with a sequence number below `oldest`. */
   outsider(oldest: number): Shot {
     const prng = this.#prng
     const kind = prng.pick([...KINDS, 'memb_join', 'memb_join', 'memb_merge_detect'] as const)
@@ -218,7 +223,7 @@ export class Attacker {
         this.#values.deadRing(this.#forge.mcast.ring, oldest)
         break
       case 'memb_commit_token':
-        // Whoever gathers would take a later one for a proposal.
+        // A node in the gather state would accept a higher number as a proposed ring.
         this.#values.deadRing(this.#forge.commit.ring, oldest)
         this.#forge.commit.ring.seq = prng.int(Math.max(1, oldest))
         break
@@ -235,7 +240,7 @@ export class Attacker {
     const shot = this.#begin(kind)
     this.#aim()
     if (prng.chance(0.15)) {
-      // True bytes to somebody they were not meant for, or not now.
+      // Send an unmodified datagram to the wrong receiver or at the wrong time.
       const captured = this.#pick(kind)
       if (captured !== undefined) {
         shot.buf.set(captured.bytes)
@@ -257,7 +262,7 @@ export class Attacker {
     return shot
   }
 
-  /** Puts the multicast that stands in the buffer into another one. */
+  /** Encapsulates the multicast in the buffer in another multicast. */
   #wrap(): void {
     const shot = this.#shot
     const header = this.#wire.mcastHeaderLength
@@ -270,7 +275,7 @@ export class Attacker {
     this.#wire.writeMcast(mcast, shot.buf, 0)
   }
 
-  /** Below the structure: bits, lengths, two halves of different datagrams. */
+  /** Corrupts the raw bytes: flips bits, changes the length or splices two datagrams. */
   #damage(): void {
     const prng = this.#prng
     const shot = this.#shot
@@ -297,7 +302,7 @@ export class Attacker {
     }
   }
 
-  /** Whether a decoder takes the datagram for well formed. */
+  /** Whether the decoder accepts the datagram as well formed. */
   isLegible(shot: Shot): boolean {
     return this.#forge.isLegible(shot)
   }
@@ -324,7 +329,7 @@ export class Attacker {
   }
 
   /**
-   * Fills the record of the kind from a captured datagram, or from nothing; a multicast's payload stands in the buffer.
+   * Fills the record for `kind` from a captured datagram or from scratch. A multicast's payload is left in the buffer.
    */
   #load(kind: Kind): void {
     const captured = this.#prng.chance(0.85) ? this.#pick(kind) : undefined
@@ -336,7 +341,7 @@ function isMcast(kind: Kind): boolean {
   return kind === 'mcast' || kind === 'mcast (wrapper)'
 }
 
-/** A datagram for a reader; the beginning of a long one. */
+/** Formats a datagram as hex, truncated to 1500 bytes. */
 export function hexOf({ buf, len }: Shot): string {
   let text = ''
   for (let i = 0; i < Math.min(len, 1500); i++) text += buf[i]!.toString(16).padStart(2, '0')

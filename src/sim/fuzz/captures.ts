@@ -1,6 +1,6 @@
-// What an eavesdropper on the ring's network has: the datagrams that honest members sent, by kind, and what can be read
-// off them about the ring. In: every datagram as it is sent. Out: datagrams to send again or to change, ring ids,
-// numbers near the present ones. Must not know: what will be done with them.
+// Traffic captured from the simulated ring: the datagrams of honest members by kind, and the ring state that they
+// reveal. Input: every datagram sent. Output: datagrams to replay or mutate, ring ids and current sequence numbers.
+// Must not depend on how they are used.
 
 import {
   copyRingId,
@@ -15,7 +15,9 @@ import {
   type WireGeneration,
 } from '../../base/wire/generation.js'
 
-/** Kinds of datagrams as the attack counts them: the message types, of which two have two faces. */
+/**
+ * The datagram kinds that the fuzzer distinguishes: the message types, with two variants each of mcast and memb_join.
+ */
 export const KINDS = [
   'orf_token',
   'mcast',
@@ -39,12 +41,12 @@ export interface Captured {
   readonly to: number
 }
 
-/** Per kind: so many of the latest datagrams, and so many of older ones. */
+/** The number of recent and of older datagrams kept for each kind. */
 const RECENT = 16
 const OLD = 32
-/** One in so many goes among the older ones, in the place of another. */
+/** Every Nth datagram replaces one of the older datagrams. */
 const OLD_INTERVAL = 20
-/** So many ring ids are remembered, the latest ones. */
+/** The number of recent ring ids kept. */
 const RINGS = 16
 const WRAPPED = 1
 
@@ -67,9 +69,9 @@ export class Captures {
   readonly #shelves = new Map<Kind, Shelf>(KINDS.map(kind => [kind, new Shelf()]))
   /** Ring ids seen, the latest last. */
   readonly rings: RingId[] = []
-  /** Of the token seen last. */
+  /** The most recently captured token. */
   readonly token = createOrfToken()
-  /** Numbers of the multicast seen last. */
+  /** The header of the most recently captured multicast. */
   readonly mcast = createMcastHeader()
   readonly #join = createJoin()
   readonly #commit = createCommitToken()

@@ -1,6 +1,6 @@
-// The full judges over a stretch of a ring's life: the checkers of packets, configurations and groups, begun anew at
-// the next configuration that each host installs. What was delivered before then is none of their business. In: what
-// nodes tell, programs. Out: violations.
+// Runs the packet, configuration and group checkers over one period of a ring's life. Checking starts at the next
+// configuration that each host installs, and ignores earlier deliveries. Input: events from nodes and clients. Output:
+// violations.
 
 import type { ConfigurationChange, RingIdentity } from '../../engine/totem/types.js'
 import { Checker } from '../checker/checker.js'
@@ -14,16 +14,16 @@ const NO_RING: RingIdentity = { nodeId: 0, seq: 0 }
 export class Epoch implements Referee {
   readonly checker = new Checker()
   readonly groups = new GroupChecker(this.checker.model)
-  /** Nobody looks at groups: somebody honest says what no program said. */
+  /** Disables the group checks, because nodes are sending messages that no checked client submitted. */
   packetsOnly = false
-  /** Per host: the process that it is to the checker; absent until it installs a configuration. */
+  /** Each host's process index in the checker. Absent until the host installs a configuration. */
   readonly #processes = new Map<SimHost, number>()
 
   get violations(): readonly Violation[] {
     return this.checker.violations
   }
 
-  /** The host has installed a configuration since this began. */
+  /** Whether the host has installed a configuration in this epoch. */
   has(host: SimHost): boolean {
     return this.#processes.has(host)
   }
@@ -50,7 +50,7 @@ export class Epoch implements Referee {
     let process = this.#processes.get(host)
     if (process === undefined) {
       if (change.kind === 'transitional') return
-      // To these judges it comes from nowhere.
+      // The checkers see the host as a newly started process.
       process = this.checker.start(host.nodeId)
       this.#processes.set(host, process)
       const alone = [host.nodeId]
@@ -74,7 +74,7 @@ export class Epoch implements Referee {
     this.checker.delivered(process, ring, seq, origin, hash)
   }
 
-  /** Everybody has delivered everything that was numbered. */
+  /** Whether every host has delivered all numbered packets. */
   isEven(hosts: readonly SimHost[]): boolean {
     return hosts.every(host => {
       const view = this.processOf(host).view

@@ -1,5 +1,5 @@
-// The ring under attack together with its judges: time passes, and the first objection ends the session. In: a plan,
-// the judges of the present round. Out: FuzzFailed. Must not know: what the attack does.
+// The fuzzed ring together with its checkers. It advances virtual time and ends the session at the first violation.
+// Input: a plan and the current round's checkers. Output: FuzzFailed. Must not depend on what the attacker does.
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import { ASSEMBLY_SIZE_MAX } from '../../engine/pg/reassembly.js'
@@ -11,7 +11,7 @@ import { FuzzRing, type RingPlan } from './ring.js'
 /** A ring has settled when nothing has changed for this many token timeouts. */
 const STABLE_TOKENS = 2.5
 const POLL_MS = 20
-/** Events per millisecond of virtual time that a ring under attack has at most, and those that it has anyway. */
+/** The event budget: a rate per millisecond of virtual time, plus a fixed allowance. */
 const EVENTS_PER_MS = 2000
 const EVENTS_ANYWAY = 200_000
 
@@ -24,9 +24,9 @@ export function fail(text: string): never {
 
 export class JudgedRing {
   readonly ring: FuzzRing
-  /** All checkers, since the configuration at which they began. */
+  /** The full set of checkers for the current epoch. */
   epoch = new Epoch()
-  /** Judges in place of them while everything is forged. */
+  /** The per-node checker that replaces `epoch` during insider rounds. */
   local: LocalReferee | undefined
   #broken: string | undefined
 
@@ -41,14 +41,14 @@ export class JudgedRing {
     )
   }
 
-  /** Lets virtual time pass. `more`: events that are allowed besides those of a ring that is left alone. */
+  /** Advances virtual time. `more` is added to the event budget. */
   run(until: number, more = 0): void {
     const limit = EVENTS_ANYWAY + EVENTS_PER_MS * (until - this.ring.now) + more
     this.ring.runUntil(until, limit)
     this.check()
   }
 
-  /** Fails with the first objection of the judges, if there is one. */
+  /** Throws the first violation that the checkers found, if any. */
   check(): void {
     if (this.#broken !== undefined) fail(this.#broken)
     if (this.local !== undefined) {
@@ -62,7 +62,7 @@ export class JudgedRing {
     }
   }
 
-  /** L1: within the time, one ring of all; and then nothing changes any more. */
+  /** Checks L1: all nodes form one ring within the time limit, and it stays stable. */
   settle(withinMs: number): void {
     const { ring } = this
     const stableMs = STABLE_TOKENS * ring.plan.totem.tokenTimeoutMs
@@ -77,7 +77,7 @@ export class JudgedRing {
     }
   }
 
-  /** Fails with `text` when it is not done in time. */
+  /** Runs until `done` returns true, and fails with `text` on timeout. */
   waitFor(text: string, withinMs: number, done: () => boolean): void {
     const end = this.ring.now + withinMs
     while (!done()) {
@@ -86,15 +86,15 @@ export class JudgedRing {
     }
   }
 
-  /** L4: what nodes hold on to, in a quiet ring. */
+  /** Checks L4: the memory that nodes retain on an idle ring is bounded. */
   checkBounds(): void {
     const { hosts } = this.ring
     for (const { index, nodeId } of hosts) {
       const { layer, ring } = this.ring.node(index)
-      // A half message of each member, in each of the two phases.
+      // The limit is one partial message per member in each of the two phases.
       const held = layer.reassembly.heldBytes
       if (held > 2 * hosts.length * ASSEMBLY_SIZE_MAX) fail(`L4 node ${nodeId} holds ${held} bytes of half messages`)
-      // Two sort queues, the wrappers to be sent, two send queues.
+      // The limit covers two sort queues, the recovery wrappers to be sent and two send queues.
       const frames = ring.pool.freeCount
       if (frames > 3 * SORT_QUEUE_SIZE + 2 * ring.queueSize) fail(`L4 node ${nodeId} has made ${frames} frames`)
     }

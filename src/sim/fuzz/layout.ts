@@ -1,6 +1,6 @@
-// Where the numbers stand that a decoder has to check: found by writing two messages that differ in one number and
-// looking for the first byte that differs. So it holds for every wire generation, in either byte order.
-// In: a wire generation. Out: offsets. Must not know: any layout.
+// Finds the offsets of the fields that a decoder must validate. It encodes two messages that differ in one field and
+// locates the first differing byte, which works for every wire generation and byte order. Input: a wire generation.
+// Output: offsets. Must not hard-code any layout.
 
 import { writeU32 } from '../../base/wire/cursor.js'
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../base/wire/generation.js'
 import type { Kind } from './captures.js'
 
-/** A count in the fixed part of a message, and the length of what it counts. */
+/** The offset of a count field in a message, and the length of each entry that it counts. */
 export interface CountField {
   readonly at: number
   readonly entryLength: number
@@ -22,11 +22,11 @@ export interface CountField {
 
 export interface Layout {
   readonly typeAt: number
-  /** The bytes by which a datagram of this generation is known: with another value in one of them it is none. */
+  /** The offsets of the bytes that identify this wire generation. Changing any of them makes the datagram invalid. */
   readonly marks: readonly number[]
-  /** Per kind of message: its counts and indexes. */
+  /** The count and index fields of each message kind. */
   readonly counts: Readonly<Partial<Record<Kind, readonly CountField[]>>>
-  /** Per kind: the most significant byte of the 64-bit number in its ring id. */
+  /** For each message kind, the offset of the most significant byte of the 64-bit ring sequence number. */
   readonly ringSeqHigh: Readonly<Record<Kind, number>>
 }
 

@@ -1,19 +1,20 @@
-// The judge where forgeries of the ring's own messages are about: holds every node to what it owes whatever it is fed,
-// looking at one node at a time, and counts, without judging, how often nodes did not agree.
+// The checker for rounds that forge the ring's own messages. It enforces the properties that each node must keep on any
+// input, and only counts disagreements between nodes.
 //
-// Held: C1 (a node is in its own configurations), C3 (ring numbers grow), C4 (a transitional configuration before every
-// regular one, named after it, of members of both), B2, D5 and D7 (packets in the order of their numbers, none twice,
-// and in a regular configuration none left out). Counted: two packets delivered under one number of one ring (D4), and
-// members of one transitional configuration that delivered different numbers of packets (D2).
+// Enforced: C1 (a node is in its own configurations), C3 (ring numbers increase), C4 (every regular configuration
+// follows a transitional one with the same id, whose members are in both rings), B2, D5 and D7 (packets are delivered
+// in order, without duplicates, and without gaps in a regular configuration). Counted: different packets delivered
+// under one number on one ring (D4), and members of one transitional configuration that delivered different numbers of
+// packets (D2).
 
 import { type ConfigurationChange, type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { GroupChecker } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import type { Referee } from './ring.js'
 
-/** So many rings are remembered, to count disagreements. */
+/** The number of rings remembered for counting disagreements. */
 const RINGS_MAX = 8
-/** So many packets of each. */
+/** The number of packets remembered per ring. */
 const PACKETS_MAX = 4096
 
 interface Seen {
@@ -22,21 +23,21 @@ interface Seen {
   ring: RingIdentity
   /** The transitional configuration that is being passed through. */
   passing: ConfigurationChange | undefined
-  /** Number of the packet delivered last on the present ring; -1 before. */
+  /** The sequence number of the last packet delivered on the current ring, or -1. */
   last: number
   delivered: number
 }
 
 interface RingMemory {
   readonly hashes: Map<number, number>
-  /** Packets delivered, by the ring that was left and the members that came along. */
+  /** The number of packets delivered, keyed by the next ring and the transitional members. */
   readonly moves: Map<string, number>
 }
 
 export interface Disagreements {
-  /** Deliveries of another packet than some member had delivered under that number. */
+  /** Deliveries that differed from another member's packet with the same number. */
   packets: number
-  /** Moves with another number of deliveries than a companion had made. */
+  /** Ring transitions in which two members had delivered different numbers of packets. */
   moves: number
 }
 
@@ -94,7 +95,7 @@ export class LocalReferee implements Referee {
 
   delivered(host: SimHost, ring: RingIdentity, seq: number, _origin: number, hash: number): void {
     const seen = this.#seen.get(host)
-    // It stood in a ring when this began.
+    // The host's current ring was installed before this checker started.
     if (seen === undefined || seen.ring.nodeId === 0) return
     if (ringText(ring) !== ringText(seen.ring)) {
       this.#fail('B3', host, `delivered ${ringText(ring)}/${seq} in ${ringText(seen.ring)}`)
@@ -145,7 +146,7 @@ export class LocalReferee implements Referee {
   }
 }
 
-/** Group checks are off, programs go on: nobody looks at what they are told. */
+/** A group checker that checks nothing, so that clients can keep running while their events are ignored. */
 export class DeafGroups extends GroupChecker {
   override delivered(): void {}
   override ringChanged(): void {}

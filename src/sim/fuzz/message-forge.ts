@@ -1,6 +1,6 @@
-// The messages of the protocol as records that an attack fills and alters: from captured datagrams, from nothing, field
-// by field. In: a kind of message, values of fields. Out: its bytes, in the buffer of the datagram that is being made.
-// Must not know: who gets them, and what is wrong with them on purpose.
+// Protocol messages as records that the fuzzer fills from captured datagrams or from scratch, and mutates field by
+// field. Input: a message kind and field values. Output: the encoded bytes, in the buffer of the datagram under
+// construction. Must not depend on the receiver or on the intended flaw.
 
 import {
   createCommitEntry,
@@ -20,7 +20,7 @@ import type { Kind } from './captures.js'
 import type { PayloadForge } from './payload.js'
 import type { Values } from './values.js'
 
-/** Fields of one message that change at once. */
+/** The maximum number of fields mutated in one message. */
 const CHANGES_MAX = 3
 
 /** The datagram that is being made. */
@@ -31,7 +31,7 @@ export interface DatagramDraft {
 
 export interface MessageForgeOptions {
   readonly prng: Prng
-  /** What captures are read with. */
+  /** The codec that decodes captured datagrams. */
   readonly wire: WireGeneration
   readonly values: Values
   readonly payloads: PayloadForge
@@ -47,7 +47,7 @@ export class MessageForge {
   readonly join = createJoin()
   readonly commit = createCommitToken()
   readonly cancel = createTokenHoldCancel()
-  /** What messages are written with: the byte order may change from one to the next. */
+  /** The codec that encodes messages. The byte order may change between messages. */
   wire: WireGeneration
   readonly #reader: WireGeneration
   readonly #prng: Prng
@@ -66,7 +66,7 @@ export class MessageForge {
     this.#datagram = options.datagram
   }
 
-  /** Fills the record of the kind from a datagram; a multicast's payload stands in the buffer. */
+  /** Fills the record for `kind` from a datagram. A multicast's payload is copied to the buffer. */
   decode(kind: Kind, bytes: Uint8Array): boolean {
     const wire = this.#reader
     const { length } = bytes
@@ -91,7 +91,7 @@ export class MessageForge {
     }
   }
 
-  /** Fills the record of the kind from nothing. */
+  /** Fills the record for `kind` with generated values. */
   invent(kind: Kind): void {
     const values = this.#values
     const prng = this.#prng
@@ -206,7 +206,7 @@ export class MessageForge {
     }
   }
 
-  /** -1: all of them. */
+  /** Mutates one token field, or all fields if `field` is -1. */
   #changeToken(field: number): void {
     const values = this.#values
     const token = this.token
@@ -268,7 +268,7 @@ export class MessageForge {
     }
   }
 
-  /** Makes the message speak of a node without an id. */
+  /** Puts the invalid node id 0 into the message. */
   nameNobody(kind: Kind): void {
     const { prng } = this.#values
     switch (kind) {
@@ -292,7 +292,7 @@ export class MessageForge {
     }
   }
 
-  /** Whether a decoder takes the datagram for well formed. */
+  /** Whether the decoder accepts the datagram as well formed. */
   isLegible(datagram: DatagramDraft): boolean {
     const { buf, len } = datagram
     const wire = this.#reader

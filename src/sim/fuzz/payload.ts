@@ -1,6 +1,7 @@
-// Forged payloads of multicasts: packets of the process-group layer with counts, lengths and fragment numbers between
-// true and absurd, and in them messages of the barrier and of every service, known or not. In: chance, names and rings
-// that were seen. Out: bytes behind a multicast header. Must not know: how they get onto the ring.
+// Forged multicast payloads: process-group packets whose counts, lengths and fragment numbers range from valid to
+// absurd. They carry messages for the sync barrier and for known and unknown services. Input: a random generator and
+// the observed group names and rings. Output: the bytes after a multicast header. Must not depend on how payloads reach
+// the ring.
 
 import { CMAP_MCAST_LENGTH_MAX, CmapReason, writeCmapMcast } from '../../base/wire/cmap.js'
 import {
@@ -32,28 +33,28 @@ import { type ServiceWire, serviceWireOf } from '../../base/wire/service-wire.js
 import { SERVICE_BUILD_ENTRIES_MAX, SyncMessage, writeBarrier, writeServiceBuild } from '../../base/wire/sync.js'
 import type { Values } from './values.js'
 
-/** What a forged packet is about, as the attack counts it. */
+/** The categories under which forged payloads are counted. */
 export const PAYLOADS = ['pg', 'sync', 'cpg', 'cmap', 'other service'] as const
 export type Payload = (typeof PAYLOADS)[number]
 
 const PIECES_MAX = 5
 const ANY_LENGTH_MAX = 200
-/** Beyond the header of any message: where a flipped byte still hits a field. */
+/** Longer than any message header. Corrupting a byte within this length is likely to hit a field. */
 const FIELDS_LENGTH = 240
 const MESSAGE_ROOM = 8192
 
 export class PayloadForge {
-  /** What the payload written last was about. */
+  /** The category of the most recently written payload. */
   about: Payload = 'pg'
   readonly #values: Values
   readonly #message = new Uint8Array(MESSAGE_ROOM)
   readonly #ring = createRingId()
-  /** Groups that programs use. */
+  /** The group names that the simulated clients use. */
   readonly #groups: readonly Uint8Array[]
   readonly #pids: () => number
   readonly #generation: WireGeneration
   readonly #wire: ServiceWire
-  /** Messages of synchronisations where there are two groups of them: they take turns. */
+  /** Counts sync messages, to alternate between the two sync groups in generations that have both. */
   #syncs = 0
 
   constructor(values: Values, groups: readonly Uint8Array[], pids: () => number, generation: WireGeneration) {
@@ -64,7 +65,7 @@ export class PayloadForge {
     this.#wire = serviceWireOf(generation.name)
   }
 
-  /** Writes a payload of at most `room` bytes; its length. */
+  /** Writes a payload of at most `room` bytes and returns its length. */
   write(buf: Uint8Array, off: number, room: number, little: boolean): number {
     const { prng } = this.#values
     const count = prng.chance(0.7) ? 1 : prng.int(PIECES_MAX)
@@ -82,7 +83,7 @@ export class PayloadForge {
     return this.#spoil(buf, off, data - off, room, count, little)
   }
 
-  /** Mostly whole messages, since only those reach the services. */
+  /** Chooses the fragment fields. Most packets are unfragmented, because only complete messages reach the services. */
   #fragmentation(): readonly [number, number] {
     const { prng } = this.#values
     if (prng.chance(0.8)) return [0, 0]
@@ -114,7 +115,7 @@ export class PayloadForge {
     return length
   }
 
-  /** A message with its group header, in `#message`. */
+  /** Writes a message with its group header to `#message`. */
   #writeMessage(little: boolean): number {
     const { prng } = this.#values
     const buf = this.#message
@@ -230,7 +231,7 @@ export class PayloadForge {
     return prng.chance(0.8) ? prng.int(ANY_LENGTH_MAX) : this.#values.u32()
   }
 
-  /** As much data as there is room for, behind a header that may promise more. */
+  /** Appends data after a header, which may declare a different length. */
   #writeData(buf: Uint8Array, off: number, header: number): number {
     const length = this.#values.prng.int(ANY_LENGTH_MAX)
     buf.fill(0x41, off + header, off + header + length)

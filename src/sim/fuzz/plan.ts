@@ -1,5 +1,4 @@
-// What a ring under attack consists of, chosen by the seed: its members, their byte orders, timers, where it counts
-// from.
+// Derives the fuzzed ring from a seed: its members, their byte orders, the timers and the first sequence number.
 
 import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
 import type { TotemParameters } from '../../engine/totem/parameters.js'

@@ -1,6 +1,6 @@
-// Programs that listen on honest nodes while one node of the ring puts forged messages into the total order: all of
-// them have to hear the same events in the same order, and their nodes must know the same members, whatever the
-// messages say. In: the ring. Out: what differs, as text. Must not know: what is forged.
+// Clients that listen on honest nodes while one member puts forged messages into the total order. Whatever those
+// messages contain, all listeners must receive the same events in the same order, and their nodes must agree on group
+// membership. Input: the ring. Output: a description of any difference. Must not depend on what is forged.
 
 import { CsError } from '../../base/cs-errors.js'
 import { CpgIteration } from '../../engine/services/cpg/iteration.js'
@@ -18,7 +18,7 @@ interface Listener {
   readonly pid: number
   readonly connection: CpgConnection
   joined: boolean
-  /** Has heard the first message of the log, or the last. */
+  /** The listener logs events between the start marker and the end marker. */
   state: 'before' | 'logging' | 'after'
   /** Hash over all events, and their number. */
   hash: number
@@ -35,7 +35,9 @@ export class Replicas {
   readonly #last: Uint8Array
   #sending = true
 
-  /** `hosts`: indexes of the honest ones. Names and marks have to be new. */
+  /**
+   * `hosts` are the indexes of the honest hosts. The group name must be new, because the markers are derived from it.
+   */
   constructor(ring: FuzzRing, prng: Prng, group: string, firstPid: number, hosts: readonly number[]) {
     this.#ring = ring
     this.#prng = prng
@@ -54,7 +56,7 @@ export class Replicas {
     return this.#listeners.every(listener => listener.joined)
   }
 
-  /** The logs begin; sending goes on until `end`. */
+  /** Sends the start marker, and keeps sending messages until `end` is called. */
   begin(): void {
     this.#sendSurely(this.#first)
     for (const listener of this.#listeners) this.#again(listener)
@@ -69,7 +71,7 @@ export class Replicas {
     return this.#listeners.every(listener => listener.state === 'after')
   }
 
-  /** The first difference; undefined when all is equal. */
+  /** Describes the first difference between listeners, or returns undefined if they agree. */
   difference(): string | undefined {
     const first = this.#listeners[0]!
     for (const listener of this.#listeners) {
@@ -96,7 +98,7 @@ export class Replicas {
 
   #members(listener: Listener): string {
     const entries = this.#ring.node(listener.index).cpg.iterate(CpgIteration.ALL)
-    // As a set: groups of one process are listed in the order in which they became known.
+    // Sort the entries, because a process's groups are listed in the order in which the node learned of them.
     const texts = entries.map(({ group, nodeId, pid }) => `${nodeId}:${pid}:${group.join(',')}`)
     return texts.sort().join(' ')
   }

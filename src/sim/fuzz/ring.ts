@@ -1,6 +1,6 @@
-// The ring under attack: honest nodes on a simulated network in virtual time, with an eavesdropper on every datagram
-// and a way to hand any node any bytes. In: a plan, a referee who is told everything that nodes tell. Out: what the
-// ring did. Must not know: who attacks, how, and what is right.
+// The fuzzed ring: honest nodes on a simulated network in virtual time. Every datagram can be captured, and arbitrary
+// bytes can be injected into any node. Input: a plan, and a referee that receives all node events. Output: the ring's
+// behaviour. Must not depend on the attacker or the checkers.
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
@@ -16,19 +16,19 @@ import { Prng } from '../prng.js'
 import type { SimNodeConfig, SimNodeFactory } from '../sim-node.js'
 import { EVERYBODY } from './captures.js'
 
-/** What a ring under attack consists of, as plain data. */
+/** The description of a fuzzed ring, as plain data. */
 export interface RingPlan {
   readonly seed: number
   readonly nodeIds: readonly number[]
   readonly bigEndian: readonly boolean[]
-  /** As in a scenario. */
+  /** The legacy wire generation to use. Defaults to that of corosync 3. */
   readonly wire?: LegacyName
   readonly totem: TotemParameters
   readonly firstSeq: number
   readonly conditions: NetworkConditions
 }
 
-/** Is told what the nodes tell, in order; hosts are those that run at the moment. */
+/** Receives the events of the running nodes, in order. */
 export interface Referee {
   started(host: SimHost): void
   ended(host: SimHost): void
@@ -69,14 +69,16 @@ export class FuzzRing implements HostEvents, FaultTarget {
   readonly network: TappedNetwork
   readonly hosts: readonly SimHost[]
   now = 0
-  /** While true, faults are carried out and taken back. */
+  /** While true, faults are injected and reverted. */
   faulty = true
   /** Events so far: arrivals, deadlines, actions. */
   events = 0
-  /** Everything that observers of nodes have been told, counted. */
+  /** The total number of events that the nodes have reported to their observers. */
   observed = 0
   lastInstallMs = 0
-  /** Per host: the configuration installed last, and its ring's sequence number, which outlives the node. */
+  /**
+   * For each host, the last installed configuration and its ring sequence number. The number survives a node restart.
+   */
   readonly #standings: Standing[]
   readonly #ringSeqs: number[]
   readonly #referee: () => Referee
@@ -84,7 +86,10 @@ export class FuzzRing implements HostEvents, FaultTarget {
   readonly #broken: (text: string) => void
   readonly #nodes: (ClusterNode | undefined)[] = []
 
-  /** `referee` is asked for each time; `broken` hears of what no node may do at any time. */
+  /**
+   * `referee` is called for each event to get the current referee. `broken` receives violations of rules that always
+   * apply.
+   */
   constructor(
     plan: RingPlan,
     wire: (plan: RingPlan, host: number) => WireGeneration,
@@ -115,7 +120,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     return this.#nodes[index]!
   }
 
-  /** Lets virtual time pass, at most `eventLimit` events of it: a machine that loops in no time is stopped there. */
+  /** Advances virtual time. Throws after `eventLimit` events, to stop a node that loops without time advancing. */
   runUntil(end: number, eventLimit: number): void {
     const { queue, hosts } = this
     const last = this.events + eventLimit
@@ -138,7 +143,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     this.now = Math.max(this.now, end)
   }
 
-  /** Hands bytes to a node, as if they had arrived. The node must leave them as they are. */
+  /** Passes bytes to a node as a received datagram. The node must not modify them. */
   inject(index: number, buf: Uint8Array, len: number): void {
     const host = this.hosts[index]!
     const datagram = this.#datagram
@@ -152,7 +157,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     carryOut(this, this.now, fault)
   }
 
-  /** Everybody runs, hears and is heard from now on. */
+  /** Heals the network, and resumes or restarts every host. */
   endFaults(): void {
     this.faulty = false
     this.network.heal(this.now)
@@ -164,7 +169,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     this.faulty = true
   }
 
-  /** One regular configuration with everybody in it, installed by everybody. */
+  /** Whether all hosts have installed the same regular configuration, and it contains all of them. */
   isWhole(): boolean {
     const first = this.#standings[0]!
     if (first.members.length !== this.hosts.length) return false
@@ -176,7 +181,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     )
   }
 
-  /** Smallest sequence number of a ring that some host installed last. */
+  /** The lowest sequence number among the rings that the hosts installed last. */
   oldestRingSeq(): number {
     return Math.min(...this.#ringSeqs)
   }
@@ -224,7 +229,7 @@ export class FuzzRing implements HostEvents, FaultTarget {
     if (hashBytes(buf, 0, len) !== before) this.#broken(`node ${host.nodeId} wrote into a datagram it received`)
   }
 
-  // ---- what hosts and faults tell ----------------------------------------------------------------------------------
+  // ---- events from hosts and faults ----
 
   tell(): void {}
 

@@ -1,17 +1,13 @@
-// One ring under attack, round after round, and its judges. A round is one temper of the attacker; between rounds the
-// ring has to settle. In: a seed and a number of packets; everything else follows from them. Out: what went wrong
-// first, if anything, and the counts.
+// Fuzzes one ring in rounds. Each round uses one attacker mode ("temper"), and the ring must converge between rounds.
+// Input: a seed and a packet count. Output: the first failure, if any, and statistics.
 //
-//   round      judged while it lasts                               and afterwards
-//   garbage    every datagram leaves its receiver as it was;        no configuration changed
-//              all checkers
-//   replay     all checkers (packets, configurations, groups)       settled within L1
-//   outsider   all checkers                                         settled within L1
-//   payload    checkers of packets and configurations; equal        settled, replicas equal
-//              replicas of the group service
-//   insider    every node by itself (LocalReferee)                  settled within L1 and FAILED TO RECEIVE; from the
-//                                                                   next configuration on all checkers again
-//   all        no exception, nothing written into datagrams, no endless loop, queues and stores within their bounds
+// - garbage: all checkers run, no datagram affects its receiver, and no configuration changes.
+// - replay, outsider: all checkers run (packets, configurations, groups); the ring then converges within L1.
+// - payload: the packet and configuration checkers run; the ring then converges with equal group service state.
+// - insider: each node is checked alone (LocalReferee). The ring then converges within L1 plus FAILED TO RECEIVE, and
+// all checkers resume at the next configuration.
+//
+// In every round, nodes must not throw, modify datagrams, loop forever or exceed their memory bounds.
 
 import type { WireGeneration } from '../../base/wire/generation.js'
 import type { LegacyName } from '../../base/wire/legacy-behaviour.js'
@@ -55,17 +51,17 @@ const CYCLE_PACKETS = 50_000
 export interface SessionOptions {
   readonly seed: number
   readonly packets: number
-  /** Chosen by the seed when absent. */
+  /** The number of nodes. Derived from the seed by default. */
   readonly nodes?: number
-  /** Only rounds of these kinds. */
+  /** Restricts the session to rounds of these modes. */
   readonly tempers?: readonly Temper[]
-  /** The generation of the ring; 3.x when absent. */
+  /** The ring's wire generation. Defaults to 3.x. */
   readonly generation?: LegacyName
-  /** The wire of the nodes; tests bring broken ones. */
+  /** Creates each node's codec. Tests pass deliberately broken codecs. */
   readonly wire?: (plan: RingPlan, host: number) => WireGeneration
   /**
-   * Called after each cycle, when the ring is quiet and the judges have just begun anew: whatever there is more of than
-   * last time, the nodes hold. Returns what is wrong, if anything.
+   * Called after each cycle, when the ring is idle and the checkers have been reset, so that any memory growth is due
+   * to the nodes. Returns a description of a problem, if any.
    */
   readonly afterCycle?: () => string | undefined
 }
@@ -75,7 +71,7 @@ export interface FuzzFailure {
   readonly round: number
   readonly temper: Temper | 'begin'
   readonly text: string
-  /** The datagram on the way, when there was one. */
+  /** The datagram being injected when the failure occurred, if any. */
   readonly datagram?: string
 }
 
@@ -85,28 +81,31 @@ export interface SessionResult {
 }
 
 /**
- * Forged joins can drive the ring numbers of nodes apart, each by a step; those behind follow by a step with each join
- * that they hear. In rounds that forge such numbers the ring has this much time more for each forged packet.
+ * Forged joins can push the nodes' ring numbers apart by one step each, and lagging nodes catch up by one step per join
+ * received. Rounds that forge such numbers allow this much extra convergence time per forged packet.
  */
 const FAR_RING_MS = 100
 const FAR_RINGS = 0.1
-/** Forged joins can make members wait for each other for so many rounds (the patience of the single ring). */
+/**
+ * The number of membership rounds for which forged joins can make members wait for each other (the single ring's
+ * limit).
+ */
 const READMIT_ROUNDS = 64
-/** Time that those visits take at most in the rings here. */
+/** The maximum time that the fuzzed rings take to reach FAILED TO RECEIVE. */
 const FAIL_RECV_MS = 1000
-/** L2: what was accepted has come back everywhere within this time. */
+/** The bound of L2: accepted messages are delivered everywhere within this time. */
 const DRAIN_MS = 20_000
-/** Before that, programs go on for so long without any of them ending. */
+/** Before draining, clients run for this long without any of them exiting. */
 const QUIET_MS = 400
-/** Events that a datagram of the attack may cause. */
+/** The event budget for each injected datagram. */
 const EVENTS_PER_PACKET = 400
-/** A wave has so many packets on average. */
+/** The average number of packets in a long wave. */
 const WAVE_PACKETS = 500
-/** Half of the waves are a few packets only: what those do is not undone by the next. */
+/** Half of the waves have only a few packets, so that later packets do not undo their effect. */
 const SHORT_WAVE_PACKETS = 10
-/** How often the ring has to settle before the next wave. */
+/** The probability that the ring must converge before the next wave. */
 const SETTLED_WAVES = 0.15
-/** How often a wave begins with an honest node's asking for a new ring. */
+/** The probability that a wave starts with an honest node requesting a new ring. */
 const REFORMATIONS = 0.4
 
 export class FuzzSession {
@@ -123,14 +122,14 @@ export class FuzzSession {
   readonly #groupNames: Uint8Array[] = [new TextEncoder().encode('group-0')]
   #workload: ProgramWorkload | undefined
   #round = 0
-  /** Of this round. */
+  /** The number of packets in the current round. */
   #packets = 0
   #temper: Temper | 'begin' = 'begin'
   #epochs = 0
   #shot: Shot | undefined
   /** The time that a loss of the token and the agreement after it take. */
   readonly #roundMs: number
-  /** The bound of L1. */
+  /** The convergence time that L1 allows. */
   readonly #settleMs: number
 
   constructor(options: SessionOptions) {
@@ -196,7 +195,7 @@ export class FuzzSession {
     return { failure, summary: this.summary }
   }
 
-  // ---- the course ------------------------------------------------------------------------------------------------
+  // ---- rounds ----
 
   #begin(): void {
     const { ring } = this
@@ -210,7 +209,7 @@ export class FuzzSession {
     const shares = SHARES.filter(([temper]) => wanted.includes(temper))
     const whole = shares.reduce((sum, [, share]) => sum + share, 0)
     const rounds = shares.map(([temper, share]) => ({ temper, packets: Math.ceil((packets * share) / whole) }))
-    // Those that the full checkers look at come first, in any order.
+    // Fully checked rounds come first, in random order.
     const judged = this.#prng.shuffled(rounds.filter(({ temper }) => temper !== 'insider' && temper !== 'payload'))
     for (const round of judged) this.#judged(round.temper, round.packets)
     for (const round of rounds) {
@@ -227,7 +226,7 @@ export class FuzzSession {
     this.#values.farRings = (temper === 'outsider' || temper === 'insider') && this.#prng.chance(FAR_RINGS)
   }
 
-  /** A round that all checkers look at, with programs. */
+  /** Runs a round with clients and all checkers. */
   #judged(temper: Temper, packets: number): void {
     if (this.#workload === undefined) this.#beginPrograms()
     this.#enterRound(temper, packets)
@@ -271,7 +270,10 @@ export class FuzzSession {
     this.#beginEpoch()
   }
 
-  /** Everything is forged; then the members find together again, and keep all properties from the next ring on. */
+  /**
+   * Runs a round that forges any message. The members must then converge and satisfy all properties from the next ring
+   * on.
+   */
   #insiderRound(packets: number): void {
     this.#endPrograms()
     this.#enterRound('insider', packets)
@@ -291,7 +293,7 @@ export class FuzzSession {
     this.#beginEpoch()
   }
 
-  /** All checkers begin anew, at the next configuration, which one node asks for. */
+  /** Resets all checkers and makes one node request a new configuration, at which checking resumes. */
   #beginEpoch(): void {
     const { ring } = this
     this.#noteInstallations()
@@ -310,7 +312,7 @@ export class FuzzSession {
     for (const host of this.ring.hosts) workload.hostStarted(this.ring.now, host)
   }
 
-  /** The programs stop, everything arrives, and nobody has anything to object. */
+  /** Stops the clients, waits for all messages to be delivered and runs the final checks. */
   #endPrograms(): void {
     const workload = this.#workload
     if (workload === undefined) return
@@ -327,7 +329,7 @@ export class FuzzSession {
     this.#judges.check()
     this.#workload = undefined
     workload.close(ring.now)
-    // What the programs' nodes say at their end is no longer looked at.
+    // Ignore the group events caused by closing the clients.
     this.#judges.epoch.packetsOnly = true
   }
 
@@ -368,7 +370,7 @@ export class FuzzSession {
 
   // ---- the attack ------------------------------------------------------------------------------------------------
 
-  /** `settled`: nothing but the attack happens to the ring. */
+  /** Injects packets. `settled` means that no other fault is disturbing the ring. */
   #attack(temper: Temper, packets: number, settled = false): void {
     this.#attackBy(packets, () => {
       const shot = this.#make(temper, settled)
@@ -377,7 +379,9 @@ export class FuzzSession {
     })
   }
 
-  /** In waves, each with a pace and a taste of its own, between which the ring may find together or not. */
+  /**
+   * Injects packets in waves, each with its own rate and message kinds. The ring may or may not converge between waves.
+   */
   #attackBy(packets: number, shoot: () => number): void {
     const prng = this.#prng
     let left = packets
@@ -453,7 +457,7 @@ export class FuzzSession {
     const at = frame.off + totem.headerLength
     const room = totem.pool.frameSize - 2 * totem.headerLength
     const length = this.#payloads.write(frame.buf, at, room, totem.littleEndian)
-    // Members of 1.4 rings cut off what is behind a packet. The sender is not to hear more of it than the others.
+    // Members of 1.4 rings discard bytes after the end of a packet, so the sender must not deliver them either.
     const cut = this.ring.plan.wire === '1.4' ? packetLength(frame.buf, at, length, totem.littleEndian) : length
     frame.len = totem.headerLength + (cut < 0 ? length : cut)
     this.summary.countOrdered(this.#payloads.about as Label)
@@ -464,7 +468,7 @@ export class FuzzSession {
     return 1
   }
 
-  /** Something honest happens to the ring, so that the attack meets more than its quiet course. */
+  /** Injects an ordinary fault, so that the attack also reaches states other than normal operation. */
   #disturb(): void {
     const { ring } = this
     const prng = this.#prng
@@ -487,7 +491,7 @@ export class FuzzSession {
     }
   }
 
-  /** All disturbances end; the members find together. */
+  /** Ends all faults and waits for the ring to converge. */
   #recover(): void {
     const { ring } = this
     ring.endFaults()
@@ -501,7 +505,7 @@ export class FuzzSession {
     if (ring.lastInstallMs - before > this.#settleMs) this.summary.lateSettles++
   }
 
-  // ---- judging ---------------------------------------------------------------------------------------------------
+  // ---- statistics ----
 
   #noteInstallations(): void {
     for (const process of this.#judges.epoch.checker.model.processes) this.summary.installations += process.installs
@@ -525,7 +529,7 @@ export class FuzzSession {
   }
 }
 
-/** The process that programs belong to while nobody looks. */
+/** A placeholder process for clients that run while group checks are disabled. */
 const STRANGER = (() => {
   const epoch = new Epoch()
   return epoch.checker.model.processes[epoch.checker.start(0)]!

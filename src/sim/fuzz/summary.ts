@@ -1,15 +1,15 @@
-// What an attack came to, counted by message type and by what the receiving node made of it.
+// Fuzzing statistics, by message type and by how the receiving node handled the message.
 
 import type { Label } from './attacker.js'
 import { KINDS } from './captures.js'
 import { PAYLOADS } from './payload.js'
 
-/** What a node made of a datagram. */
+/** The ways in which a node can handle an injected datagram. */
 export const OUTCOMES = ['refused', 'dropped', 'unmoved', 'acted'] as const
 /**
- * `refused`: by a decoder. `dropped`: well formed, of no use to the state it met. `unmoved`: taken in without anything
- * to be seen (a duplicate, a stale token, a multicast that waits for its turn). `acted`: something was sent, delivered
- * or entered, or a timer was set.
+ * `refused`: a decoder rejected it. `dropped`: it was well formed but not applicable in the node's state. `unmoved`: it
+ * was accepted with no visible effect (a duplicate, a stale token, an out-of-order multicast). `acted`: the node sent
+ * or delivered something, changed state or set a timer.
  */
 export type Outcome = (typeof OUTCOMES)[number]
 
@@ -21,14 +21,14 @@ export class Summary {
   readonly tallies = new Map<Label, Tally>(
     LABELS.map(label => [label, { refused: 0, dropped: 0, unmoved: 0, acted: 0 }]),
   )
-  /** Payloads put into the total order by a member; what became of them shows in `services`. */
+  /** The number of forged payloads that a member put into the total order. `services` counts their rejections. */
   readonly ordered = new Map<Label, number>(PAYLOADS.map(label => [label, 0]))
-  /** Refusals of the layers above the ring, summed over nodes. */
+  /** Rejections by the layers above the ring, summed over all nodes. */
   readonly services = { packets: 0, messages: 0, groups: 0, sync: 0, table: 0, cpg: 0 }
   disagreeingPackets = 0
   disagreeingMoves = 0
   packets = 0
-  /** Times that the ring had to settle, and how often it took longer than L1 allows after faults. */
+  /** How often the ring had to converge, and how often that took longer than L1 allows after ordinary faults. */
   settles = 0
   lateSettles = 0
   rounds = 0

@@ -1,5 +1,6 @@
-// The numbers that a forger writes into messages: between true and absurd, more often near the true ones, because those
-// get further. In: chance, what was captured. Out: node ids, lists of them, ring ids, sequence numbers, integers.
+// Generates field values for forged messages. They range from valid to absurd, with a bias towards nearly valid ones,
+// which get past more checks. Input: a random generator and captured traffic. Output: node ids, node lists, ring ids,
+// sequence numbers and integers.
 
 import { writeU32 } from '../../base/wire/cursor.js'
 import {
@@ -13,7 +14,7 @@ import {
 import type { Prng } from '../prng.js'
 import type { Captures } from './captures.js'
 
-/** Values at which comparisons and arithmetic of 32 bits change their minds. */
+/** Boundary values for 32-bit comparisons and arithmetic. */
 const EDGES: readonly number[] = [
   0,
   1,
@@ -34,14 +35,14 @@ const EDGES: readonly number[] = [
   0xfffffffe,
   0xffffffff,
 ]
-/** Node ids that no member has begin here. */
+/** The lowest node id used for non-members. */
 export const STRANGERS = 0x70000000
-/** So many of them come again and again. */
+/** The size of the pool of non-member ids that are used repeatedly. */
 const STRANGER_COUNT = 600
 
 export class Values {
   readonly prng: Prng
-  /** Ring sequence numbers may be far ahead of all rings. */
+  /** If true, generated ring sequence numbers may be far ahead of all real rings. */
   farRings = false
   readonly #captures: Captures
   readonly #wire: WireGeneration
@@ -62,7 +63,7 @@ export class Values {
     return this.prng.pick(this.#nodeIds)
   }
 
-  /** Never 0, which is nobody. */
+  /** Returns a non-member node id. It is never the invalid id 0. */
   strangerId(): number {
     const kind = this.prng.float()
     if (kind < 0.5) return STRANGERS + this.prng.int(STRANGER_COUNT)
@@ -77,7 +78,10 @@ export class Values {
     return this.processorOf(this.nodeId())
   }
 
-  /** Generations that name processors by address get to know a stranger by the one that its node id makes. */
+  /**
+   * Returns the processor for a node id. In generations that identify processors by address, an unknown node gets an
+   * address derived from its id.
+   */
   processorOf(nodeId: number): Processor {
     const wire = this.#wire
     const known = wire.processorOfNode(nodeId)
@@ -88,7 +92,7 @@ export class Values {
     return wire.processorOfNode(nodeId)
   }
 
-  /** True members, some of them, strangers, many, doubled. */
+  /** Generates a processor list: all members, a subset, non-members, a very long list or one with duplicates. */
   processors(): Processor[] {
     const { prng } = this
     const members = this.#nodeIds
@@ -105,7 +109,7 @@ export class Values {
     return ids.map(id => this.processorOf(id))
   }
 
-  /** A sequence number: near the present ones, far, wrapped. */
+  /** Generates a message sequence number that is near the current one, far from it or wrapped. */
   seq(): number {
     const { prng } = this
     const { token } = this.#captures
@@ -125,7 +129,7 @@ export class Values {
     return this.u32()
   }
 
-  /** The ring of the token seen last, another that was seen, or a relative of one of them. */
+  /** Generates a ring id: the current ring, another observed ring or a variation of one. */
   ring(into: RingId): void {
     const { prng } = this
     const { rings } = this.#captures
@@ -142,7 +146,7 @@ export class Values {
     else into.rep = this.#wire.repOf(this.processor())
   }
 
-  /** A ring that nobody here is in or ever will be: that of a stranger, or one older than `before`. */
+  /** Generates the id of a ring that no node is on or will join: a non-member's ring, or one older than `before`. */
   deadRing(into: RingId, before: number): void {
     const { prng } = this
     const gone = this.#captures.rings.filter(ring => ring.seq < before)

@@ -1,16 +1,16 @@
-// The pace of an attack: a number of packets in volleys, and now and then an answer to what the attacker hears, before
-// that arrives or just after. In: how to shoot, what is heard, how time passes. Out: shots. Must not know: what is
-// shot.
+// Paces an attack. Packets are sent in bursts, and occasionally in reaction to a captured datagram, just before or
+// after it arrives. Input: a function that injects a packet, notifications of traffic, and a function that advances
+// time. Output: injections. Must not depend on the packets' content.
 
 import type { Prng } from '../prng.js'
 import type { FuzzRing } from './ring.js'
 
-/** So many packets at once, with such pauses (on average, in virtual time). */
+/** The possible burst sizes, and the possible mean gaps between bursts in virtual time. */
 const VOLLEYS = [1, 3, 10, 100]
 const GAPS_MS = [0.2, 1, 4]
-/** A wave ends here even if there was nothing to shoot with, or nobody to hit. */
+/** A wave ends after this many bursts, even if no packet could be built or no node was running. */
 const VOLLEYS_MAX = 1000
-/** How often the attacker answers what it hears, how soon, and with how many packets at most. */
+/** The probability of reacting to a captured datagram, and the maximum delay and packet count of the reaction. */
 const REACTIONS = 0.1
 const REACTION_MS = 0.5
 const REACTION_PACKETS = 3
@@ -23,14 +23,14 @@ export class Wave {
   #left = 0
   #shoot: () => number = () => 0
 
-  /** `run` lets time pass until then, during a wave of that many packets. */
+  /** `run` advances virtual time to `until` during a wave of `packets` packets. */
   constructor(ring: FuzzRing, prng: Prng, run: (until: number, packets: number) => void) {
     this.#ring = ring
     this.#prng = prng
     this.#run = run
   }
 
-  /** `shoot` returns how many packets that was; 0 when there was nothing to shoot with. */
+  /** Runs one wave. `shoot` returns the number of packets that it injected, which may be 0. */
   roll(packets: number, shoot: () => number): void {
     const volley = this.#prng.pick(VOLLEYS)
     const gapMs = this.#prng.pick(GAPS_MS)
@@ -47,7 +47,7 @@ export class Wave {
     this.#left = 0
   }
 
-  /** A member has sent something. */
+  /** Called whenever a member sends a datagram. */
   heard(): void {
     if (this.#left <= 0 || !this.#prng.chance(REACTIONS)) return
     this.#ring.queue.pushAction(this.#ring.now + this.#prng.float() * REACTION_MS, () => {
