@@ -1,5 +1,5 @@
-// Everything that happens in a run, as typed events in the order of virtual time: what the story and the timeline are
-// made from. The simulation makes them only while somebody observes. Must not know: how any of it is shown.
+// The typed events of a run, in virtual time order. The story and the timeline are built from them. The simulation
+// creates them only while it has an observer. Must not depend on how they are displayed.
 
 import type { LogLevel, Subsystem } from '../base/log-types.js'
 import type { TotemEvent } from '../engine/totem/events.js'
@@ -16,18 +16,18 @@ export type SimEventBody =
   | { readonly kind: 'delivered'; readonly ring: RingIdentity; readonly seq: number; readonly origin: number }
   | { readonly kind: 'totem'; readonly event: TotemEvent }
   | { readonly kind: 'log'; readonly level: LogLevel; readonly subsystem: Subsystem; readonly message: string }
-  /** What has no shape of its own: programs, faults in words. */
+  /** Free text, such as client activity and fault descriptions. */
   | { readonly kind: 'text'; readonly text: string }
-  /** Is about to be carried out. */
+  /** A fault is about to be injected. */
   | { readonly kind: 'fault'; readonly fault: Fault }
-  /** Whatever is still wrong is put right now. */
+  /** All remaining faults are being reverted. */
   | { readonly kind: 'faultsEnd' }
   | { readonly kind: 'settled'; readonly standing: string }
   | { readonly kind: 'violation'; readonly violation: Violation }
   /** The run is over; nothing follows. */
   | { readonly kind: 'end' }
 
-/** `time`: virtual, in ms. `nodeId` 0: the laboratory itself. */
+/** An event with its virtual time in ms. `nodeId` is 0 for events of the simulator itself. */
 export type SimEvent = SimEventBody & { readonly time: number; readonly nodeId: number }
 
 export type SimObserver = (event: SimEvent) => void

@@ -1,8 +1,8 @@
-// Readers of plain data from outside, such as a file: each takes a value of unknown shape and its place, and returns
-// the value with its type, newly built, or throws an error that names the place. Must not know: what the data means.
+// Validators for untrusted plain data, such as a parsed file. Each takes a value and its path, and returns a typed copy
+// or throws an error that names the path. Must not depend on what the data means.
 
 export class DataError extends Error {
-  /** `at`: the field, as 'faults[2].fault.forMs'; empty for the whole. */
+  /** `at` is the path of the field, such as 'faults[2].fault.forMs', or empty for the root. */
   constructor(at: string, text: string) {
     super(at === '' ? text : `${at}: ${text}`)
     this.name = 'DataError'
@@ -11,7 +11,7 @@ export class DataError extends Error {
 
 export type Reader<T> = (value: unknown, at: string) => T
 
-/** Errors show what was found, but not a whole file of it. */
+/** The maximum length of a value quoted in an error message. */
 const SHOWN_LENGTH = 40
 
 function show(value: unknown): string {
@@ -71,7 +71,7 @@ export function list<T>(item: Reader<T>, least: number, most: number): Reader<T[
   }
 }
 
-/** No two entries are equal. */
+/** Wraps a list reader to reject duplicate entries. */
 export function distinct<T>(items: Reader<T[]>): Reader<T[]> {
   return (value, at) => {
     const entries = items(value, at)
@@ -81,7 +81,7 @@ export function distinct<T>(items: Reader<T[]>): Reader<T[]> {
   }
 }
 
-/** The fields of a value of unknown shape; it has none that are not its own. */
+/** Returns an object's own fields, and throws if the value is not an object. */
 export function fieldsOf(value: unknown, at: string): ReadonlyMap<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw new DataError(at, `expected an object, found ${show(value)}`)
@@ -90,8 +90,8 @@ export function fieldsOf(value: unknown, at: string): ReadonlyMap<string, unknow
 }
 
 /**
- * An object with these fields and no others. One that is missing has the value that `absent` gives it; one that is
- * missing there too must be given. A field that `absent` holds as undefined stays away.
+ * Reads an object with exactly these fields. `absent` holds the defaults, and a field without a default is required. A
+ * field whose default is undefined is optional and is omitted from the result.
  */
 export function object<T extends object>(
   readers: { readonly [K in keyof T]-?: Reader<Exclude<T[K], undefined>> },

@@ -1,6 +1,6 @@
-// The only source of chance in the laboratory: a small generator (sfc32) whose whole future follows from a seed and a
-// stream name. Every part that needs chance takes a stream of its own, so that one part drawing more numbers does not
-// change what another part draws. Must not know: what the numbers are for.
+// The simulator's only source of randomness: a small generator (sfc32) determined by a seed and a stream name. Each
+// component uses its own stream, so drawing more numbers in one does not affect another. Must not depend on how the
+// numbers are used.
 
 /** Numbers drawn and thrown away after seeding, so that similar seeds do not begin alike. */
 const WARM_UP_DRAWS = 12
@@ -11,7 +11,10 @@ export class Prng {
   #c: number
   #counter: number
 
-  /** `seed`: any non-negative integer up to 2^53. `stream`: the part that draws; equal names draw equal numbers. */
+  /**
+   * `seed` is any non-negative integer up to 2^53. `stream` names the component; the same seed and name give the same
+   * sequence.
+   */
   constructor(seed: number, stream: string) {
     let hash = 0x811c9dc5
     for (let i = 0; i < stream.length; i++) hash = Math.imul(hash ^ stream.charCodeAt(i), 0x01000193)

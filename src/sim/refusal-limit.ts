@@ -1,18 +1,18 @@
-// Linux limits the ICMP errors that a host sends to one peer: six in a burst, then one a second
-// (net.ipv4.icmp_ratelimit). In: the way of a refusal, the time. Out: whether it is sent.
+// Models Linux's limit on the ICMP errors that a host sends to one peer: a burst of six, then one per second
+// (net.ipv4.icmp_ratelimit). Input: the network way and time of a refusal. Output: whether it is sent.
 
 const BURST = 6
 const EVERY_MS = 1000
 
 export class RefusalLimit {
-  /** Per way: when a whole burst is allowed again. */
+  /** For each way, the time at which a full burst is allowed again. */
   readonly #fullAt: Float64Array
 
   constructor(ways: number) {
     this.#fullAt = new Float64Array(ways)
   }
 
-  /** Refusals that could be sent at once. */
+  /** The number of refusals that could be sent now. */
   left(now: number, way: number): number {
     return Math.floor(BURST - Math.max(0, this.#fullAt[way]! - now) / EVERY_MS)
   }

@@ -1,5 +1,5 @@
-// A node that is nothing but the single-ring machine: raw packets in, raw packets out, no process groups, no services.
-// The laboratory runs it to look at the protocol alone, with more packets per second than a whole node could take.
+// A node that runs only the single-ring protocol on raw packets, without process groups or services. The simulator uses
+// it to test the protocol in isolation, at higher packet rates than a full node can handle.
 
 import { packetDataOffset, writePacketHeader, writePieceLength } from '../base/wire/pg.js'
 import { Loopback } from '../engine/node/loopback.js'
@@ -9,9 +9,9 @@ import { SingleRing } from '../engine/totem/single-ring.js'
 import type { HostServices, SimNode, SimNodeConfig } from './sim-node.js'
 
 export interface RingNodeOptions {
-  /** Sequence number from which every ring counts; near 2^32 it brings the wrap into reach. */
+  /** The first sequence number of every ring. A value near 2^32 exercises wraparound. */
   readonly firstSeq?: number
-  /** Something above the ring waits until each packet is safe. */
+  /** If true, the layer above the ring waits for each packet to become safe. */
   readonly awaitsSafe?: boolean
 }
 
@@ -19,13 +19,16 @@ export class RingNode implements SimNode {
   readonly ring: SingleRing
   readonly #loopback = new Loopback()
   readonly #room: number
-  /** Receivers read from the packing where a packet ends. */
+  /** True if payloads need a packing header, because receivers use it to find the end of a packet. */
   readonly #packs: boolean
   readonly #littleEndian: boolean
   #now = 0
-  /** False from the installation of a ring until the next token: there are no services to synchronise. */
+  /**
+   * Whether sending is allowed. False from a ring's installation until the next token, as there are no services to
+   * synchronise.
+   */
   #open = false
-  /** Places of the last packet delivered, and of the last safe one. */
+  /** The positions of the last delivered packet and of the last safe one. */
   #delivered = 0
   #safe = 0
 

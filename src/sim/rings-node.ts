@@ -1,6 +1,6 @@
-// A node on two redundant rings: any other node of the laboratory, and under it the machine of engine/rrp/, whose rings
-// are the links of the simulated network. It plays the driver of the machine: sends packets on the rings that it names,
-// and hands in what comes on each. Must not know: what the node above is, how rings are judged.
+// Runs any simulated node on two redundant rings, using engine/rrp/ with one simulated link per ring. It acts as that
+// state machine's driver: it sends packets on the selected rings and passes in those received. Must not depend on the
+// type of the wrapped node or on how faulty rings are detected.
 
 import { RedundantRings } from '../engine/rrp/redundant-rings.js'
 import { ringLogLine } from '../engine/rrp/words.js'
@@ -16,7 +16,7 @@ export class RingsNode implements SimNode {
   readonly #node: SimNode
   readonly #links: HostLinks
   readonly #others: readonly number[]
-  /** By the name of a source. */
+  /** The ring number for each source address. */
   readonly #ringOf: ReadonlyMap<string, number>
 
   constructor(plan: RingsPlan, factory: SimNodeFactory, config: SimNodeConfig, services: HostServices) {

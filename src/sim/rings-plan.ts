@@ -1,5 +1,5 @@
-// What a scenario says about redundant rings where nodes have them, and faults that leave one of two rings whole. Must
-// not know: how the rings work inside.
+// The redundant ring settings of a scenario, and faults that leave one of the two rings intact. Must not depend on the
+// internals of redundant rings.
 
 import type { RrpMode, RrpParameters } from '../engine/rrp/types.js'
 import type { TotemParameters } from '../engine/totem/parameters.js'
@@ -13,7 +13,7 @@ export interface RingsPlan {
 
 export const RINGS = 2
 
-/** As the daemon derives them, with times that keep their ratio to the token timeout of 1 s. */
+/** The daemon's parameters, with times scaled from their values at a token timeout of 1 s. */
 export function plannedRrpParameters({ tokenTimeoutMs, tokenRetransmitMs }: TotemParameters): RrpParameters {
   return {
     tokenExpiredTimeoutMs: tokenRetransmitMs,
@@ -28,14 +28,14 @@ export function chooseRings(prng: Prng): RingsPlan {
   return { mode: prng.pick(['passive', 'active']) }
 }
 
-/** After the end of a fault every ring is used again within this time: a test goes round, then the word of it. */
+/** The time after a fault within which every ring is in use again. A test packet circulates first, then its result. */
 export function ringsUpMs(totem: TotemParameters): number {
   return 1.5 * plannedRrpParameters(totem).autorecoveryCheckTimeoutMs
 }
 
 /**
- * Faults of one ring at a time, from `sinceMs` on. Between two of them all rings are in use again, so no configuration
- * may change. `scale` stretches their durations.
+ * Generates faults that affect one ring at a time, starting at `sinceMs`. All rings recover between faults, so the
+ * configuration must not change. `scale` multiplies the durations.
  */
 export function faultsOfOneRing(
   prng: Prng,
@@ -49,7 +49,7 @@ export function faultsOfOneRing(
   for (let count = 1 + prng.int(8); count > 0; count--) {
     const fault = chooseFault(prng, nodes, 'link', scale, RINGS)
     if (fault?.kind !== 'link') break
-    // No ring outlasts one that is late at every node, and does not fail.
+    // Add no delay: the membership cannot survive a ring that is slow at every node without failing.
     faults.push({ atMs: endMs, fault: { ...fault, extraMs: 0 } })
     endMs += fault.forMs + ringsUpMs(totem) + prng.exponential(totem.tokenTimeoutMs)
   }

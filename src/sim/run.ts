@@ -1,4 +1,5 @@
-// The laboratory's front door: runs a seed. Chooses the engine and the wire; everything else follows from the scenario.
+// The simulator's entry point, which runs a seed or a scenario. It selects the engine and the wire format; the scenario
+// determines everything else.
 
 import { ClusterNode } from '../engine/node/node.js'
 import { KnetNode } from './knet-node.js'
@@ -9,7 +10,7 @@ import type { SimNodeFactory } from './sim-node.js'
 import { type RunResult, Simulation, type SimulationOptions } from './simulation.js'
 import { wireOfHost } from './wire.js'
 
-/** `factory`: the engine, which gets the scenario's transport below it. */
+/** Returns a node factory that runs the engine from `factory` over the scenario's transport. */
 export function factoryFor(scenario: Scenario, factory: SimNodeFactory = engineOf(scenario)): SimNodeFactory {
   const { knet, rings } = scenario
   if (rings !== undefined) return (config, services) => new RingsNode(rings, factory, config, services)

@@ -1,6 +1,6 @@
-// A scenario as it stands in a file: JSON of exactly the fields of Scenario. In: the parsed JSON, from anywhere. Out: a
-// scenario that the simulation can run, or an error that names the field. Conditions, parameters of the protocol and
-// parts of the workload that a file does not mention are as in a quiet run, so that files outlive new ones.
+// Parses a scenario file: JSON with exactly the fields of Scenario. Input: untrusted parsed JSON. Output: a runnable
+// scenario, or an error that names the field. Omitted network conditions, protocol parameters and workload parts
+// default to those of a quiet run, so that old files stay valid when fields are added.
 
 import { LEGACY_NAMES } from '../base/wire/legacy-behaviour.js'
 import { KNET_LINKS_MAX, KNET_PACKET_MAX, type LinkMode } from '../engine/knet/types.js'
@@ -45,21 +45,21 @@ import { MACHINE_NAMES } from './workload/machines.js'
 import { LONGEST_MESSAGE } from './workload/message.js'
 
 const U32_MAX = 0xffffffff
-/** A day: no time in a scenario is longer. */
+/** The upper limit for any time in a scenario: one day. */
 const LONGEST_MS = 86_400_000
-/** Entries that a schedule may have. */
+/** The maximum number of faults in a schedule. */
 const MOST_FAULTS = 10_000
-/** Of bytes per millisecond, or of milliseconds, where none would stop a host for good. */
+/** The lower limit for rates and read times. A value of zero could stall a host forever. */
 const LEAST_AMOUNT = 0.001
 /** How much slower or faster than virtual time a host's clock may run. */
 const [SLOWEST_CLOCK, FASTEST_CLOCK] = [0.5, 2]
-/** Upper bound of numbers of things: groups, programs, messages. */
+/** The upper limit for counts of groups, clients and messages. */
 const MOST = 1000
-/** Of the events between a node and a slow program; there is one ring per program and direction. */
+/** The maximum size of a ring buffer between a node and a slow client. Each client has one per direction. */
 const LARGEST_RING_BYTES = 1 << 22
-/** Frames: room for the headers and some data; what knet takes, whose fragments fit any datagram. */
+/** The limits of the frame size: at least the headers and some data, and at most what knet can fragment. */
 const [SMALLEST_MTU, LARGEST_MTU] = [256, KNET_PACKET_MAX]
-/** IP packets on a link of knet, which says nothing where fewer than the least pass. */
+/** The limits of a knet link's MTU. knet does not report an MTU below the minimum. */
 const [SMALLEST_LINK_MTU, LARGEST_LINK_MTU] = [576, 65_535]
 const KNET_PRIORITY_MAX = 255
 const KEY_MAX = 255
@@ -93,7 +93,7 @@ const TOTEM_READERS = {
 
 const readTotem = object<TotemParameters>(TOTEM_READERS, SHORT_TIMERS)
 
-/** Any of them. */
+/** Reads any subset of the Totem parameters. */
 const readSomeTotem = object<Partial<TotemParameters>>(
   TOTEM_READERS,
   Object.fromEntries(Object.keys(TOTEM_READERS).map(name => [name, undefined])),
@@ -175,11 +175,11 @@ const readKnet = object<KnetPlan>({
 
 const readRings = object<RingsPlan>({ mode: oneOf<RingsPlan['mode']>(['passive', 'active']) })
 
-/** `links`: between two hosts. */
+/** Creates a reader for faults. `links` is the number of links between two hosts. */
 function faultReader(host: Reader<number>, links: number): Reader<Fault> {
   const readSides: Reader<number[][]> = (value, at) => {
     const sides = list(list(host, 1, LARGEST_CLUSTER), 2, LARGEST_CLUSTER)(value, at)
-    // A host on both sides would be cut off from itself.
+    // A host on both sides would be partitioned from itself.
     distinct(() => sides.flat())(value, at)
     return sides
   }
@@ -206,7 +206,7 @@ function faultReader(host: Reader<number>, links: number): Reader<Fault> {
   }
 }
 
-/** Throws a DataError that names the field. */
+/** Validates a parsed scenario. Throws a DataError that names the invalid field. */
 export function readScenario(value: unknown): Scenario {
   const size = LARGEST_CLUSTER
   const nodeIds = distinct(list(whole(1, U32_MAX), SMALLEST_CLUSTER, size))

@@ -1,15 +1,15 @@
-// The judge of recordings: sorts lives into engines and groups of members, has each kind judged, and writes the report.
-// In: lives as the reader gives them. Out: verdicts, and their text.
+// Checks recordings. It separates engine recordings from those of group members, checks each kind and formats the
+// report. Input: parsed recordings, one per process lifetime ("life"). Output: verdicts and their text.
 
 import type { EngineLife, Life, MemberLife } from '../../runtime/recorder/reader.js'
 import { judgeEngines } from './engine.js'
 import { judgeMembers } from './member.js'
 import type { TraceViolation, Verdict } from './verdict.js'
 
-/** Violations that are written out; a ring that is broken once has thousands. */
+/** The maximum number of violations printed. A single bug can cause thousands. */
 const SHOWN_MAX = 20
 
-/** Throws TraceError when recordings do not fit together. */
+/** Checks the recordings. Throws TraceError if they cannot be checked together. */
 export function judge(lives: readonly Life[]): Verdict[] {
   const engines = lives.filter((life): life is EngineLife => life.header.recorder === 'engine')
   const members = lives.filter((life): life is MemberLife => life.header.recorder === 'member')

@@ -1,17 +1,16 @@
-// Judges the recordings of engines. There is no common clock: the checkers get the events in an order that agrees with
-// all recordings, made from what the ring itself orders.
+// Checks engine recordings. They share no clock, so their events are merged into an order that is consistent with all
+// of them:
 //
-//   1  every node's events in the order in which it recorded them, its lives one after the other
-//   2  a packet is numbered before it is delivered, and after all lower sequence numbers of its ring
-//   3  as long as 1 and 2 allow it, all installations of a ring come before its first packet and before anybody leaves
-//      it
+// 1. Each node's events keep their recorded order, one process lifetime after another.
+// 2. A packet is numbered before it is delivered, and after all lower sequence numbers of its ring.
+// 3. Where 1 and 2 allow, all installations of a ring precede its first packet and any node's departure.
 //
-// If 1 and 2 contradict each other, no order exists at all: D4. In a correct run 3 never has to be given up, because
-// ring sequence numbers grow at every node. The moment at which others were where cannot be told otherwise: C7 is
-// judged on each node for itself.
+// If rules 1 and 2 conflict, no order exists, which violates D4. A correct run never has to relax rule 3, because ring
+// sequence numbers increase on every node. The true timing across nodes is unknown, so C7 is checked on each node
+// separately.
 //
-// What nodes without a recording did is known by its effects only. Their packets count as numbered where the first
-// receiver has them; that nobody saw such a node install, deliver or number something proves nothing.
+// Nodes without a recording are known only by their effects. Their packets count as numbered when they are first
+// delivered, and a missing installation, delivery or numbering on such a node is no violation.
 
 import { type RingIdentity, ringText } from '../../engine/totem/types.js'
 import type { EngineEvent } from '../../runtime/recorder/format.js'
@@ -24,19 +23,21 @@ import { type TraceViolation, type Verdict, verdictOn } from './verdict.js'
 
 const NO_RING: RingIdentity = { nodeId: 0, seq: 0 }
 
-/** Why an event has to wait: for nothing; for what only rule 3 puts before it; for what must come before it. */
+/**
+ * Why an event must wait in the merge: it need not ('none'), for rule 3 ('usual'), or for rule 1 or 2 ('necessary').
+ */
 type Obstacle = 'none' | 'usual' | 'necessary'
 
-/** Where the merge stands in the recordings of one node. */
+/** The merge's position in one node's recordings. */
 interface Reader {
   readonly history: NodeHistory
   stretch: number
   event: number
-  /** Number of the process under which the checker knows the present stretch. */
+  /** The checker's process index for the current stretch. */
   process: number
 }
 
-/** `lives`: recordings of engines, of one or more nodes. Throws TraceError when they cannot be judged together. */
+/** Checks the engine recordings of one or more nodes. Throws TraceError if they cannot be checked together. */
 export function judgeEngines(lives: readonly EngineLife[]): Verdict {
   return new EngineJudge(lives).judge()
 }
@@ -46,7 +47,7 @@ class EngineJudge {
   readonly #histories: Map<number, NodeHistory>
   readonly #readers: Reader[]
   readonly #rings = new Map<string, RingOrder>()
-  /** Stand for nodes of which a packet was numbered out of sight. */
+  /** Placeholder processes for nodes that sent packets whose numbering was not recorded. */
   readonly #unseenSenders = new Map<number, number>()
   readonly #remarks: string[] = []
   readonly #more: TraceViolation[] = []
@@ -116,7 +117,8 @@ class EngineJudge {
   }
 
   /**
-   * Takes the next event of a node if nothing worse than `tolerated` is in its way; false when it is, or there is none.
+   * Consumes a node's next event. Returns false if there is none, or if it must wait for a reason other than
+   * `tolerated`.
    */
   #step(reader: Reader, tolerated: Obstacle): boolean {
     const stretch = reader.history.stretches[reader.stretch]
@@ -142,7 +144,7 @@ class EngineJudge {
     return true
   }
 
-  /** Of the nodes that wait for nothing worse than that, the one on the oldest ring goes on. */
+  /** Breaks a stall: among the nodes that are blocked only by `tolerated`, advances the one on the oldest ring. */
   #force(tolerated: 'usual' | 'necessary'): boolean {
     let chosen: Reader | undefined
     let oldest = Number.POSITIVE_INFINITY
@@ -182,7 +184,7 @@ class EngineJudge {
     }
   }
 
-  /** Packets that nobody is seen to number are passed when something behind them wants to happen. */
+  /** Adds packets whose numbering was not recorded, when a later event depends on them. */
   #passUnseen(order: RingOrder, wanted: number): void {
     while (order.passed < wanted) {
       const packet = order.packets[order.passed]!
@@ -280,7 +282,10 @@ class EngineJudge {
     }
   }
 
-  /** The process is done with its configuration; `complete`: all of its packets must have come back. */
+  /**
+   * Counts the process's own packets at the end of a configuration. `complete` means that it must have delivered all of
+   * them.
+   */
   #countOwn(index: number, complete: boolean): void {
     const own = this.#process(index).view?.ownNumbered ?? 0
     if (complete) this.#counts.ownJudged += own

@@ -1,7 +1,6 @@
-// What the recordings of one node tell, life after life, and where they tell nothing. In: the lives of its engine. Out:
-// stretches of events without a gap, and the ring sequence numbers at which the node may have done something unseen:
-// before its first recorded configuration, between two lives, around a gap, and from the last configuration before a
-// recording was cut off.
+// The recorded history of one node across restarts, and its gaps. Input: the node's engine recordings. Output: gap-free
+// stretches of events, and the ring sequence numbers for which events may be missing: before the first recorded
+// configuration, between two lifetimes, around a gap, and from the last configuration of a truncated recording.
 
 import { ringText } from '../../engine/totem/types.js'
 import type { EndKind, EngineEvent } from '../../runtime/recorder/format.js'
@@ -10,14 +9,14 @@ import { TraceError } from './verdict.js'
 
 export interface Stretch {
   readonly place: string
-  /** Begins behind a gap, with an installation. */
+  /** True if the stretch follows a gap. It then starts with a ring installation. */
   readonly resumed: boolean
   readonly events: readonly EngineEvent[]
-  /** Undefined when it just stops: a gap follows, or the recording was cut off. */
+  /** How the process ended. Undefined if a gap follows or the recording is truncated. */
   readonly end: EndKind | undefined
 }
 
-/** Ring sequence numbers, both ends included. */
+/** An inclusive range of ring sequence numbers for which events may be missing. */
 interface BlindSpot {
   readonly from: number
   readonly to: number
@@ -44,7 +43,7 @@ export class NodeHistory {
     this.#findBlindSpots()
   }
 
-  /** The node may have done something on such a ring that is not in its recordings. */
+  /** Whether the node's events on a ring with this sequence number may be missing from its recordings. */
   isBlind(ringSeq: number): boolean {
     return this.#blind.some(({ from, to }) => ringSeq >= from && ringSeq <= to)
   }
@@ -59,7 +58,7 @@ export class NodeHistory {
       if (first !== undefined) {
         this.#blind.push({ from, to: first - 1 })
         const last = rings.at(-1)!
-        // Who has ended in order did nothing more on its last ring.
+        // If the end was recorded, no events are missing from the last ring.
         from = end === undefined ? last : last + 1
       }
       if (end === 'settled') from = Number.POSITIVE_INFINITY
@@ -73,7 +72,7 @@ function stretchesOf(life: EngineLife): Stretch[] {
   let events: EngineEvent[] = []
   let resumed = false
   const close = (end: EndKind | undefined): void => {
-    // Behind a gap nothing can be told before the next configuration.
+    // After a gap, events cannot be checked until the next configuration.
     const start = resumed ? events.findIndex(({ event }) => event === 'regular') : 0
     stretches.push({ place: life.place, resumed, events: start < 0 ? [] : events.slice(start), end })
   }
@@ -89,7 +88,7 @@ function stretchesOf(life: EngineLife): Stretch[] {
   return stretches
 }
 
-/** Of each node that has one; remarks on what is missing from them go to `remark`. */
+/** Builds the history of each recorded node. Gaps and truncations are reported to `remark`. */
 export function historiesOf(lives: readonly EngineLife[], remark: (text: string) => void): Map<number, NodeHistory> {
   const byNode = new Map<number, EngineLife[]>()
   for (const life of lives) {

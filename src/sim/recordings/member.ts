@@ -1,7 +1,7 @@
-// Judges the recordings of members of one group: what each saw between two ring configurations. It sees messages, no
-// packets. A message whose fragments straddle a change counts where it was completed, and who joined its sender at that
-// change may lack it, with what was packed behind it (withoutStraddlers). Messages that no recorder made carry no
-// counter and cannot be told apart; they are counted and not judged.
+// Checks the recordings of one group's members by comparing what each received between two ring configurations. Members
+// see messages, not packets. A message whose fragments span a configuration change belongs to the ring on which it was
+// completed. Members that joined its sender in that change may miss it, along with the messages packed after it (see
+// withoutStraddlers). Messages not sent by a recorder have no counter, so they are counted but not checked.
 
 import { ringText } from '../../engine/totem/types.js'
 import { isCutOff, type MemberLife } from '../../runtime/recorder/reader.js'
@@ -15,9 +15,9 @@ interface Message {
   readonly t: number
 }
 
-/** What one member saw between two ring configurations. */
+/** The messages that one member received between two ring configurations. */
 interface Epoch {
-  /** Empty for what came before the first configuration. */
+  /** The ring id as text, or empty before the first configuration. */
   readonly ring: string
   readonly ringSeq: number
   readonly members: readonly number[]
@@ -28,7 +28,7 @@ interface Epoch {
 interface Sent {
   readonly hash: number
   readonly bytes: number
-  /** Number of configurations that the sender had been told of. */
+  /** The number of configurations that the sender had received when it sent the message. */
   readonly epochs: number
 }
 
@@ -54,7 +54,7 @@ class Member {
         const { hash, bytes } = event
         this.sent.set(event.counter, { hash, bytes, epochs: this.epochs.length })
       }
-      // The same configuration is told again to one who joins a group after the ring has formed.
+      // A client that joins a group after the ring has formed receives the same configuration again.
       else if (event.event === 'ring' && ringText(event.ring) !== epoch.ring) {
         epoch = {
           ring: ringText(event.ring),
@@ -72,7 +72,7 @@ class Member {
     }
   }
 
-  /** Index of the epoch on that ring; -1 when it was never there. */
+  /** The index of the epoch on this ring, or -1 if the member was never on it. */
   epochOn(ring: string): number {
     return ring === '' ? -1 : this.epochs.findIndex(epoch => epoch.ring === ring)
   }
@@ -81,13 +81,13 @@ class Member {
     return this.epochs[this.epochOn(ring) - 1]?.ring
   }
 
-  /** It ended when it wanted to, in a group that went on. */
+  /** Whether the member finished cleanly, rather than failing or leaving a truncated recording. */
   get orderly(): boolean {
     return this.end === 'left' || this.end === 'settled'
   }
 }
 
-/** `lives`: recordings of members of one group. */
+/** Checks the recordings of the members of one group. */
 export function judgeMembers(group: string, lives: readonly MemberLife[]): Verdict {
   return new GroupJudge(group, lives).judge()
 }
@@ -146,9 +146,9 @@ class GroupJudge {
   #judgeAlone(member: Member): void {
     this.#counts.unmarked += member.unmarked
     this.#judgeMemberships(member)
-    /** Per sender: counters delivered, and the one that is due. */
+    /** For each sender, the counters delivered so far and the next expected counter. */
     const seen = new Map<string, { readonly counters: Set<number>; next: number }>()
-    /** Senders that kept this node company in every configuration since their last delivery. */
+    /** The senders that have moved with this node through every configuration since their last delivered message. */
     let together = new Set<string>()
     let previous: Epoch | undefined
     let highest = -1
@@ -190,7 +190,7 @@ class GroupJudge {
     this.#judgeOwn(member, seen.get(member.name)?.counters ?? new Set())
   }
 
-  /** B1 and B5 against the sender's own recording. */
+  /** Checks B1 and B5 against the sender's own recording. */
   #judgeOrigin(member: Member, message: Message): void {
     const sender = this.#byName.get(message.sender)
     const what = `message ${message.counter} of ${message.sender}`
@@ -220,7 +220,7 @@ class GroupJudge {
     }
   }
 
-  /** S2: every list of members follows from the one before. */
+  /** Checks S2: each member list equals the previous one with the joins and leaves applied. */
   #judgeMemberships(member: Member): void {
     let known: Set<string> | undefined
     for (const event of member.life.events) {
@@ -228,7 +228,7 @@ class GroupJudge {
       this.#counts.memberships++
       const before = known
       known = new Set(event.members)
-      // The first event tells a member the list that it has joined.
+      // The first event has no previous list to compare with.
       if (before === undefined) continue
       const expected = new Set(before)
       for (const { member: left } of event.left) expected.delete(left)
@@ -239,7 +239,7 @@ class GroupJudge {
     }
   }
 
-  /** Whether a sender's node went with this one from one ring straight to the next, by the sender's own recording. */
+  /** Whether the sender's own recording shows that it also moved directly from ring `from` to ring `to`. */
   #movedTogether(sender: string, from: string, to: string, member: Member): boolean {
     if (sender === member.name) return true
     const other = this.#byName.get(sender)
@@ -281,7 +281,7 @@ class GroupJudge {
       const difference = firstDifference(
         this.#withoutStraddlers(one, epoch, other, match),
         this.#withoutStraddlers(other, match, one, epoch),
-        // A member that joined while the ring stood saw only the end of it; its first configuration is such a one.
+        // A member may have joined its first ring late, and then saw only the end of that ring's messages.
         i > 0 && j > 0,
         wentOnTogether || (one.end === 'settled' && other.end === 'settled'),
       )
@@ -289,7 +289,7 @@ class GroupJudge {
     }
   }
 
-  /** D4, and B5 where the sender's own recording does not tell. */
+  /** Checks D4 on the messages that both members received, and B5 in case the sender's recording is missing. */
   #judgeCommon(one: Member, mine: readonly Message[], theirs: readonly Message[], place: string): void {
     const places = new Map(theirs.map((message, i) => [key(message), i]))
     let last = -1
@@ -311,10 +311,11 @@ class GroupJudge {
   }
 
   /**
-   * What one member delivered on a ring, less what another one that came from elsewhere could not: the first messages
-   * of a sender with whom the former came. The first of them may have begun in the ring before, and the others were
-   * packed behind it. Joiners throw packets away until one ends with a whole message, which happens once the sender's
-   * queue has run empty; so all of them were handed over before the sender knew of the ring.
+   * Returns the messages that `member` delivered on a ring, minus those that `other`, coming from a different ring,
+   * could not receive. These are the first messages of a sender that moved together with `member`: the first may have
+   * started on the previous ring, and the rest were packed after it. Joining nodes discard packets until one ends with
+   * a complete message, which happens once the sender's queue is empty. So all these messages were submitted before the
+   * sender learned of the ring.
    */
   #withoutStraddlers(member: Member, epoch: Epoch, other: Member, match: Epoch): readonly Message[] {
     const from = member.ringBefore(epoch.ring)
@@ -372,8 +373,8 @@ class GroupJudge {
 }
 
 /**
- * Where two lists differ that are pieces of one order: both begin at its beginning (`sameStart`), or both go to its end
- * (`sameEnd`), or they only overlap.
+ * Describes the first difference between two slices of one total order. The slices may share their start (`sameStart`),
+ * their end (`sameEnd`), or only overlap.
  */
 function firstDifference(
   one: readonly Message[],
@@ -397,7 +398,7 @@ function firstDifference(
   return undefined
 }
 
-/** Where each of the lists begins that have to be equal. */
+/** Returns the offset in each list at which the common part starts. */
 function overlap(
   one: readonly Message[],
   other: readonly Message[],

@@ -1,24 +1,24 @@
-// The packets of one ring in the order of their sequence numbers, as far as any recording shows them, and how many of
-// them the merge has passed. Sequence numbers wrap; they are counted from one that was seen.
+// The recorded packets of one ring in sequence number order, and the merge's progress through them. Sequence numbers
+// wrap, so they are compared relative to one recorded number.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 
-/** No ring has more packets under way than its window, a few hundred; a wider hole is no hole but another number. */
+/** The largest plausible gap in sequence numbers. A ring has at most a window of a few hundred packets in flight. */
 const HOLE_MAX = 1 << 16
 
 export interface Packet {
   readonly seq: number
-  /** Recordings that have it numbered and that the merge has not come to yet. */
+  /** The number of recorded numberings of this packet that the merge has not reached yet. */
   numberings: number
-  /** As its first receiver has it; undefined while only its numbering was seen, or nothing at all. */
+  /** The sender according to the first recorded delivery, or undefined if no delivery was recorded. */
   origin: number | undefined
 }
 
 export class RingOrder {
   readonly ring: RingIdentity
-  /** Recorded installations that the merge has not come to yet. */
+  /** The number of recorded installations that the merge has not reached yet. */
   installations = 0
-  /** Packets passed. */
+  /** The number of packets that the merge has passed. */
   passed = 0
   packets: readonly Packet[] = []
   readonly #seen = new Map<number, Packet>()
@@ -38,7 +38,10 @@ export class RingOrder {
     else packet.origin ??= origin
   }
 
-  /** All recordings have been looked through. Returns the packets that stand too far away to belong to this ring. */
+  /**
+   * Sorts the packets once all recordings are scanned. Returns those whose numbers are too distant to belong to this
+   * ring.
+   */
   close(): readonly Packet[] {
     const seen = [...this.#seen.values()]
     const reference = seen[0]?.seq ?? 0
@@ -63,13 +66,13 @@ export class RingOrder {
     return strange
   }
 
-  /** Nobody is seen to number any of the packets before that place that have not been passed. */
+  /** Whether the merge can advance to `place` without skipping a recorded numbering. */
   canPass(place: number): boolean {
     for (let i = this.passed; i < place; i++) if (this.packets[i]!.numberings > 0) return false
     return true
   }
 
-  /** Undefined for one that does not belong to this ring. */
+  /** The position of a packet, or undefined if it does not belong to this ring. */
   placeOf(seq: number): number | undefined {
     return this.#places.get(seq)
   }

@@ -1,11 +1,11 @@
-// What judging recordings comes to: for every property what was looked at, what is wrong, and what could not be judged
-// for want of a trace. A property about which nothing could be said appears with nothing judged, never as passed.
+// The result of checking recordings. For each property it lists what was checked, the violations, and what could not be
+// checked for lack of a trace. A property without evidence is reported as not judged, never as passed.
 
 export interface TraceViolation {
   readonly property: string
-  /** Whose trace shows it: "node 2" or "member 1:4711". */
+  /** The recording that shows the violation, such as "node 2" or "member 1:4711". */
   readonly where: string
-  /** On the clock of that recorder, ms since its start. */
+  /** The time in ms since that recorder started. */
   readonly t: number
   readonly text: string
 }
@@ -13,16 +13,16 @@ export interface TraceViolation {
 export interface PropertyVerdict {
   readonly property: string
   readonly title: string
-  /** How many of what. */
+  /** The number of items checked; `unit` says what they are. */
   readonly judged: number
   readonly unit: string
   readonly notJudged: readonly string[]
 }
 
 export interface Verdict {
-  /** What was judged, for the head of the report. */
+  /** The heading of the report, which names the checked recordings. */
   readonly subject: string
-  /** Gaps, traces cut off, nodes without a trace. */
+  /** Notes on gaps, truncated traces and nodes without a trace. */
   readonly remarks: readonly string[]
   readonly properties: readonly PropertyVerdict[]
   readonly violations: readonly TraceViolation[]
@@ -52,7 +52,10 @@ export const TITLES: Readonly<Record<string, string>> = {
   S2: 'member lists',
 }
 
-/** The verdict on one property; `notJudged`: how many, and what they are. Nothing is said of none. */
+/**
+ * Builds the verdict on one property. `notJudged` lists counts and descriptions of unchecked items; zero counts are
+ * omitted.
+ */
 export function verdictOn(
   property: string,
   judged: number,
@@ -68,5 +71,5 @@ export function verdictOn(
   }
 }
 
-/** Recordings that cannot be judged together. */
+/** Thrown for recordings that cannot be checked together. */
 export class TraceError extends Error {}

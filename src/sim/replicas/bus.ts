@@ -1,13 +1,13 @@
-// An idealised ring for replicas: messages in one order, delivered when every node has them, or, to programs with
-// agreed delivery, as soon as their place is known; rings that break at any moment, with messages that only some have,
-// and gaps. No Totem, no process groups: thousands of histories a minute. In: single steps, each of one node. Out:
-// events for the programs of the nodes.
+// An idealised ring for testing replicas. Messages are totally ordered. Safe delivery waits until every node has a
+// message; agreed delivery only until its position is known. Rings can break at any time, leaving gaps and messages
+// that only some nodes have. Without Totem and process groups, it runs thousands of histories a minute. Input: single
+// steps of individual nodes. Output: events for the nodes' clients.
 
 import { earlyKindOf } from '../../base/wire/cpg-safety-ipc.js'
 import type { ReplicaAddress } from '../../library/replication/consensus/replica-id.js'
 import type { Prng } from '../prng.js'
 
-/** What a program in the group is told. */
+/** An event delivered to a client in the group. */
 export type BusEvent =
   | { readonly kind: 'members'; readonly members: readonly ReplicaAddress[]; readonly isOfRing: boolean }
   | { readonly kind: 'ring'; readonly ring: BusRingId; readonly nodes: readonly number[] }
@@ -20,10 +20,12 @@ export interface BusRingId {
   readonly seq: number
 }
 
-/** One program in the group. Another one of the same address is another object. */
+/** A client in the group. Clients are compared by object identity, because addresses are reused. */
 export interface BusProgram extends ReplicaAddress {
   readonly inbox: BusEvent[]
-  /** It gets what every node has, and is told when that is uncertain. Otherwise nothing is said of other nodes. */
+  /**
+   * If true, the client gets safe delivery and is notified when safety is uncertain. Otherwise it gets agreed delivery.
+   */
   readonly hasSafeDelivery: boolean
 }
 
@@ -38,18 +40,18 @@ interface BusRing {
   readonly messages: Ordered[]
 }
 
-/** From one ring to the next, as in Totem. */
+/** The increment of the ring sequence number, as in Totem. */
 const RING_STEP = 4
 /** A node may receive this many messages ahead of the first that it lacks. */
 const WINDOW = 4
 
-/** What the programs of a node with one kind of delivery have been told. */
+/** The delivery state of a node's clients that use one delivery mode. */
 class BusDelivery {
   readonly isSafe: boolean
   readonly #host: BusHost
   /** All messages before this one have been delivered. */
   told = 0
-  /** The messages before this one include the last record. */
+  /** The position after the last delivered record message. */
   recorded = 0
   #group: readonly BusProgram[] = []
 
@@ -58,7 +60,7 @@ class BusDelivery {
     this.isSafe = isSafe
   }
 
-  /** The programs in the group that it serves. */
+  /** This node's clients that are in the group and use this delivery mode. */
   get #served(): readonly BusProgram[] {
     return this.#host.programs.filter(
       program => program.hasSafeDelivery === this.isSafe && this.#group.includes(program),
@@ -72,7 +74,7 @@ class BusDelivery {
   deliver(ring: BusRing, message: Ordered): void {
     if (message.kind === 'message') {
       const { program, bytes } = message
-      // Each program gets bytes of its own.
+      // Each client gets its own copy of the bytes.
       for (const own of this.#served) own.inbox.push({ kind: 'message', from: program, bytes: bytes.slice() })
       return
     }
@@ -87,7 +89,10 @@ class BusDelivery {
     if (message.kind === 'join' && this.#served.includes(message.program)) message.program.inbox.push(event)
   }
 
-  /** Of agreed delivery: first who has gone, then who has come, and neither if nobody has. */
+  /**
+   * Reports a new ring's members. With agreed delivery, departures come first, then arrivals, and empty changes are
+   * skipped.
+   */
   #begin(members: readonly BusProgram[]): void {
     if (!this.isSafe) {
       const stayed = this.#group.filter(
@@ -110,9 +115,9 @@ export class BusHost {
   isUp = true
   programs: BusProgram[] = []
   ring: BusRing | undefined
-  /** Nodes that have come from the last ring together with this one. */
+  /** The nodes that moved from the previous ring together with this node. */
   companions: readonly number[] = []
-  /** Sent, without a place in the order yet. */
+  /** Messages that were sent but are not yet ordered. */
   queue: Ordered[] = []
   ringSeq = 1
   readonly received = new Set<number>()
@@ -130,7 +135,7 @@ export class BusHost {
     while (this.received.has(this.whole)) this.whole++
   }
 
-  /** The process of the node starts, or goes to another ring. */
+  /** Resets the node's ring state when it moves to another ring, or restarts (`ring` is undefined). */
   enter(ring: BusRing | undefined): void {
     this.ring = ring
     this.received.clear()
@@ -140,7 +145,7 @@ export class BusHost {
     this.agreed.told = 0
     if (ring !== undefined) this.ringSeq = ring.id.seq
     else this.companions = []
-    // The next ring begins with the members of the group.
+    // Drop pending joins and leaves, because the next ring starts with the full member list.
     this.queue = this.queue.filter(({ kind }) => kind === 'message')
   }
 }
@@ -163,7 +168,7 @@ export class SafeBus {
     if (host.ring !== undefined) host.queue.push({ kind: 'join', program })
   }
 
-  /** The program has been killed: its node says so. What it sent before still travels. */
+  /** Announces that a client was killed. Messages that it already sent are still delivered. */
   leave(host: BusHost, program: BusProgram): void {
     host.programs = host.programs.filter(other => other !== program)
     if (host.ring !== undefined) host.queue.push({ kind: 'leave', program })
@@ -180,7 +185,7 @@ export class SafeBus {
     host.queue.push({ kind: 'message', program, bytes })
   }
 
-  /** One message arrives at a node, not always the next one. */
+  /** Lets one message arrive at a node, possibly out of order. */
   receive(host: BusHost): boolean {
     if (host.ring === undefined) return false
     const missing: number[] = []
@@ -192,7 +197,10 @@ export class SafeBus {
     return true
   }
 
-  /** The next message is delivered: safely if all nodes of the ring have it. Records and receipts wait less. */
+  /**
+   * Delivers the next message. Safe delivery waits until all nodes have it, but records and receipts may be delivered
+   * earlier.
+   */
   tell(host: BusHost): boolean {
     const { ring } = host
     if (ring === undefined) return false
@@ -204,7 +212,7 @@ export class SafeBus {
       const kind = message.kind === 'message' ? earlyKindOf(message.bytes, 0, message.bytes.length) : undefined
       const needed = kind === 'record' ? 0 : kind === 'receipt' ? delivery.recorded : told + 1
       const isEverywhere = ring.hosts.every(other => other.isUp && other.ring === ring && other.whole >= needed)
-      // The exchange of members is not an application's message.
+      // The membership exchange is not an application message, so it does not wait for safety.
       if (isSafe && needed > 0 && !isEverywhere && message.kind !== 'begin') continue
       if (kind === 'record') delivery.recorded = told + 1
       delivery.told++
@@ -214,7 +222,7 @@ export class SafeBus {
     return isTold
   }
 
-  /** The next message of a node gets its place in the order. */
+  /** Assigns the node's next message its position in the total order. */
   number(host: BusHost): boolean {
     const { ring } = host
     if (ring === undefined || host.safe.told === 0) return false
@@ -225,7 +233,7 @@ export class SafeBus {
     return true
   }
 
-  /** The nodes form these rings. Nodes that come from one ring exchange what they have of it. */
+  /** Forms the given rings. Nodes that come from the same ring first exchange its messages. */
   reform(groups: readonly (readonly BusHost[])[]): void {
     for (const hosts of groups) {
       const olds = new Set(hosts.map(({ ring }) => ring))
@@ -251,7 +259,7 @@ export class SafeBus {
     for (const host of along) {
       host.companions = nodes
       for (const delivery of [host.safe, host.agreed]) {
-        // Members were exchanged, and the last node learns of it now.
+        // The membership exchange had completed, but this node had not delivered it yet.
         if (delivery.told === 0 && gap > 0) delivery.deliver(old, old.messages[delivery.told++]!)
         if (delivery.isSafe) delivery.emit({ kind: 'uncertain', nodes })
         while (delivery.told < gap) delivery.deliver(old, old.messages[delivery.told++]!)

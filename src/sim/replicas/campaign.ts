@@ -1,4 +1,4 @@
-// Many histories of replicas, and what they had in them. In: seeds, one after the other. Out: counts, faults.
+// Aggregates the results of many replica histories. Input: one seed at a time. Output: counts and failures.
 
 import { REPLICA_SIGHTS } from './judge.js'
 import { OPERATOR_SIGHTS } from './operator/judge.js'
@@ -18,7 +18,7 @@ export interface HistoryOutcome {
   readonly fault: string | undefined
 }
 
-/** By the name of the simulator's command. */
+/** The kinds of history, by simulator command name. */
 export const HISTORY_KINDS = {
   replicas: { sights: REPLICA_SIGHTS, run: runReplicaHistory },
   operator: { sights: OPERATOR_SIGHTS, run: (seed, tell) => runOperatorHistory(seed, { tell }) },
@@ -42,7 +42,7 @@ export function createReplicaCounts({ sights }: HistoryKind): ReplicaCounts {
   }
 }
 
-/** One more history; returns its fault, if it has one. */
+/** Adds one history to the counts, and returns its failure, if any. */
 export function countHistory(
   { committed, answers, sights, fault }: HistoryOutcome,
   counts: ReplicaCounts,

@@ -1,6 +1,6 @@
-// A directory on the disk of a simulated node. What a replica writes gets there in its own time; what has not when the
-// replica dies is lost, but for a beginning of it. In: writes, moments in which some of them are done. Out: how far the
-// log is stored; after a restart, what there is.
+// A replica's data directory on a simulated disk. Writes complete asynchronously and in order, so a crash keeps only a
+// prefix of the pending ones. Input: writes, and the moments at which they complete. Output: how much of the log is
+// stored, and the stored data after a restart.
 
 import type {
   ReplicaImage,
@@ -23,7 +23,7 @@ interface StoredLogFiles {
   length: number
 }
 
-/** What the replica that writes wants to know. */
+/** The storage notifications that a replica receives. */
 export interface StorageReader {
   storageFailed(): void
   rewrite(): void
@@ -35,14 +35,14 @@ export class SimDirectory implements ReplicaStorage {
   readonly home: ReplicaId
   #promised: Term = NO_TERM
   #current: StoredLogFiles = { log: 0, image: undefined, entries: [], length: 0 }
-  /** What comes after an image that is not there yet. */
+  /** The entries that follow an image that is not yet written. */
   #next: StoredLogFiles | undefined
   #lastStart: Write | undefined
   #promises: Term[] = []
   #writes: Write[] = []
   #reader: StorageReader | undefined
   #isBroken = false
-  /** Entries in the last write; 0 if something else was written since. */
+  /** The number of entries in the last write, or 0 if something else was written since. */
   #lastBatch = 0
 
   constructor(home: ReplicaId, restored?: { readonly length: number; readonly image: ReplicaImage }) {
@@ -61,7 +61,7 @@ export class SimDirectory implements ReplicaStorage {
     return { promised: this.#promised, image, entries, committed: 0 }
   }
 
-  /** What waits is lost, and so is what comes until it works again. */
+  /** Breaks the disk. Pending writes are lost, as are new ones until `repair`. */
   fail(): void {
     this.#isBroken = true
     this.#writes = []
@@ -77,12 +77,12 @@ export class SimDirectory implements ReplicaStorage {
     this.#reader?.rewrite()
   }
 
-  /** The last entry in the files that count; undefined if they have only an image. */
+  /** The last entry in the current files, or undefined if they hold only an image. */
   get lastEntry(): StoredEntry | undefined {
     return this.#current.entries.at(-1)
   }
 
-  /** The image that counts. */
+  /** The image that a restart would load. */
   get image(): ReplicaImage | undefined {
     return this.#current.image
   }
@@ -91,7 +91,7 @@ export class SimDirectory implements ReplicaStorage {
     return this.#writes.length
   }
 
-  /** The replica has died. */
+  /** Closes the directory after the replica exits, discarding pending writes. */
   close(): void {
     this.#reader = undefined
     this.#isBroken = false
@@ -102,7 +102,7 @@ export class SimDirectory implements ReplicaStorage {
     this.#next = undefined
   }
 
-  /** As many writes are done, and promises. */
+  /** Completes `count` pending writes and, if `withPromises` is set, all pending promises. */
   write(count: number, withPromises = count > 0): void {
     const writes = this.#writes.splice(0, count)
     if (writes.length > 0) this.#lastBatch = writes.length - 1 - writes.findLastIndex(({ kind }) => kind !== 'entry')
@@ -129,7 +129,7 @@ export class SimDirectory implements ReplicaStorage {
   #write(write: Write): void {
     if (write.kind === 'start') {
       const { log, length } = write
-      // An image that was not finished is none. The entries after it are good if the log is still the same.
+      // An unfinished image is discarded. The entries after it remain valid if the log has not been replaced.
       if (this.#next?.log === this.#current.log) this.#current.entries.push(...this.#next.entries)
       this.#next = { log, image: undefined, entries: [], length }
       this.#lastStart = write
@@ -148,7 +148,7 @@ export class SimDirectory implements ReplicaStorage {
     if (log === this.#current.log) this.#reader?.stored(log, length)
   }
 
-  // ReplicaStorage
+  // The implementation of ReplicaStorage.
 
   promise(term: Term): void {
     this.#promises.push(term)

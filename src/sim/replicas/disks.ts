@@ -1,5 +1,6 @@
-// The disks of all nodes in one history: of which kind they are, who writes where, what goes wrong with them. In:
-// replicas that start and die. Out: directories. Has chance of its own: without disks, a history stays as it was.
+// The disks of all nodes in one history: their kind, the directory that each replica uses, and their failures. Input:
+// replica starts and crashes. Output: directories. It has its own random stream, so histories without disks are
+// unaffected.
 
 import type { ConsensusCore } from '../../library/replication/consensus/core.js'
 import { type ReplicaId, sameReplica } from '../../library/replication/consensus/replica-id.js'
@@ -7,19 +8,21 @@ import { majorityOf } from '../../library/replication/consensus/voters.js'
 import { Prng } from '../prng.js'
 import { SimDirectory } from './disk.js'
 
-/** `files`: replicas write, and do not wait for it. */
+/** The storage modes. With `files`, replicas write to disk but do not wait for the writes. */
 const KINDS = ['no disks', 'no disks', 'files', 'durable', 'durable'] as const
-/** Share of starts in another directory than the last one; the seed chooses. */
+/** The probabilities that a replica restarts in a different directory. The seed selects one. */
 const LOSS_RATES = [0, 0, 0.05, 0.3] as const
-/** The node to which that happens, and which then may have several replicas. Two nodes would be a majority of three. */
+/**
+ * The only node that loses directories, and may then run several replicas. Two such nodes would be a majority of three.
+ */
 const CARELESS_NODE = 2
-/** Share of a replica's turns in which its disk gets on. */
+/** The probabilities that a disk makes progress in a replica's turn. */
 const SPEEDS = [0.9, 0.3] as const
 const WRITES_AT_ONCE = 10
-/** Share of a disk's turns in which it stops working, and in which it works again. */
+/** The probabilities per disk turn of a failure and of a repair. */
 const FAILURES = 0.002
 const REPAIRS = 0.1
-/** Share of steps. */
+/** The probability of a power cut in each step. */
 const POWER_CUTS = 0.002
 
 export class SimDisks {
@@ -45,7 +48,7 @@ export class SimDisks {
     return this.kind === 'durable' && !this.#isCareless(node) ? 1 : most
   }
 
-  /** For a replica that starts: a directory that its node has, or a new one. */
+  /** Selects an existing or new directory for a starting replica. */
   open(replica: ReplicaId): { readonly directory?: SimDirectory; readonly isDurable?: boolean } {
     if (this.kind === 'no disks') return {}
     const free = this.#directories.filter(({ home, isFree }) => home.nodeId === replica.nodeId && isFree)
@@ -76,7 +79,7 @@ export class SimDisks {
     else directory.write(1 + this.#prng.int(WRITES_AT_ONCE))
   }
 
-  /** Fewer than a majority of the directories that count in this log are in use, because one was lost. */
+  /** Whether a lost directory has left fewer than a majority of this log's voting directories in use. */
   areLost({ memory }: ConsensusCore, programs: readonly { readonly directory: SimDirectory | undefined }[]): boolean {
     if (this.#lossRate === 0) return false
     const { voters, homes } = memory.log

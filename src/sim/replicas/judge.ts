@@ -1,8 +1,8 @@
-// What must hold for replicas that answer when committed: there is one committed history, all replicas have beginnings
-// of it, no state goes back, nothing counts twice. Another history may begin only when nobody remembers the last one.
-// In: what each replica commits. Throws at the first violation.
+// Checks replicas that acknowledge on commit: there is one committed history, every replica holds a prefix of it, no
+// state moves backwards, and no command is applied twice. A new history may start only when no replica remembers the
+// previous one. Input: each replica's commits. Throws at the first violation.
 
-/** What a history may have in it; a campaign without one of these says nothing about it. */
+/** The events that a history can cover. A campaign that never hits one of them has not tested it. */
 export const REPLICA_SIGHTS = [
   'answered',
   'state given',
@@ -32,10 +32,10 @@ export interface StateContent {
 
 export interface JudgedReplica {
   readonly name: string
-  /** Of its log. */
+  /** The state id of the replica's log. */
   readonly stateId: string
   readonly remembers: boolean
-  /** What its program has: a state, and the entry after which it is as it is. */
+  /** The state held by the replica's state machine: its id and the index of the last applied entry. */
   readonly content: StateContent
 }
 
@@ -46,11 +46,11 @@ export class CommitJudge {
   answers = 0
   #stateId = ''
   #history: string[] = []
-  /** Of each state, as far as it got. */
+  /** The committed history of each state id. */
   readonly #histories = new Map<string, string[]>()
   #seen = new Set<string>()
   readonly #refused = new Set<string>()
-  /** Refused by a history that may be lost itself, when an older one continues. */
+  /** Commands rejected by the current history. The rejection may be lost if an older history is resumed. */
   readonly #outdated = new Set<string>()
   #isOrdered = false
   readonly #alive: () => Iterable<JudgedReplica>
@@ -65,12 +65,12 @@ export class CommitJudge {
     return this.#history.length
   }
 
-  /** All that is committed by now. */
+  /** The current end of the committed history. */
   get mark(): StateContent {
     return { stateId: this.#stateId, index: this.#history.length }
   }
 
-  /** A replica says that it has everything up to a mark. */
+  /** Checks that a replica that completed a sync has everything up to `mark`. */
   synced({ name, content }: JudgedReplica, mark: StateContent): void {
     this.sights.add('synchronised')
     if (content.stateId === mark.stateId && content.index < mark.index) {
@@ -78,7 +78,7 @@ export class CommitJudge {
     }
   }
 
-  /** What is known to be committed, up to a place in the log. */
+  /** The committed entries up to a log index. */
   upTo(index: number): readonly string[] {
     return this.#history.slice(0, index)
   }
@@ -103,7 +103,7 @@ export class CommitJudge {
     this.#seen.add(words)
   }
 
-  /** A replica reads from its disk that an entry was committed. */
+  /** Checks a committed entry that a replica read from its disk. */
   resumed({ name, stateId }: JudgedReplica, index: number, words: string): void {
     this.sights.add('continued from disks')
     if (stateId === this.#stateId && this.#history[index - 1] !== words) {
@@ -111,7 +111,10 @@ export class CommitJudge {
     }
   }
 
-  /** `given`: what the state that came says of itself. `index`: what it is said to be. */
+  /**
+   * Checks a state transfer. `given` is the position recorded in the snapshot, and `index` is the one that the transfer
+   * claims.
+   */
   restored({ name, content }: JudgedReplica, given: StateContent, index: number): void {
     this.sights.add('state given')
     this.#tell(`  ${name} gets the state after ${index}`)
@@ -123,7 +126,7 @@ export class CommitJudge {
     }
   }
 
-  /** A replica says that a command was not applied, and never will be. */
+  /** Checks a replica's report that a command was not and never will be applied. */
   refused({ name }: JudgedReplica, words: string, why: 'declared gone' | 'given up'): void {
     this.sights.add(why)
     this.#tell(`  ${name} gives up ${words}`)
@@ -132,18 +135,21 @@ export class CommitJudge {
     commands.add(words)
   }
 
-  /** A replica says that a command was committed, without knowing its result. */
+  /** Checks a replica's report that a command was committed but its result is unknown. */
   claimed({ name }: JudgedReplica, words: string): void {
     this.sights.add('result lost')
     if (!this.#seen.has(words)) throw new CommitViolation(`${name} takes '${words}' for committed`)
   }
 
-  /** An administrator has ordered to continue with what is there. The next state may begin anywhere. */
+  /** Records a forced recovery, after which the next state may start from any position. */
   ordered(): void {
     this.#isOrdered = true
   }
 
-  /** A state may continue another one: by order, or because this is all that is left of it. */
+  /**
+   * Starts a new state. It may continue an earlier one, after a forced recovery or if nothing more of that one
+   * survives.
+   */
   #begin({ name, stateId, content }: JudgedReplica, index: number): void {
     if (this.#isOrdered) {
       this.#isOrdered = false

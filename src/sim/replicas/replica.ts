@@ -1,5 +1,5 @@
-// One program with a replica on the idealised ring. Its state says which one it is, and after how many entries. In:
-// events from its inbox, in its own time. Out: messages; what it committed, to the judge.
+// A client process with a replica on the idealised ring. Its state consists of a state id and an entry count. Input:
+// events from its inbox, handled at its own pace. Output: messages, and its commits for the checker.
 
 import type { AttendanceChange } from '../../library/replication/consensus/attendance.js'
 import { ConfirmedDelivery } from '../../library/replication/consensus/confirmed/delivery.js'
@@ -11,7 +11,7 @@ import type { BusEvent, BusProgram } from './bus.js'
 import type { SimDirectory } from './disk.js'
 import type { CommitJudge, JudgedReplica, StateContent } from './judge.js'
 
-/** How a program gets its messages: the core takes safe ones itself, or views come between. */
+/** How messages reach the core: directly with safe delivery, or through the view layer with safe or agreed delivery. */
 export type SimDelivery = 'direct' | 'safe' | 'agreed'
 
 export interface SimReplicaPlan {
@@ -25,9 +25,9 @@ export interface SimReplicaPlan {
   readonly stateBytes?: number
   readonly delivery?: SimDelivery
   readonly judge: CommitJudge
-  /** Undefined: nothing is written. */
+  /** The data directory. Without one, nothing is persisted. */
   readonly directory?: SimDirectory
-  /** The replica waits for its disk. */
+  /** If true, the replica waits for its writes to reach the disk. */
   readonly isDurable?: boolean
 }
 
@@ -38,19 +38,19 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   readonly hasSafeDelivery: boolean
   readonly core: ConsensusCore
   readonly directory: SimDirectory | undefined
-  /** It reads what an earlier one has left. */
+  /** True while the replica loads the data of an earlier incarnation. */
   #isResuming = false
   readonly #views: ConfirmedDelivery | undefined
-  /** It does not run, and its node does not know. */
+  /** True while the process is paused, which its node does not detect. */
   isStopped = false
   readonly #judge: CommitJudge
-  /** Snapshots that the program is still writing. */
+  /** Snapshots that are still being written. */
   readonly #snapshots: (() => void)[] = []
-  /** By number; '' for a sync. */
+  /** The submitted commands by number. A sync is stored as ''. */
   readonly #submitted: string[] = []
   readonly #syncs = new Map<number, StateContent>()
   content: StateContent = { stateId: '', index: 0 }
-  /** Of a state that was too large for a transfer. */
+  /** The size of a state that was too large to transfer. */
   refusedBytes = 0
   isUnfit = false
 
@@ -95,7 +95,7 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
     return keepsState(this.core.options.self)
   }
 
-  /** Entries that its program has, or that a witness knows to be committed. */
+  /** The number of entries applied or, for a witness, known to be committed. */
   get length(): number {
     return this.keepsState ? this.content.index : this.core.memory.log.committed
   }
@@ -105,14 +105,14 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
     this.core.submit(new TextEncoder().encode(words))
   }
 
-  /** The caller of the last command waits no longer. */
+  /** Abandons the last submitted command, as a caller's timeout would. */
   giveUp(): void {
     const number = this.#submitted.length
     const words = this.#submitted[number - 1]
     if (words !== undefined && this.core.giveUp(number)) this.#judge.refused(this, words, 'given up')
   }
 
-  /** Wants to know all that is committed by now. */
+  /** Requests a sync, which must cover everything committed so far. */
   sync(): void {
     const number = this.core.sync()
     this.#submitted[number - 1] = ''
@@ -203,14 +203,14 @@ export class CommittingProgram implements BusProgram, JudgedReplica, ConsensusOu
   }
 
   restore(state: Uint8Array, index: number): void {
-    // A state may have continued as another one since its last entry.
+    // The state may have received a new id since its last entry.
     const [stateId = '', lastId = '', place] = new TextDecoder().decode(state).split(' ')
     this.#judge.restored(this, { stateId, index: Number(place) }, index)
     this.content = { stateId: lastId, index: Number(place) }
   }
 }
 
-/** The same for no two entries. */
+/** Returns a unique description of a log entry. */
 function wordsOf({ kind, term, from, number, data }: LogEntry): string {
   if (kind === EntryKind.COMMAND) return new TextDecoder().decode(data)
   const [name] = Object.entries(EntryKind).find(([, code]) => code === kind) ?? ['?']
@@ -222,7 +222,7 @@ function nameOf(replica: ReplicaId): string {
   return `${nodeId}:${pid}:${keepsState(replica) ? incarnation : `w${incarnation - FIRST_WITNESS}`}`
 }
 
-/** All replicas have to be told the same at the same place. */
+/** Describes a membership change, so that the checker can verify that all replicas see it at the same index. */
 function describe(change: AttendanceChange | undefined): string {
   if (change === undefined) return ''
   const names = (replicas: readonly ReplicaId[]) => replicas.map(nameOf).join(' ') || 'nobody'

@@ -1,7 +1,7 @@
-// One history of replicas that answer when committed, on an idealised ring: rings break and merge, exchanges of members
-// are interrupted, programs and nodes die and come back empty, voters change, and every step of every node comes at a
-// random moment. Then all is repaired, and commands have to be committed again. In: a seed. Out: the first violation,
-// if there is one, and what the history had in it.
+// Runs one history of majority replicas on the idealised ring. Rings split and merge, membership exchanges are
+// interrupted, processes and nodes crash and restart empty, voters change, and all steps interleave randomly. Then all
+// faults are repaired, and commands must commit again. Input: a seed. Output: the first violation, if any, and the
+// events covered.
 
 import { FIRST_WITNESS } from '../../library/replication/consensus/replica-id.js'
 import { compareTerms } from '../../library/replication/consensus/term.js'
@@ -13,46 +13,51 @@ import { CommitJudge, CommitViolation, type ReplicaSight } from './judge.js'
 import { CommittingProgram, type SimDelivery } from './replica.js'
 
 const STEPS = 1500
-/** Share of steps that are faults; the seed chooses. */
+/** The probabilities that a step is a fault. The seed selects one. */
 const FAULT_RATES = [0.004, 0.01, 0.03] as const
 const PROGRAMS_PER_NODE = 2
-/** Share of nodes that start again without the number of their last ring. */
+/** The probability that a node restarts without its last ring sequence number. */
 const LOST_NUMBERS = 0.3
-/** Share of histories with witnesses. */
+/** The probability that a history has witnesses. */
 const WITNESS_RATE = 0.5
-/** Commands at a time. */
+/** The possible numbers of commands submitted at once. */
 const BURSTS = [1, 1, 1, 10] as const
-/** What may wait at a replica while it gets the state; with the least, hardly any command. */
+/** The possible backlog limits of a replica during state transfer. The smallest holds hardly any command. */
 const BACKLOG_BYTES = [20, 1000, 100_000] as const
-/** Share of steps in which the nodes get on for some rounds. A round gives every node some turns of everything. */
+/**
+ * The probability that a step runs some fault-free rounds. In a round, every node gets TURNS turns of each activity.
+ */
 const CALM_RATE = 0.02
 const CALM_ROUNDS = 12
 const TURNS = 4
-/** What the programs' process groups tell; the seed chooses. */
+/** The combinations of delivery modes that the processes use. The seed selects one. */
 const DELIVERIES: readonly (readonly SimDelivery[])[] = [['direct'], ['direct'], ['agreed'], ['safe', 'agreed']]
-/** Share of answers after which a node is cut off. */
+/** The probability that a node is partitioned right after it acknowledges a command. */
 const CUT_RATE = 0.1
-/** So that most programs run. */
+/** The probability of resuming a paused process rather than picking any, so that most processes run. */
 const CONTINUE_RATE = 0.8
-/** Share of steps in which time passes: more where replicas may be left out for being silent. */
+/** The probability that a step fires timeouts. It is higher with views, which can exclude silent replicas. */
 const TIME_RATES = { direct: 0.005, views: 0.02 } as const
-/** In this time a repaired group has to get on. Large groups confirm a lot, and programs here are slow. */
+/**
+ * The time within which a repaired group must make progress. Large groups send many confirmations, and simulated
+ * processes are slow.
+ */
 const REPAIR_SECONDS = 120
 const ROUNDS_PER_SECOND = 20
 const ORDERS_MAX = 3
 
 export interface ReplicaHistoryResult {
-  /** Entries committed, and commands answered. */
+  /** The number of committed entries and of acknowledged commands. */
   readonly committed: number
   readonly answers: number
   readonly sights: ReadonlySet<ReplicaSight>
-  /** Undefined when all went as it should. */
+  /** The violation, or undefined if the history passed. */
   readonly fault: string | undefined
 }
 
 /**
- * `tell` gets a line for all that happens to nodes and programs, and for each entry that is committed. `deliveries`: of
- * the programs, at random; without them the seed chooses.
+ * Runs one history. `tell` receives a line for every node or process event and every committed entry. Each process gets
+ * a random mode from `deliveries`, which the seed selects by default.
  */
 export function runReplicaHistory(
   seed: number,
@@ -86,11 +91,11 @@ class ReplicaHistory {
   readonly #cutRate: number
   readonly #timeRate: number
   readonly #deliveries: readonly SimDelivery[]
-  /** Nodes whose first program is a witness. */
+  /** The nodes whose first process is a witness. */
   readonly #witnesses: readonly number[]
   /** Addresses that were used before. */
   readonly #used = new Set<string>()
-  /** Those that follow the log die before they can give the state. */
+  /** If true, the replicas that hold the state are killed before they can transfer it. */
   #areHoldersDoomed = false
   #incarnations = 0
   #commands = 0
@@ -147,7 +152,7 @@ class ReplicaHistory {
     else this.#act()
   }
 
-  /** Something that happens all the time, somewhere. */
+  /** Performs one ordinary, fault-free action on a random node. */
   #act(): void {
     const prng = this.#prng
     const { up } = this.#bus
@@ -162,7 +167,10 @@ class ReplicaHistory {
     else this.#ask()
   }
 
-  /** With views, a node may be cut off just when it has answered: others may know less than it does. */
+  /**
+   * Runs a node's processes. With views, the node may be partitioned right after an acknowledgement, when others may
+   * lag behind it.
+   */
   #runAndCut(host: BusHost): void {
     const prng = this.#prng
     const before = this.judge.answers
@@ -184,7 +192,7 @@ class ReplicaHistory {
     }
   }
 
-  /** A program submits a command, or wants other voters. */
+  /** Makes a random replica submit commands or request a voter change. */
   #ask(): void {
     const prng = this.#prng
     const programs = this.#replicas
@@ -202,7 +210,7 @@ class ReplicaHistory {
     core.changeVoters(voters.includes(node) ? voters.filter(voter => voter !== node) : [...voters, node])
   }
 
-  /** New rings, of all nodes that are up; those that lose and win nobody may stay. */
+  /** Regroups the running nodes into random rings. A ring with unchanged members may be kept. */
   #breakUp(): void {
     const prng = this.#prng
     const { up } = this.#bus
@@ -216,7 +224,7 @@ class ReplicaHistory {
     this.#reform(groups.filter(group => group.length > 0 && !(isWhole(group) && prng.chance(0.7))))
   }
 
-  /** Nodes meet the witnesses one after the other. */
+  /** Puts each ordinary node in turn on a ring with the witnesses. */
   #lendWitnesses(): void {
     const { up } = this.#bus
     const isWitness = ({ nodeId }: BusHost) => this.#witnesses.includes(nodeId)
@@ -254,7 +262,7 @@ class ReplicaHistory {
       this.#breakUp()
     } else if (roll < 0.45) {
       this.#areHoldersDoomed = true
-      // With all nodes there, those that are left can begin again.
+      // Start all nodes, so that the surviving replicas can start a new state.
       for (const each of this.#bus.hosts) {
         each.isUp = true
         this.#start(each)
@@ -272,7 +280,7 @@ class ReplicaHistory {
     this.#bus.crash(host)
   }
 
-  /** All nodes die and come back. */
+  /** Crashes and restarts all nodes. */
   #cutPower(): void {
     this.judge.sights.add('power cut')
     for (const host of this.#bus.up) this.#crash(host)
@@ -283,7 +291,7 @@ class ReplicaHistory {
     this.#breakUp()
   }
 
-  /** Without views this would be a delay like others. */
+  /** Pauses or resumes a process. Used only with views, since otherwise a pause is an ordinary delay. */
   #stopOrContinue(): void {
     const prng = this.#prng
     const stopped = this.#programs.filter(({ isStopped }) => isStopped)
@@ -294,7 +302,7 @@ class ReplicaHistory {
     this.#tell(`${program.name} ${program.isStopped ? 'is stopped' : 'continues'}`)
   }
 
-  /** The ring stays, and everyone who follows a log goes while others are getting the state. */
+  /** Kills every replica that follows the log during a state transfer, without changing the ring. */
   #killHolders(): void {
     this.#areHoldersDoomed = false
     for (const host of this.#bus.up) {
@@ -305,7 +313,7 @@ class ReplicaHistory {
     }
   }
 
-  /** Process ids are as in containers: the lowest that is free. */
+  /** Starts a process with the lowest free pid, so that pids are reused as in containers. */
   #start(host: BusHost): void {
     if (host.programs.length === this.#disks.limit(host.nodeId, PROGRAMS_PER_NODE)) return
     const pid = host.programs.some(program => program.pid === 1) ? 2 : 1
@@ -335,7 +343,7 @@ class ReplicaHistory {
     )
   }
 
-  /** All nodes are up and stay together. Each replica's command has to be committed everywhere. */
+  /** Starts and connects all nodes. Every replica's command must then commit everywhere. */
   #repair(): void {
     this.#areHoldersDoomed = false
     const { hosts } = this.#bus
@@ -367,7 +375,7 @@ class ReplicaHistory {
     }
   }
 
-  /** Those that lack something that is committed, or wait for an answer. */
+  /** The replicas that lack committed entries or have pending commands. */
   get #behind(): readonly CommittingProgram[] {
     return this.#programs.filter(
       ({ length, core }) => length < this.judge.length || !core.follows || core.pending.count > 0,
@@ -387,7 +395,7 @@ class ReplicaHistory {
     throw new CommitViolation(`${name} does not get on, though all nodes are there; it waits for ${kind} (${nodes})`)
   }
 
-  /** What only an administrator can do. An order is void when a replica comes or goes: then there is another one. */
+  /** Forces a recovery. It is retried if a replica joining or leaving cancels it. */
   #order(): void {
     for (let orders = 0; orders < ORDERS_MAX && this.#behind.length > 0; orders++) {
       this.#tell('an administrator wants to continue')
@@ -398,7 +406,7 @@ class ReplicaHistory {
     this.#judgeEnd()
   }
 
-  /** Too many have restarted, and nobody was there all the time: only an administrator can know what to do. */
+  /** Whether a forced recovery is legitimately needed: too many replicas restarted, and none ran throughout. */
   #isMemoryLost(): boolean {
     const holders = this.#programs.filter(({ remembers }) => remembers)
     if (this.#disks.kind === 'durable') return holders.some(({ core }) => this.#disks.areLost(core, this.#programs))
@@ -419,7 +427,7 @@ class ReplicaHistory {
   }
 }
 
-/** Two nodes at least have replicas with the state, if there are so many. */
+/** Chooses the witness nodes. If there are more than two nodes, at least two keep full replicas. */
 function chooseWitnesses(prng: Prng, nodes: number): readonly number[] {
   if (!prng.chance(WITNESS_RATE)) return []
   const first = prng.int(nodes)

@@ -12,13 +12,13 @@ import type { ClusterPlan } from './plan.js'
 import { ServiceProcess, TURNS_PER_SECOND } from './process.js'
 import { isInWholeRing, SimQuorum } from './quorum.js'
 
-/** A node that starts has a ring of its own for at most this long. */
+/** The maximum time for which a starting node stays on a single-node ring. */
 const MERGE_TURNS = TURNS_PER_SECOND / 2
 /** Messages that a node handles in one turn, at most. */
 const MESSAGES_PER_TURN = 12
-/** Share of turns in which a process gets no time. */
+/** The probability that a process is not scheduled in a turn. */
 const STALL_RATE = 0.15
-/** Clients are busy for this long after a ring or process has come or gone. More load would only cost time. */
+/** Clients run at full load for this long after a ring or process change. More load would only slow the run. */
 const BUSY_TURNS = 25
 const QUIET_LOAD = 0.1
 
@@ -27,19 +27,19 @@ export class OperatedNode {
   readonly host: BusHost
   process: ServiceProcess | undefined
   disk: NodeDisk | undefined
-  /** The release that starts here supports feature level 1 only, and has no directory. */
+  /** True if the node runs the old release, which supports only feature level 1 and has no directory. */
   isOld = false
-  /** It starts without its directory, as a client does that finds no coordination server. */
+  /** True if the node starts without its directory, like a client that finds no coordination server. */
   ignoresDisk = false
-  /** Its replica is expected to stop with an error. */
+  /** True if the node's replica is expected to stop with an error. */
   isUnwelcome = false
   /** Nodes on one side of a partition have the same number. */
   side = 0
-  /** Set while its directory opens. */
+  /** The id of the starting replica, while its directory opens. */
   starting: ReplicaId | undefined
-  /** Set during a hand-over. */
+  /** The state of the handover, while the replica is stopping. */
   stopping: { readonly steps: ReturnType<ServiceProcess['handOver']>; readonly keepsDaemon: boolean } | undefined
-  /** Until then, a node that has just started does not find the others. */
+  /** The turn until which a newly started node cannot reach the others. */
   aloneUntil = 0
   diskStalledUntil = 0
 
@@ -48,7 +48,7 @@ export class OperatedNode {
     this.host = host
   }
 
-  /** Nothing of its replica runs, and its directory is closed. */
+  /** Whether the node's replica is fully stopped and its directory is closed. */
   get isStopped(): boolean {
     return this.process === undefined && this.starting === undefined && !this.disk?.isInUse
   }
@@ -64,7 +64,7 @@ export class OperatedCluster {
   /** Whether clients write and read. */
   hasLoad = true
   turns = 0
-  /** Hand-overs that ran out of time. */
+  /** The number of handovers that timed out. */
   timeouts = 0
   readonly #prng: Prng
   readonly #bus: SafeBus
@@ -73,7 +73,7 @@ export class OperatedCluster {
   #incarnations = 0
   #writes = 0
   #lastEventAt = 0
-  /** The rings may differ from what the network allows. */
+  /** True if the rings may no longer match the network's connectivity. */
   #mustReform = false
 
   constructor(plan: ClusterPlan, prng: Prng, createDisk: DiskFactory, tell: (line: string) => void) {
@@ -101,7 +101,7 @@ export class OperatedCluster {
     return this.nodes.flatMap(({ process }) => process ?? [])
   }
 
-  // What an operator or a fault does.
+  // Operator actions and faults.
 
   /** Gives a stopped node an empty or restored directory, if the plan has one for it. */
   replaceDisk(node: OperatedNode, restored?: RestoredLog): void {
@@ -129,7 +129,7 @@ export class OperatedCluster {
     return disk !== undefined && !isOld && !ignoresDisk
   }
 
-  /** As `close()` or SIGTERM do. */
+  /** Stops the replica cleanly, as `close()` or SIGTERM does. */
   stop(node: OperatedNode, keepsDaemon = !this.plan.isEmbedded): void {
     const { process } = node
     if (process === undefined || node.stopping !== undefined) return
@@ -141,7 +141,7 @@ export class OperatedCluster {
     node.stopping = { steps: process.handOver(isRoundTripOver), keepsDaemon }
   }
 
-  /** As SIGKILL does. */
+  /** Kills the replica, as SIGKILL does. */
   kill(node: OperatedNode, keepsDaemon = !this.plan.isEmbedded): void {
     this.tell(`the replica of node ${node.id} is killed`)
     node.disk?.crash(false)
@@ -166,14 +166,14 @@ export class OperatedCluster {
     this.#mustReform = true
   }
 
-  /** Nodes that are in none of the lists form one more side. Without arguments, the network is repaired. */
+  /** Partitions the network. Unlisted nodes form one more side, so a call without arguments heals the partition. */
   partition(...sides: readonly (readonly OperatedNode[])[]): void {
     for (const node of this.nodes) node.side = 1 + sides.findIndex(side => side.includes(node))
     if (this.#prng.chance(0.5)) this.followNetwork()
     else this.#mustReform = true
   }
 
-  /** A lost token: the nodes of this node's ring form a new one. */
+  /** Simulates a lost token: the members of this node's ring form a new ring. */
   renewRing({ host }: OperatedNode): void {
     if (isInWholeRing(host)) this.formRings([host.ring!.hosts])
   }
@@ -184,7 +184,7 @@ export class OperatedCluster {
     this.formRings([])
   }
 
-  /** The process stops for up to that many turns, and its node does not notice. */
+  /** Pauses the process for up to `turns` turns, without its node noticing. */
   stall({ process }: OperatedNode, turns: number): void {
     if (process === undefined) return
     process.stalledUntil = this.turns + this.#prng.int(turns)
@@ -195,7 +195,7 @@ export class OperatedCluster {
     process?.write(`write ${++this.#writes}`, done)
   }
 
-  // Time.
+  // Advancing time.
 
   turn(): void {
     this.turns++
@@ -223,7 +223,7 @@ export class OperatedCluster {
     else for (let i = roll > 0.95 ? 6 : 1; i > 0; i--) this.write(node)
   }
 
-  /** Forms the rings that the network allows. A turn does that by itself, a little later. */
+  /** Forms the rings that the network allows now. Otherwise `turn` does so after a short delay. */
   followNetwork(): void {
     this.#mustReform = false
     const groups = new Map<number, BusHost[]>()
@@ -236,7 +236,7 @@ export class OperatedCluster {
     this.formRings([...groups.values()].filter(hosts => !isFormed(hosts)))
   }
 
-  /** Other nodes stay on their rings, which may be broken now. */
+  /** Forms the given rings. Other nodes stay on their old rings, which may now be broken. */
   formRings(groups: readonly (readonly BusHost[])[]): void {
     this.#lastEventAt = this.turns
     this.#bus.reform(groups)
@@ -244,7 +244,7 @@ export class OperatedCluster {
     for (const hosts of groups) {
       const ids = hosts.map(({ nodeId }) => nodeId).join(' ')
       this.tell(`a ring of ${ids}${this.#quorum?.isQuorate(hosts[0]!) ? ', quorate' : ''}`)
-      // No rule protects a node that sleeps through a whole ring and is quorate in the next one.
+      // Make every node see this ring. No rule protects a node that misses a whole ring and is quorate in the next.
       if (this.#quorum !== undefined) for (const host of hosts) host.receive(0)
     }
     // The device's vote may also move to a ring that has not changed.
@@ -291,7 +291,7 @@ export class OperatedCluster {
   }
 
   #failed(node: OperatedNode, { name, failure }: ServiceProcess): void {
-    // The switch does not wait for an old replica without a vote. The operator then upgrades it.
+    // The feature level switch does not wait for an old non-voter. The operator upgrades it afterwards.
     const isLeftBehind = node.isOld && !node.isUnwelcome && !this.lists.voters.includes(node.id)
     if (!node.isUnwelcome && !isLeftBehind) throw new CommitViolation(`${name} stops with an error: ${failure}`)
     this.tell(`${name} is refused: ${failure}`)

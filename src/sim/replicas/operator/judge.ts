@@ -1,10 +1,10 @@
-// What clients are promised while an operator works on the cluster. The judge sees only what applications see: calls of
-// the state machine, results, and reports of loss. In: those, and which loss the current operation excuses. Out: the
-// first violation.
+// Checks the guarantees to clients during administrative operations. It sees only what applications see: state machine
+// calls, results and data loss reports. Input: those events, and the kinds of loss that the current operation permits.
+// Output: the first violation.
 
 import { eventsMissingIn, type StateNode, StateTree, writeMissingIn } from './state-tree.js'
 
-/** The events that a history may contain; a campaign without one of these says nothing about it. */
+/** The events that a history can cover. A campaign that never hits one of them has not tested it. */
 export const OPERATOR_SIGHTS = [
   'clean rolling restart',
   'killed rolling restart',
@@ -30,19 +30,19 @@ export const RECOVERED = 'recovered'
 
 /**
  * Why acknowledged writes may be lost. `memory`: they were not on disk, and too many replicas were killed. `locks`: the
- * same, and the state machine must be notified. `merge`: two sides were quorate. `forced`: by a forced recovery. Only
- * the last two excuse the loss of what was on disk.
+ * same, but the state machine must be notified. `merge`: two sides were quorate. `forced`: a forced recovery. Only the
+ * last two permit the loss of writes that were on disk.
  */
 export type Excuse = 'memory' | 'locks' | 'merge' | 'forced'
 
 export interface JudgedProcess {
   readonly name: string
-  /** It supports feature level 1 only, and reports no loss. */
+  /** True for the old release, which supports only feature level 1 and does not report data loss. */
   readonly isOld: boolean
   readonly state: StateNode
-  /** The states that it had when it got another one. */
+  /** The process's earlier states that were replaced by a snapshot. */
   readonly replaced: StateNode[]
-  /** Reports of loss. */
+  /** The number of data loss reports from this process. */
   losses: number
 }
 
@@ -50,13 +50,13 @@ export class OperatorJudge {
   readonly sights = new Set<OperatorSight>()
   readonly tree = new StateTree()
   answers = 0
-  /** The first one. It is not thrown, because a replica takes an error of `apply` for the command's result. */
+  /** The first violation. It is not thrown, because a replica treats an error from `apply` as the command's result. */
   violation: string | undefined
   readonly #tell: (line: string) => void
   readonly #excuses = new Set<Excuse>()
   /** The last acknowledged write of each branch, since the replicas last agreed. */
   #acknowledged: readonly StateNode[] = []
-  /** The same for what was reported to be on disk. */
+  /** The last state of each branch that was reported to be on disk. */
   #stored: readonly StateNode[] = []
   #losses = 0
 
@@ -64,7 +64,7 @@ export class OperatorJudge {
     this.#tell = tell
   }
 
-  /** Holds until the replicas agree again. */
+  /** Permits one kind of data loss until the replicas agree again. */
   excuse(excuse: Excuse): void {
     if (!this.#excuses.has(excuse)) this.#tell(`(writes may be lost: ${excuse})`)
     this.#excuses.add(excuse)
@@ -83,7 +83,7 @@ export class OperatorJudge {
   applied({ name, state }: JudgedProcess, write: string): StateNode {
     const { size } = this.tree
     const next = this.tree.after(state, write)
-    // A replica that is behind, or reads its directory, repeats what others did.
+    // The state is already known if the replica is catching up or replaying its log.
     if (next.id < size) return next
     this.#tell(`  ${name} commits ${write} at ${next.depth}`)
     for (let node = state; node.parent !== undefined; node = node.parent) {
@@ -100,12 +100,12 @@ export class OperatorJudge {
     if (isOnDisk) this.stored(write)
   }
 
-  /** A replica says that this state is on a majority of disks. */
+  /** Records a replica's report that this state is on a majority of disks. */
   stored(state: StateNode): void {
     this.#stored = withTip(this.#stored, state)
   }
 
-  /** A read after `sync`. */
+  /** Checks a read after `sync`. */
   read({ name, state }: JudgedProcess, mark: readonly StateNode[]): void {
     if (this.#excuses.size === 0) this.#requireWrites(state, mark, `${name} reads`)
   }
@@ -118,13 +118,16 @@ export class OperatorJudge {
     this.#losses++
   }
 
-  /** The cluster starts again from a backup of this state. */
+  /** Records that the cluster was restored from a backup of this state. */
   restoredFrom(state: StateNode): void {
     this.#acknowledged = [state]
     this.#stored = [state]
   }
 
-  /** All replicas have this state. `isOnDisks`: the state was durable, and no directory was lost. */
+  /**
+   * Checks the state on which all replicas have converged. `isOnDisks` means that it was durable and no directory was
+   * lost.
+   */
   agreed(state: StateNode, processes: readonly JudgedProcess[], isOnDisks: boolean): void {
     const excuses = this.#excuses
     if (excuses.size === 0) this.#requireWrites(state, this.#acknowledged, 'the replicas agree')

@@ -1,6 +1,6 @@
-// The directory of one node, as the operator sees it, and a model of it. The model has the three outcomes that the real
-// storage has for damage: none, an unreadable last batch, and a directory that is replaced. Tests also run the real
-// storage behind this interface, so opening and closing may take several turns.
+// The interface to a node's data directory, and a model that implements it. Like the real storage, the model has three
+// outcomes for damage: no effect, an unreadable last batch, or a replaced directory. Tests also run the real storage
+// behind this interface, so opening and closing may take several turns.
 
 import type { ReplicaImage, SavedReplica, StoredEntry } from '../../../library/replication/consensus/journal.js'
 import type { ReplicaId } from '../../../library/replication/consensus/replica-id.js'
@@ -15,29 +15,31 @@ export interface RestoredLog {
 }
 
 export interface NodeDisk {
-  /** Defined once it has opened, until `close` or `crash`. */
+  /** The open directory. Undefined until opening completes, and after `close` or `crash`. */
   readonly directory: StateDirectory | undefined
-  /** It is open, or still opening or closing. */
+  /** True while the directory is open, opening or closing. */
   readonly isInUse: boolean
   open(self: ReplicaId): void
-  /** One turn of the disk. */
+  /** Lets the disk work for one turn. */
   work(): void
-  /** Writes what is queued first. */
+  /** Flushes the queued writes and closes the directory. */
   close(): void
-  /** The process dies. A power cut also loses or tears what was not synced. */
+  /** Simulates a process crash. A power cut also loses or tears unsynced writes. */
   crash(isPowerCut: boolean): void
-  /** Damages a directory that is not open, and says how. */
+  /** Damages a closed directory and returns a description of the damage. */
   damage(): string
 }
 
 export type DiskFactory = (prng: Prng, restored?: RestoredLog) => NodeDisk
 
-/** Share of turns in which a disk writes; the seed chooses for each. */
+/** The probabilities that a disk writes in a turn. The seed selects one for each disk. */
 const DISK_SPEEDS = [1, 0.7, 0.25] as const
 const BATCH_MAX = 10
-/** Promises are in a file of their own, and may be slower than entries. */
+/**
+ * The probability that a write also stores pending promises. They are in a separate file and may lag behind entries.
+ */
 const PROMISE_RATE = 0.5
-/** Share of turns in which the log is compacted. */
+/** The probability that the log is compacted in a turn. */
 const RENEWAL_RATE = 0.003
 
 type AttachedCore = Parameters<StateDirectory['attach']>[0]
@@ -91,7 +93,7 @@ class ModelDisk implements NodeDisk {
     return { ...saved, isDamaged: this.#isDamaged, unreadable: this.#unreadable && boundOf(this.#unreadable.last) }
   }
 
-  /** The log has reached the bound again, or another log has replaced it. */
+  /** Forgets the unreadable batch once the log has reached its position again or has been replaced. */
   #forgetBound({ image, lastEntry }: SimDirectory): void {
     if (this.#unreadable === undefined) return
     if (image !== this.#unreadable.image || (lastEntry !== undefined && reaches(lastEntry, this.#unreadable.last))) {

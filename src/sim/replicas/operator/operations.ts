@@ -1,5 +1,6 @@
-// What an operator does to a running cluster, and what goes wrong meanwhile. Each operation starts when all replicas
-// agree, and tells the judge which loss it excuses. Without an excuse, nothing may be lost and no recovery is forced.
+// Administrative operations on a running cluster, and the faults that occur during them. Each starts with all replicas
+// in agreement and declares to the checker which data loss it permits. Unless it does, no write may be lost and no
+// recovery is forced.
 
 import { majorityOf } from '../../../library/replication/consensus/voters.js'
 import { restoredImage } from '../../../library/replication/majority/restored.js'
@@ -10,7 +11,7 @@ import { snapshotOf, TURNS_PER_SECOND } from './process.js'
 
 export type Procedure = (operator: Operator) => Turns
 
-/** Excuses the losses that are possible if replicas die faster than others get the state. */
+/** Permits the data loss that is possible if replicas crash faster than the state is transferred. */
 function excuseCrashes(operator: Operator): void {
   const { judge, plan } = operator.cluster
   if (plan.quorum === 'both sides') judge.excuse('merge')
@@ -22,15 +23,15 @@ function excuseCrashes(operator: Operator): void {
   operator.mayForce = true
 }
 
-/** The next node stops when the last one has started, a little later, or when it is ready. */
+/** Restarts the nodes one by one. Each stops immediately, after a pause, or once the previous node is ready. */
 export function* cleanRollingRestart(operator: Operator): Turns {
   const { cluster, prng } = operator
   const pace = prng.pick(['at once', 'at once', 'after a pause', 'when ready'] as const)
   cluster.tell(`a clean rolling restart, ${pace}`)
   cluster.judge.sights.add('clean rolling restart')
-  // Without a provider, a node that has just started is quorate on its own.
+  // Without a quorum provider, a node that has just started is quorate on its own.
   if (cluster.plan.quorum === 'both sides') cluster.judge.excuse('merge')
-  // A voter that has taken over restarts alone, and does not wait for a non-voter that has its locks.
+  // A voter that has taken over restarts alone, and does not wait for a non-voter that holds its lock state.
   const mayRestartAlone = cluster.plan.quorum !== undefined && cluster.voters.length < cluster.nodes.length
   if (mayRestartAlone && cluster.plan.commitsInMemory && operator.isDurable) cluster.judge.excuse('locks')
   const { timeouts } = cluster
@@ -62,7 +63,9 @@ export function* killedRollingRestart(operator: Operator): Turns {
   }
 }
 
-/** All nodes stop or lose power. After that, a majority with their directories is enough, unless a batch was torn. */
+/**
+ * Stops, kills or powers off all nodes. A majority with intact directories must then recover, unless a batch was torn.
+ */
 export function* restartOfAll(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
@@ -116,7 +119,7 @@ export function* storm(operator: Operator): Turns {
   }
 }
 
-/** The network splits and heals again and again, so that terms and changes of voters are cut short. */
+/** Partitions and heals the network repeatedly, interrupting terms and voter changes. */
 export function* flappingNetwork(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, plan } = cluster
@@ -127,7 +130,7 @@ export function* flappingNetwork(operator: Operator): Turns {
     yield* operator.pause()
     if (prng.chance(0.5)) yield* operator.wait(TURNS_PER_SECOND / 3)
     if (prng.chance(plan.quorum === undefined ? 0.2 : 0.4)) {
-      // The device's vote moves, and a node comes back with what it has on disk.
+      // The quorum device's vote moves, and nodes restart from their disks.
       const victims = nodes.filter(() => prng.chance(0.5))
       for (const node of victims) prng.chance(0.5) ? cluster.cutPower(node) : cluster.kill(node)
       if (prng.chance(0.3)) cluster.partition()
@@ -140,7 +143,10 @@ export function* flappingNetwork(operator: Operator): Turns {
   }
 }
 
-/** After a power cut, clients start before the coordination servers. Their state in memory must give way. */
+/**
+ * After a power cut, clients start before the coordination servers. The state on disk must win over their in-memory
+ * state.
+ */
 export function* clientsFirst(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, judge, plan } = cluster
@@ -214,7 +220,8 @@ export function* lossOfHalfTheDisks(operator: Operator): Turns {
 }
 
 /**
- * A bare majority acknowledges writes. The disk of one of them is damaged, and that node meets those that were away.
+ * A bare majority acknowledges writes. Then one of its disks is damaged, and that node joins the nodes that missed the
+ * writes.
  */
 export function* damageAfterWrites(operator: Operator): Turns {
   const { cluster, prng } = operator
@@ -231,7 +238,7 @@ export function* damageAfterWrites(operator: Operator): Turns {
   yield* damage(operator, victim)
   cluster.hasLoad = true
   for (let visits = prng.int(3); visits > 0; visits--) {
-    // It begins to get what it has lost, and is interrupted.
+    // The node starts to catch up, and is interrupted.
     yield* operator.start([victim])
     yield* operator.pause()
     cluster.cutPower(victim)
@@ -261,7 +268,7 @@ function* restoreServers(operator: Operator): Turns {
   }
 }
 
-/** The configuration names other voters, and the power fails during the change. */
+/** Changes the voters in the configuration, and cuts the power during the change. */
 export function* changeOfVoters(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { nodes, plan } = cluster
@@ -280,7 +287,7 @@ export function* changeOfVoters(operator: Operator): Turns {
   yield* operator.wait(2 * TURNS_PER_SECOND)
 }
 
-/** Old replicas are replaced one by one. The switch waits for the last voter, and faults may interrupt it. */
+/** Performs a rolling upgrade. The feature level switch waits for the last voter, and faults may interrupt it. */
 export function* upgrade(operator: Operator): Turns {
   const { cluster, prng } = operator
   const { judge } = cluster
@@ -309,7 +316,7 @@ export function* upgrade(operator: Operator): Turns {
     yield* operator.start([absent])
   }
   if (prng.chance(0.4)) return
-  // Around the moment of the switch.
+  // Inject faults around the time of the feature level switch.
   yield* operator.waitFor(() => cluster.processes.every(({ replica }) => replica.state === 'active'))
   yield* operator.wait(prng.int(12))
   judge.excuse('memory')
@@ -320,7 +327,7 @@ export function* upgrade(operator: Operator): Turns {
   }
 }
 
-/** After the switch, one node starts the old release again. */
+/** After the feature level switch, one node starts the old release again. */
 export function* rollBack(operator: Operator): Turns {
   const { cluster, prng } = operator
   if (cluster.voters.length < 3) return
@@ -397,17 +404,17 @@ export function* failover(operator: Operator): Turns {
   excuseCrashes(operator)
   for (const node of survivors) cluster.cutPower(node)
   if (!isDurable) return
-  // It is quorate now, and lacks the writes of the others.
+  // The restarted node is quorate now, but lacks the other nodes' writes.
   yield* operator.start([victim])
   if (yield* operator.tryWrites([victim], 2 * TURNS_PER_SECOND)) {
     if (plan.quorum === 'device')
       throw new CommitViolation(`node ${victim.id} continues after a restart without a record`)
   }
-  // A majority makes no record, and the record of locks may not have reached the disk.
+  // A majority writes no takeover record, and for locks the record may not have reached the disk.
   if (cluster.voters.length > 2 || plan.commitsInMemory || prng.chance(0.5)) return
   cluster.cutPower(victim)
   yield* operator.start(survivors)
-  // An unreadable last batch may make them wait.
+  // An unreadable last batch may block the survivors.
   if (!(yield* operator.tryWrites(survivors, 4 * TURNS_PER_SECOND))) {
     if (!survivors.some(({ process }) => process?.replica.obstacle?.kind === 'damaged')) {
       yield* operator.expectWrites(survivors)
@@ -426,7 +433,8 @@ export function* restartOfVoters(operator: Operator): Turns {
   const isPartitioned = prng.chance(0.7)
   if (isPartitioned) cluster.partition(voters)
   yield* operator.pause()
-  // A restored state would not give way, because that is how the old cluster is refused.
+  // Keep the disks of a restored cluster. Its state is never replaced, which is how nodes of the old cluster are
+  // rejected.
   const isRestored = cluster.processes.some(({ replica }) => replica.status.restoredAt > 0)
   const areDisksNew = operator.isDurable && isPartitioned && !isRestored && prng.chance(0.4)
   if (areDisksNew) {

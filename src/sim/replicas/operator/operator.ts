@@ -8,9 +8,9 @@ import { type ServiceProcess, TURNS_PER_SECOND } from './process.js'
 
 export type Turns<Result = void> = Generator<void, Result, void>
 
-/** A cluster that has not recovered after this time never will. */
+/** The time after which a cluster that has not recovered is considered stuck. */
 const RECOVERY_TURNS = 15 * TURNS_PER_SECOND
-/** A forced recovery is void if a replica joins or leaves meanwhile. */
+/** The maximum number of forced recovery attempts. An attempt is cancelled if a replica joins or leaves meanwhile. */
 const FORCED_RECOVERIES_MAX = 3
 const MILESTONES: readonly ((process: ServiceProcess) => unknown)[] = [
   ({ replica }) => replica.state,
@@ -21,9 +21,9 @@ const MILESTONES: readonly ((process: ServiceProcess) => unknown)[] = [
 export class Operator {
   readonly cluster: OperatedCluster
   readonly prng: Prng
-  /** The operation may leave the replicas blocked until a forced recovery. */
+  /** True if the operation may leave the replicas blocked until a forced recovery. */
   mayForce = false
-  /** The operation has replaced or damaged a directory. */
+  /** True if the operation has replaced or damaged a directory. */
   hasLostDisk = false
 
   constructor(cluster: OperatedCluster, prng: Prng) {
@@ -31,7 +31,7 @@ export class Operator {
     this.prng = prng
   }
 
-  /** All replicas of the current release say that the state is on disk. */
+  /** Whether all running replicas report that the state is on disk. */
   get isDurable(): boolean {
     const { processes } = this.cluster
     return processes.length > 0 && processes.every(({ isDurable }) => isDurable)
@@ -41,11 +41,11 @@ export class Operator {
     for (let i = 0; i < turns; i++) yield
   }
 
-  /** Mostly short, so that the next step comes in the middle of what the last one began. */
+  /** Waits a random, usually short time, so that the next step interrupts the effects of the previous one. */
   *pause(): Turns {
     const { prng } = this
     if (prng.chance(0.7)) return yield* this.wait(prng.int(prng.pick([4, 20, 60, 100])))
-    // Until one replica has made a step that the others have not made yet.
+    // Wait until one replica has made a step that the others have not made yet.
     const describe = prng.pick(MILESTONES)
     const progress = () => this.cluster.processes.map(describe).join()
     for (let steps = 1 + prng.int(3); steps > 0; steps--) {
@@ -75,7 +75,7 @@ export class Operator {
     yield* this.expect('the replicas stop', () => nodes.every(({ isStopped }) => isStopped))
   }
 
-  /** Until `startNode` would resolve. */
+  /** Starts the nodes and waits until `startNode` would resolve. */
   *start(nodes: readonly OperatedNode[]): Turns {
     const isRunning = ({ process }: OperatedNode) => process !== undefined && process.replica.state !== 'joining'
     yield* this.expect('the replicas start', () => {
@@ -88,7 +88,7 @@ export class Operator {
     yield* this.expect(`node ${namesOf(nodes)} is ready`, () => nodes.every(({ process }) => process?.isReady))
   }
 
-  /** Each of the nodes gets a write acknowledged. */
+  /** Requires each of the nodes to get a write acknowledged. */
   *expectWrites(nodes: readonly OperatedNode[]): Turns {
     if (!(yield* this.tryWrites(nodes))) throw this.#stuck(`node ${namesOf(nodes)} writes`)
   }

@@ -4,8 +4,9 @@ import type { Prng } from '../../prng.js'
 import type { QuorumKind } from './quorum.js'
 
 /**
- * `memory`: no directories. `durable`: maps and queues on disk. `locks`: commits do not wait for the disk. `upgrade`:
- * all replicas start at feature level 1. The others follow the cluster's quorum.
+ * The cluster setups. `memory`: no directories. `durable`: maps and queues on disk. `locks`: commits do not wait for
+ * the disk. `upgrade`: all replicas start at feature level 1. `device` and `both sides`: the replicas follow the
+ * cluster's quorum.
  */
 export const SETUPS = ['memory', 'durable', 'locks', 'upgrade', 'device', 'both sides'] as const
 export type Setup = (typeof SETUPS)[number]
@@ -16,14 +17,14 @@ export interface ClusterPlan {
   readonly voters: readonly number[]
   /** Nodes that have a directory, at feature level 2. */
   readonly onDisk: readonly number[]
-  /** A node stops with its replica. Otherwise a daemon stays in the ring. */
+  /** If true, a node stops together with its replica. Otherwise its daemon stays in the ring. */
   readonly isEmbedded: boolean
-  /** False on C daemons. */
+  /** Whether the nodes offer safe delivery. C daemons do not. */
   readonly hasSafeDelivery: boolean
   readonly commitsInMemory: boolean
   readonly quorum: QuorumKind | undefined
   readonly chunkBytes: number
-  /** Share of turns in which a client writes. */
+  /** The probability that a client makes a call in a turn. */
   readonly load: number
 }
 

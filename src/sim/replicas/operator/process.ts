@@ -1,6 +1,6 @@
-// One process with the replica of a built-in service: the real majority algorithm, with the timers of its driver and a
-// state machine whose state is a node of the judge's tree. In: events of the group, turns, calls of clients. Out:
-// messages; what its clients see, to the judge.
+// A process with a replica of a built-in service. It runs the real majority algorithm with its driver's timers, and a
+// state machine whose state is a node in the checker's state tree. Input: group events, turns and client calls. Output:
+// messages, and client-visible events for the checker.
 
 import type { NodeLists } from '../../../library/core/configured-nodes.js'
 import type { Member, MemberChange } from '../../../library/core/events.js'
@@ -15,9 +15,9 @@ import type { ClusterPlan } from './plan.js'
 import type { StateNode } from './state-tree.js'
 
 export const TURNS_PER_SECOND = 100
-/** As in replication/timeouts.ts. */
+/** The timeout for first replies, as in replication/timeouts.ts. */
 const FIRST_ANSWER_TURNS = TURNS_PER_SECOND / 10
-/** The limits of a hand-over: in all, for the last holder's wait for absent voters, and for a round trip. */
+/** The handover timeouts: the total, the last state holder's wait for absent voters, and one round trip. */
 const HAND_OVER_TURNS = 8 * TURNS_PER_SECOND
 const ABSENT_TURNS = TURNS_PER_SECOND
 const ROTATION_TURNS = 2 * TURNS_PER_SECOND
@@ -26,7 +26,7 @@ export interface ProcessOptions {
   readonly self: ReplicaId
   readonly plan: ClusterPlan
   readonly judge: OperatorJudge
-  /** It supports feature level 1 only. */
+  /** True for the old release, which supports only feature level 1. */
   readonly isOld: boolean
   readonly directory: StateDirectory | undefined
   readonly configuration: () => NodeLists
@@ -36,7 +36,7 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 /** A command that stores no data. */
 const BOOKKEEPING = 'a handle is opened'
-/** The state machine rejects it. */
+/** The snapshot sent to old replicas, which their state machine rejects. */
 const REFUSAL = encoder.encode('a later release')
 
 export class ServiceProcess implements BusProgram, JudgedProcess {
@@ -52,9 +52,9 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
   state: StateNode
   readonly replaced: StateNode[] = []
   losses = 0
-  /** The process gets no time until this turn of the cluster. */
+  /** The process is paused until this turn of the cluster. */
   stalledUntil = 0
-  /** Why the replica has stopped by itself. */
+  /** The error with which the replica stopped, if any. */
   failure: string | undefined
   readonly #judge: OperatorJudge
   readonly #commitsInMemory: boolean
@@ -130,9 +130,9 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     }
   }
 
-  // Clients.
+  // Client calls.
 
-  /** `done`: whether the write was acknowledged. */
+  /** Submits a write. `done` receives whether it was acknowledged. */
   write(words: string, done: (isAcknowledged: boolean) => void = () => {}): void {
     const acknowledged = (write: StateNode) => {
       if (write.event !== words) this.#judge.violated(`${this.name} has the result of another write for '${words}'`)
@@ -215,7 +215,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     if (decision !== undefined) this.replica.quorumChanged(decision.ringSeq, decision.isQuorate)
   }
 
-  /** As replication/handover.ts, with one step in each turn. Returns false if the time has run out. */
+  /** Performs a handover like replication/handover.ts, one step per turn. Returns false on timeout. */
   *handOver(isRoundTripOver: () => boolean): Generator<void, boolean, void> {
     const { replica } = this
     if (this.isOld) return true
@@ -241,7 +241,7 @@ export class ServiceProcess implements BusProgram, JudgedProcess {
     while (!isDone() && this.#turns < until) yield
   }
 
-  /** One turn has passed. */
+  /** Advances the process's timers by one turn. */
   runTimers(): void {
     const { replica } = this
     const now = ++this.#turns

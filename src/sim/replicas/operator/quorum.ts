@@ -1,6 +1,6 @@
-// The quorum service of a cluster whose replicas follow it. In: the rings, whenever they change. Out: whether each is
-// quorate. `device`: a majority of the nodes may lose against a smaller side, but at most one ring is quorate at a
-// time. `both sides`: every ring is, as with `two_node` or without a provider.
+// A model of the cluster's quorum service. Input: ring changes. Output: whether each ring is quorate. With `device`, at
+// most one ring is quorate at a time, and it may be a minority. With `both sides`, every ring is quorate, as with
+// `two_node` or without a provider.
 
 import type { Prng } from '../../prng.js'
 import type { BusHost } from '../bus.js'
@@ -17,7 +17,7 @@ export class SimQuorum {
   readonly #prng: Prng
   /** The ring that has the device's vote. */
   #winner: BusHost['ring']
-  /** While this node runs, its ring gets the vote. */
+  /** While this node runs, its ring gets the quorum device's vote. */
   favorite: BusHost | undefined
 
   constructor(kind: QuorumKind, prng: Prng) {
@@ -25,7 +25,7 @@ export class SimQuorum {
     this.#prng = prng
   }
 
-  /** The device keeps its vote where it is for as long as that ring exists. */
+  /** Reassigns the device's vote, which stays with a ring for as long as that ring exists. */
   ringsChanged(hosts: readonly BusHost[]): void {
     const rings = hosts.filter(isInWholeRing).map(({ ring }) => ring)
     this.#winner = this.favorite?.ring ?? (rings.includes(this.#winner) ? this.#winner : this.#prng.pick(rings))

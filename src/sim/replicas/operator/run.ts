@@ -1,5 +1,5 @@
-// One history of an operator: a cluster starts, and goes through a few operations under load. In: a seed. Out: the
-// first violation, if there is one, and what the history contained.
+// Runs one operator history: a cluster starts and goes through a few administrative operations under load. Input: a
+// seed. Output: the first violation, if any, and the events covered.
 
 import { Prng } from '../../prng.js'
 import { CommitViolation } from '../judge.js'
@@ -52,7 +52,7 @@ const OPERATIONS: Readonly<Record<Setup, readonly Procedure[]>> = {
 export interface OperatorOptions {
   /** Gets a line for everything that happens to a node, and for each write that is committed. */
   readonly tell?: ((line: string) => void) | undefined
-  /** The seed chooses what is not given. */
+  /** Overrides for the cluster plan. The seed determines the rest. */
   readonly plan?: Partial<ClusterPlan>
   /** Runs instead of random operations, on a cluster whose nodes have not started yet. */
   readonly script?: Procedure
@@ -60,7 +60,7 @@ export interface OperatorOptions {
 }
 
 export interface OperatorResult {
-  /** Events in the states of all branches, and writes acknowledged. */
+  /** The number of events applied on all branches, and of acknowledged writes. */
   readonly committed: number
   readonly answers: number
   readonly sights: ReadonlySet<OperatorSight>

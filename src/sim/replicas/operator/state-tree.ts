@@ -7,7 +7,7 @@ export interface StateNode {
   readonly depth: number
   readonly event: string
   readonly children: StateNode[]
-  /** The event is a write, and its client has the result. */
+  /** True if the event is a write that was acknowledged to its client. */
   isAcknowledged: boolean
 }
 
