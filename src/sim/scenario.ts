@@ -1,5 +1,5 @@
-// A scenario: everything that a run consists of, as plain data, and the generator that makes one from a seed. Equal
-// seeds and options give equal scenarios. Must not know: how a scenario is carried out.
+// Defines a scenario, the complete description of a run as plain data, and generates one from a seed. The same seed and
+// options give the same scenario. Must not depend on how a scenario is run.
 
 import { PROCESSOR_COUNT_MAX } from '../base/wire/generation.js'
 import { LEGACY_NAMES, type LegacyName } from '../base/wire/legacy-behaviour.js'
@@ -18,59 +18,65 @@ import { MACHINE_NAMES, type MachineName } from './workload/machines.js'
 export const SMALLEST_CLUSTER = 1
 export const LARGEST_CLUSTER = PROCESSOR_COUNT_MAX
 
-/** 'node': whole nodes with process groups. 'ring': the single-ring machine alone, with raw packets. */
+/**
+ * What runs on each host. 'node': a full node with process groups. 'ring': only the single-ring protocol, with raw
+ * packets.
+ */
 export type Engine = 'node' | 'ring'
-/** What carries the packets of totem: datagrams as they are, knet, or the same datagrams on two redundant rings. */
+/** The transports for Totem packets: plain datagrams, knet, or plain datagrams on two redundant rings. */
 export const TRANSPORTS = ['udpu', 'knet', 'rings'] as const
 export type SimTransport = (typeof TRANSPORTS)[number]
 
 export interface WorkloadPlan {
   readonly groups: number
   readonly programsPerNode: number
-  /** Mean pause of one program between two sends. */
+  /** The mean interval between two sends of one client. */
   readonly gapMs: number
-  /** Probability that a send is a burst, and its greatest length. */
+  /** The probability that a send is a burst, and the maximum burst length. */
   readonly burst: number
   readonly burstLength: number
-  /** Probability per send that the program ends its membership instead (and comes back later). */
+  /** The probability per send that the client leaves the group instead, and rejoins later. */
   readonly churn: number
-  /** Messages of more than 64 KiB, up to 1 MiB, in the whole run. */
+  /** The number of messages between 64 KiB and 1 MiB in the whole run. */
   readonly bigMessages: number
-  /** All messages have this length, where it is given. */
+  /** A fixed length for all messages. */
   readonly length?: number
-  /** Receivers wait until all members have a packet. Only the single-ring machine alone does that. */
+  /** If true, receivers wait until all members have a packet. Requires the 'ring' engine. */
   readonly safe?: boolean
   /** Replicated state machines, one per node. */
   readonly replicas?: ReplicaPlan
-  /** A program on each node that takes its messages late. */
+  /** Adds a slow consumer on each node. */
   readonly slow?: SlowPlan
 }
 
 export interface ReplicaPlan {
   readonly machine: MachineName
-  /** Commands are applied only where more than half of the hosts are; otherwise every side goes on by itself. */
+  /** If true, commands are applied only in a majority partition. Otherwise every side continues independently. */
   readonly majority: boolean
-  /** Commands are answered when they are committed, which needs the majority; when they are applied when absent. */
+  /**
+   * If true, commands are acknowledged on commit, which requires `majority`. By default they are acknowledged when
+   * applied.
+   */
   readonly committed?: boolean
-  /** Replicas keep their state on disk and wait for it; a write takes this long. They have only memory when absent. */
+  /** The duration of a disk write, which replicas wait for. By default the state is in memory only. */
   readonly diskMs?: number
-  /** On so many hosts, the first ones, messages come in agreed order only, as from a C daemon; on none when absent. */
+  /** The number of hosts, from the first, that offer only agreed delivery, like a C daemon. Defaults to none. */
   readonly agreed?: number
-  /** Mean pause of one replica between two commands. */
+  /** The mean interval between two commands of one replica. */
   readonly gapMs: number
-  /** Probability per command that the replica ends instead (and another begins later). */
+  /** The probability per command that the replica exits instead, and is replaced later. */
   readonly churn: number
-  /** Bytes of the state per message, when it is transferred. */
+  /** The chunk size of a state transfer, in bytes. */
   readonly chunkBytes: number
 }
 
 export interface SlowPlan {
-  /** Mean pause between two looks at what has come, and how many events are taken then. */
+  /** The mean interval between the client's reads, and the number of events that each read takes. */
   readonly takeMs: number
   readonly takeEvents: number
-  /** Bytes of the ring of events between node and program; a power of two. */
+  /** The size in bytes of the event ring buffer between node and client. Must be a power of two. */
   readonly ringBytes: number
-  /** What waits beyond the ring, in bytes, before the membership is ended. */
+  /** The bytes that may queue up outside the ring buffer before the client is removed from the group. */
   readonly maxQueuedBytes: number
 }
 
@@ -78,42 +84,44 @@ export interface Scenario {
   readonly seed: number
   readonly engine: Engine
   readonly nodeIds: readonly number[]
-  /** Per host: writes big-endian. */
+  /** For each host, whether it writes big-endian. */
   readonly bigEndian: readonly boolean[]
   readonly totem: TotemParameters
-  /** Sequence number from which rings count. */
+  /** The first message sequence number of every ring. */
   readonly firstSeq: number
   /** When each host starts. */
   readonly startMs: readonly number[]
   readonly conditions: NetworkConditions
-  /** Per host: how fast its own clock runs, against virtual time; all at 1 when absent. */
+  /** For each host, its clock rate relative to virtual time. Defaults to 1. */
   readonly clockRates?: readonly number[]
-  /** Where there are any, liveness (L1, L2) is not demanded. */
+  /** Hosts with a deviating configuration. If present, liveness (L1, L2) is not required. */
   readonly misconfigured?: readonly Misconfiguration[]
   /** Hosts whose nodes send no probes and answer none, like C daemons. */
   readonly passive?: readonly number[]
-  /** The generation that all nodes speak; 3.x when absent. */
+  /** The wire generation of all nodes. Defaults to 3.x. */
   readonly wire?: LegacyName
-  /** Nodes talk by knet; by plain datagrams when absent. */
+  /** The knet settings. Without them, nodes use plain datagrams. */
   readonly knet?: KnetPlan
-  /** Nodes have two redundant rings, which needs an older wire; one network when absent. */
+  /** The settings for two redundant rings, which require a legacy `wire`. By default there is one network. */
   readonly rings?: RingsPlan
   readonly faults: readonly ScheduledFault[]
-  /** All faults end here; hosts that are down start, except those of `stayDown`. */
+  /** The time at which all faults end and all hosts except `stayDown` are restarted. */
   readonly faultEndMs: number
   readonly stayDown: readonly number[]
   readonly workload: WorkloadPlan
   /**
-   * L1: within this time after the end of the faults there is one ring, with at most so many installations per node.
+   * The bounds of L1: one ring forms within `settleMs` after the faults end, with at most `settleChanges` installations
+   * per node.
    */
   readonly settleMs: number
   readonly settleChanges: number
-  /** L5: what is demanded while a fault lasts; nothing when absent. */
+  /** The optional bounds of L5, which apply while a fault lasts. */
   readonly rest?: RestPlan
 }
 
 /**
- * From `sinceMs` to the end of the faults no host installs more than `changes` configurations, none after `withinMs`.
+ * Between `sinceMs` and the end of the faults, each host installs at most `changes` configurations, all within
+ * `withinMs`.
  */
 export interface RestPlan {
   readonly sinceMs: number
@@ -122,19 +130,19 @@ export interface RestPlan {
 }
 
 export interface ScenarioOptions {
-  /** Number of nodes, or the smallest and greatest number to choose from; any when absent. */
+  /** The number of nodes, or an inclusive range to choose from. Random by default. */
   readonly nodes?: number | readonly [number, number]
-  /** Faults to choose from; all when absent. Every scenario uses some of them. */
+  /** The faults to choose from, by default all. Each scenario uses a subset. */
   readonly faults?: readonly FaultName[]
   readonly engine?: Engine
-  /** Whole nodes, each with a replica that answers when a command is committed, and little else to do. */
+  /** If true, runs full nodes with replicas that acknowledge on commit, and little other load. */
   readonly committed?: boolean
   /** Allow hosts of the other byte order. */
   readonly mixedByteOrder?: boolean
   readonly firstSeq?: number
-  /** Plain datagrams when absent. */
+  /** The transport. Defaults to plain datagrams. */
   readonly transport?: SimTransport
-  /** That of 3.x when absent; with redundant rings one of the others. These have no knet. */
+  /** A legacy wire generation, which excludes knet. Defaults to 3.x, or to a random legacy one with redundant rings. */
   readonly wire?: LegacyName
 }
 
@@ -148,7 +156,7 @@ export const SHORT_TIMERS: TotemParameters = {
   consensusMs: 480,
 }
 
-/** The defaults of the executive for a nodelist of that size (spec: totem 4.14). */
+/** The daemon's default timers for a nodelist of this size (spec: totem 4.14). */
 export function defaultTimers(nodes: number): TotemParameters {
   const token = 3000 + Math.max(0, nodes - 2) * 650
   const retransmit = Math.floor(token / 4.2)
@@ -163,11 +171,11 @@ export function defaultTimers(nodes: number): TotemParameters {
 }
 
 /**
- * L1: the bounds after the end of the faults. A processor may first have to notice that its ring is gone (token), then
- * wait for processors that others still call failed (consensus), and again after the first merge, which late packets
- * of old rings disturb. Nearly always two changes or fewer are enough; but fragments that meet just as each has given
- * the others up can form and leave rings of their own several times within milliseconds, before their failed lists
- * are gone. Rounds are counted on the slowest clock.
+ * The bounds of L1 after the faults end. A processor may need a token timeout to notice that its ring is gone, and a
+ * consensus timeout for processors that others still consider failed. This can repeat after the first merge, which late
+ * packets from old rings disturb. Two configuration changes are nearly always enough. But partitions that meet just
+ * after declaring each other failed can form and leave their own rings several times within milliseconds, until their
+ * failed lists are cleared. Rounds are measured on the slowest clock.
  */
 export const SETTLE_ROUNDS = 6
 const SETTLE_CHANGES = 10
@@ -181,7 +189,7 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
   const prng = new Prng(seed, 'scenario')
   const nodes = chooseSize(prng, options.nodes)
   const engine: Engine = options.engine ?? (prng.chance(0.25) && !options.committed ? 'ring' : 'node')
-  // What belongs to knet draws from a stream of its own, too.
+  // knet and redundant rings use their own random streams.
   const links = new Prng(seed, 'knet')
   const knet = options.transport === 'knet' ? chooseKnet(links, nodes) : undefined
   const forRings = new Prng(seed, 'rings')
@@ -201,14 +209,13 @@ export function generateScenario(seed: number, options: ScenarioOptions = {}): S
   const warmUpMs = prng.between(500, 1500) * scale
   const faultMs = prng.between(2500, 9000) * scale
   const together = prng.chance(0.6)
-  // Conditions of hosts draw from a stream of their own: without them a seed's scenario is what it was before they
-  // came.
+  // Host conditions use their own random stream, so that they do not change the rest of a seed's scenario.
   const oddities = new Prng(seed, 'oddities')
   const clockRates = faults.includes('clock') ? chooseClockRates(oddities, nodes) : undefined
   const slowest = Math.min(1, ...(clockRates ?? []))
   const misconfigured = faults.includes('misconfigured') ? chooseMisconfigurations(oddities, nodes, totem) : undefined
   const schedule = chooseFaults(prng, nodes, faults, warmUpMs, faultMs, scale, linksOf({ knet, rings }))
-  // Often the end comes in the middle of a repair: the cluster then has to settle from whatever state it is in.
+  // Often end the faults during recovery, so that the cluster must converge from an arbitrary state.
   const last = Math.max(warmUpMs, ...schedule.filter(({ after }) => after === undefined).map(({ atMs }) => atMs))
   const faultEndMs =
     schedule.length > 0 && prng.chance(0.6)
@@ -265,13 +272,18 @@ export function linksOf({ knet, rings }: { knet?: KnetPlan | undefined; rings?: 
   return knet?.priorities.length ?? (rings === undefined ? 1 : RINGS)
 }
 
-/** Rings of this engine alone agree on a window; those with a C node have the configured one. */
+/**
+ * Chooses the offered window. Rings of only this engine negotiate a window; rings with a C node use the configured one.
+ */
 function chooseWindowOffer(seed: number): number {
   const prng = new Prng(seed, 'window')
   return prng.chance(0.6) ? prng.pick([60, 150, 300, 1000]) : 0
 }
 
-/** Most rings use death notices, the daemon's default, and some also refusals or silence. Older wires cannot. */
+/**
+ * Chooses the failure detectors. Most rings use death notices, the daemon's default, and some also use refusals or host
+ * silence. Legacy wires support none of them.
+ */
 function chooseDetection(
   seed: number,
   nodes: number,
@@ -295,8 +307,8 @@ function chooseSize(prng: Prng, nodes: ScenarioOptions['nodes']): number {
 }
 
 /**
- * Not every run has every fault: combinations of few are easier to read, and reach further into each. Misconfigured
- * nodes are rare where all faults are allowed, because they suspend liveness for the whole run.
+ * Chooses a subset of faults, because runs with few kinds are easier to read and test each more deeply. If all faults
+ * are allowed, misconfiguration is rare, because it disables the liveness checks for the whole run.
  */
 function chooseNames(prng: Prng, allowed: readonly FaultName[], known: readonly FaultName[]): FaultName[] {
   const usual = Math.min(0.5, FAULTS_PER_RUN / allowed.length)
@@ -306,7 +318,7 @@ function chooseNames(prng: Prng, allowed: readonly FaultName[], known: readonly 
   return chosen
 }
 
-/** On average, where many are allowed. */
+/** The average number of fault kinds per run, if many are allowed. */
 const FAULTS_PER_RUN = 6
 const MISCONFIGURED_RUNS = 0.04
 
@@ -342,7 +354,7 @@ function chooseConditions(prng: Prng, faults: readonly FaultName[]): NetworkCond
   }
 }
 
-/** Faults that last the whole run instead of coming and going. */
+/** Faults that last for the whole run. */
 const CONDITIONS: ReadonlySet<FaultName> = new Set(['loss', 'duplicate', 'reorder', 'clock', 'misconfigured'])
 
 function chooseFaults(
@@ -362,7 +374,7 @@ function chooseFaults(
   for (let i = 0; i < count; i++) {
     const fault = chooseFault(prng, nodes, prng.pick(kinds), scale, links)
     if (fault === undefined) continue
-    // Close together, so that one fault meets the repair of another; or aimed at a state of the repair itself.
+    // Trigger the fault on a protocol state, or schedule it close to another so that it hits that one's recovery.
     if (prng.chance(0.3)) {
       const state: TotemState = prng.pick(['gather', 'commit', 'recovery', 'recovery', 'operational'])
       const nth = nodes * (1 + prng.int(6)) + prng.int(nodes)
@@ -384,7 +396,7 @@ function chooseStayDown(prng: Prng, nodes: number, faults: readonly FaultName[])
 }
 
 function chooseWorkload(prng: Prng, nodes: number, scale: number): WorkloadPlan {
-  // Large clusters are loaded less per node: what one sends, all receive.
+  // Nodes in large clusters send less often, because every node receives every message.
   const gapMs = prng.pick([20, 60, 150, 400]) * scale * Math.max(1, nodes / 4)
   return {
     groups: 1 + prng.int(3),
@@ -404,7 +416,10 @@ function maybeReplicas(seed: number, nodes: number, scale: number): Pick<Workloa
   return { replicas: replicas.majority && prng.chance(0.7) ? committedReplicas(seed, nodes, replicas) : replicas }
 }
 
-/** A third of them on disks, and a quarter beside C daemons. These draw from streams of their own. */
+/**
+ * Plans replicas that acknowledge on commit. A third of the plans use disks and a quarter include C daemons, each
+ * chosen by its own random stream.
+ */
 function committedReplicas(seed: number, nodes: number, replicas: ReplicaPlan): ReplicaPlan {
   const disks = new Prng(seed, 'disks of replicas')
   const daemons = new Prng(seed, 'daemons of replicas')
@@ -433,7 +448,7 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
     takeMs: prng.pick([50, 500, 3000]) * scale,
     takeEvents: prng.pick([1, 10, 1000]),
     ringBytes: prng.pick([1024, 8192, 65536]),
-    // Often enough for the whole run, so that nothing may be lost however late it is taken.
+    // The limit is often large enough for the whole run, so that no event may be lost however late it is read.
     maxQueuedBytes: prng.pick([5000, 100_000, 64 << 20, 64 << 20]),
   }
   return { slow }
@@ -441,7 +456,7 @@ function chooseSlow(prng: Prng, scale: number): Pick<WorkloadPlan, 'slow'> {
 
 const PASSIVE = { usesDeathNotices: false, removesDeadDaemons: false, removesSilentHosts: false }
 
-/** What the node of a host is configured with, differences of its own included. */
+/** The configuration of a host's node, including its misconfiguration, if any. */
 export function configurationOf(scenario: Scenario, host: number): Omit<SimNodeConfig, 'wire'> {
   const different = scenario.misconfigured?.find(one => one.host === host)
   return {

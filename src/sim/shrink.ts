@@ -1,38 +1,38 @@
-// Makes a failing scenario smaller: tries what simplify.ts proposes, keeps what still fails, until nothing is left to
-// propose or the time is up. In: a scenario that fails and a predicate that says whether another one does. Out: the
-// smallest found; equal input gives equal output, unless time ran out. Must not know: how scenarios are run.
+// Shrinks a failing scenario. It tries the proposals of simplify.ts and keeps those that still fail, until none is left
+// or time runs out. Input: a failing scenario and a failure predicate. Output: the smallest failing scenario found,
+// which is deterministic unless time ran out. Must not depend on how scenarios are run.
 
 import type { Scenario } from './scenario.js'
 import { PASSES } from './simplify.js'
 
 export interface ShrinkOptions {
-  /** The time is up; asked before every try. */
+  /** Called before every attempt. Returning true stops the search. */
   readonly outOfTime?: () => boolean
   /**
-   * How many other seeds a proposal of fewer faults, hosts and the like is tried with when it no longer fails with its
-   * own: any change of that size gives all chances of the run another course.
+   * The number of other seeds to try when a structural proposal (fewer faults, fewer hosts) no longer fails. Such a
+   * change alters all random choices of the run.
    */
   readonly otherSeeds?: number
-  /** A smaller scenario was found. */
+  /** Called whenever a smaller failing scenario is found. */
   readonly found?: (scenario: Scenario, by: string, tries: number) => void
 }
 
 export interface ShrinkResult {
   readonly scenario: Scenario
-  /** Calls of the predicate. */
+  /** The number of calls to the predicate. */
   readonly tries: number
   /** False when time ran out. */
   readonly complete: boolean
 }
 
-/** `stillFails`: pure; true for `scenario` itself, which is not asked. */
+/** Shrinks `scenario`, which is assumed to fail. `stillFails` must be a pure function. */
 export function shrink(
   scenario: Scenario,
   stillFails: (scenario: Scenario) => boolean,
   options: ShrinkOptions = {},
 ): ShrinkResult {
   const { outOfTime = () => false, otherSeeds = 0, found } = options
-  // What was refused is refused again, and what was kept is not smaller than itself.
+  // Never try a scenario twice: a rejected one would be rejected again, and a kept one is no improvement.
   const seen = new Set<string>([JSON.stringify(scenario)])
   let smallest = scenario
   let tries = 0

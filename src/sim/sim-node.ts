@@ -1,5 +1,5 @@
-// What the simulator asks of the thing it runs on a host. ClusterNode satisfies it as it is; a bare single-ring machine
-// does with a few lines around it. Everything a node may touch comes through HostServices.
+// The interface of a node that runs on a simulated host. ClusterNode implements it directly, and the single-ring
+// protocol through a thin wrapper. A node accesses its environment only through HostServices.
 
 import type { WireGeneration } from '../base/wire/generation.js'
 import type { NodeOutput } from '../engine/node/types.js'
@@ -13,44 +13,47 @@ export interface SimNode {
   /** `from` names the sender for log lines. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   expire(now: number): void
-  /** When `expire` wants to be called; a value at or before the present means as soon as possible. */
+  /** The time at which `expire` should be called. A time not in the future means as soon as possible. */
   nextDeadline(): number
   interfaceChanged(now: number): void
-  /** First half of an orderly end: services say their last words. `leave` follows once `drained`, or after a while. */
+  /**
+   * Starts a clean shutdown, in which services send their final messages. `leave` follows once `drained`, or after a
+   * timeout.
+   */
   prepareToLeave?(now: number): void
   readonly drained?: boolean
-  /** Leaves the ring in order. The host takes the node down afterwards. */
+  /** Leaves the ring cleanly. The host then stops the node. */
   leave(now: number): void
   /** Closed process groups, where the node offers them. */
   readonly cpg?: { connect(listener: CpgListener): CpgConnection }
-  /** The parts that hold memory, where the node shows them. */
+  /** The components whose memory use is checked, if the node exposes them. */
   readonly ring?: { readonly pool: { readonly inUse: number }; readonly queueSize: number }
   readonly layer?: { readonly reassembly: { readonly heldOrigins: number; readonly heldBytes: number } }
-  /** Raw packets, where the node offers them: false while the queue is full. */
+  /** Sends a raw packet, if the node supports that. Returns false while the queue is full. */
   sendRaw?(buf: Uint8Array, off: number, len: number): boolean
-  /** Nobody listens at the other end of a link: what was sent there has come back as an error. */
+  /** Reports that a datagram sent on this link was refused, because the peer's port is closed. */
   refused?(now: number, nodeId: number, link: number): void
   deathNotice?(now: number, nodeId: number, hash: Uint8Array): void
-  /** One phase of a change to another key for all packets. */
+  /** Performs one phase of an encryption key change. */
   changeKey?(now: number, phase: KeyPhase, key: number): void
-  /** `has` of its links says something else than before. */
+  /** Reports that the set of configured links (`HostLinks.has`) has changed. */
   linksChanged?(now: number): void
-  /** Packets of totem sent so far, one for each receiver, where datagrams are something else. */
+  /** The number of Totem packets sent, counted per receiver. Provided if the transport's datagram count differs. */
   readonly sentPackets?: number
 }
 
-/** The network as a transport sees it that uses several links. Links have numbers, hosts their node ids. */
+/** The network interface for transports with several links. Links are identified by number, and hosts by node id. */
 export interface HostLinks {
-  /** What packets are sealed with when the node starts; 0: they are in the clear. */
+  /** The encryption key at node start. 0 means no encryption. */
   readonly key: number
   /** Whether a link is in the host's configuration at the moment. */
   has(link: number): boolean
-  /** The host's own clock, for what a node sends when nothing was handed in: a program has asked for it. */
+  /** The host's clock, for sends that a client triggers outside any call into the node. */
   now(): number
-  /** What `receive` names as the source of datagrams that a node sent on a link. */
+  /** The source address that `receive` reports for datagrams from this node on this link. */
   address(nodeId: number, link: number): string
   send(nodeId: number, link: number, buf: Uint8Array, off: number, len: number): void
-  /** The longest datagram that the kernel believes to get through; Infinity while it knows of no bound. */
+  /** The path MTU known to the kernel, or Infinity if it knows no limit. */
   knownMtu(nodeId: number, link: number): number
 }
 

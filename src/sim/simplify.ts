@@ -1,6 +1,6 @@
-// What makes a scenario simpler: passes, each of which proposes simpler scenarios one at a time, the boldest first, and
-// is told what became of each proposal. Every proposal is smaller than what it came from by some measure, so passes
-// end. Must not know: what a run is, why a proposal is kept.
+// The simplification passes for shrinking. Each pass proposes simpler scenarios one at a time, largest change first,
+// and learns whether each was kept. Every proposal is strictly smaller by some measure, so passes terminate. Must not
+// depend on how scenarios run or why a proposal is kept.
 
 import { fieldKinds, fieldOf, renumbered, withField, withoutField } from './fault-fields.js'
 import type { ScheduledFault } from './faults.js'
@@ -9,17 +9,17 @@ import type { Misconfiguration } from './misconfiguration.js'
 import { type NetworkConditions, QUIET_NETWORK } from './network.js'
 import { type Scenario, SHORT_TIMERS, type WorkloadPlan } from './scenario.js'
 
-/** Yields proposals; is given the scenario that goes on from there when one was kept. Returns the last one kept. */
+/** Yields proposals, and receives the scenario to continue from if one was kept. Returns the last kept scenario. */
 export type Steps = Generator<Scenario, Scenario, Scenario | undefined>
 
 export interface Pass {
   readonly name: string
   readonly steps: (scenario: Scenario) => Steps
-  /** Its proposals change the whole run, so that the same defect may need other chances to show again. */
+  /** True if the proposals change the whole run, so that the bug may need a different seed to reappear. */
   readonly structural?: boolean
 }
 
-/** In this order: what saves most time for the passes behind it comes first. */
+/** The passes, ordered so that those that save most time for later passes run first. */
 export const PASSES: readonly Pass[] = [
   { name: 'fewer faults', steps: fewerFaults, structural: true },
   { name: 'fewer hosts', steps: fewerHosts, structural: true },
@@ -35,7 +35,7 @@ export const PASSES: readonly Pass[] = [
 
 // ---- fewer -------------------------------------------------------------------------------------------------------
 
-/** Leaves out runs of entries: halves first, single ones last. */
+/** Removes ranges of entries, from the largest down to single entries. */
 function* fewer(
   scenario: Scenario,
   count: (scenario: Scenario) => number,
@@ -74,7 +74,10 @@ function* fewerHosts(scenario: Scenario): Steps {
   return yield* fewer(current, ({ nodeIds }) => nodeIds.length, withoutHosts)
 }
 
-/** A trigger counts entries of all hosts together: with fewer hosts it may have to count less far. */
+/**
+ * Proposes the scenario without a range of hosts. Triggers count state entries on all hosts, so lower counts are
+ * proposed too.
+ */
 export function* withoutHosts(scenario: Scenario, from: number, to: number): Iterable<Scenario> {
   const left = scenario.nodeIds.length - (to - from)
   if (left < 1) return
@@ -124,7 +127,7 @@ function withTriggers(scenario: Scenario, count: (nth: number) => number): Scena
 
 // ---- simpler -----------------------------------------------------------------------------------------------------
 
-/** One proposal after the other, each made from what was kept so far; those that change nothing are left out. */
+/** Applies each change in turn to the last kept scenario, skipping changes that return undefined. */
 function* each(scenario: Scenario, changes: Iterable<(current: Scenario) => Scenario | undefined>): Steps {
   let current = scenario
   for (const change of changes) {
@@ -138,7 +141,7 @@ function simplerEngine(scenario: Scenario): Steps {
   return each(scenario, [current => (current.engine === 'ring' ? undefined : { ...current, engine: 'ring' })])
 }
 
-/** Plain datagrams, or fewer links, of which the last ones go first, and all of them equal. */
+/** Proposes plain datagrams, or else fewer links (dropping the last ones) and uniform link settings. */
 function* simplerTransport(scenario: Scenario): Steps {
   if (scenario.rings !== undefined) {
     const { rings: _, ...plain } = scenario
@@ -174,12 +177,12 @@ function* withoutWire(scenario: Scenario): Steps {
   return (yield plain) ?? scenario
 }
 
-/** Faults of links that are left, and all others. */
+/** Removes the faults of links that no longer exist. */
 function onLinks(faults: readonly ScheduledFault[], links: number): ScheduledFault[] {
   return faults.filter(({ fault }) => !('link' in fault) || fault.link < links)
 }
 
-/** First with all times in proportion, then the timers alone. */
+/** Proposes the short timers, first with all other times scaled to match, then alone. */
 function* shortTimers(scenario: Scenario): Steps {
   const { usesDeathNotices, removesDeadDaemons, removesSilentHosts } = scenario.totem
   const short = { ...SHORT_TIMERS, usesDeathNotices, removesDeadDaemons, removesSilentHosts }
@@ -214,7 +217,7 @@ function quieterNetwork(scenario: Scenario): Steps {
   return each(scenario, [
     current => ({ ...current, conditions: QUIET_NETWORK }),
     ...names.map(name => (current: Scenario) => withCondition(current, name, QUIET_NETWORK[name])),
-    // What has to stay at least reads well.
+    // Round the remaining values for readability.
     ...names.map(name => (current: Scenario) => withCondition(current, name, twoDigits(current.conditions[name]))),
   ])
 }
@@ -287,7 +290,7 @@ function* lessWork(scenario: Scenario): Steps {
   return yield* field('bigMessages', 0)
 }
 
-/** Messages of this length carry their number, and little else. */
+/** A message length that holds little more than the message's counter. */
 const SHORT_LENGTH = 16
 
 // ---- earlier and shorter -----------------------------------------------------------------------------------------
@@ -316,7 +319,7 @@ function firstFaultMs({ faults }: Scenario): number {
   return Math.min(...faults.filter(({ after }) => after === undefined).map(({ atMs }) => atMs))
 }
 
-/** Everything that has a time of its own, so that the first fault comes at that time. */
+/** Shifts all absolute fault times so that the first fault occurs at `firstMs`. */
 function everythingEarlier(scenario: Scenario, firstMs: number): Scenario {
   const by = firstFaultMs(scenario) - firstMs
   return {
@@ -365,7 +368,10 @@ function* simplerFault(scenario: Scenario, index: number): Steps {
   return current
 }
 
-/** Makes one number smaller as long as that is kept: to the least, by large parts, at last to a rounder one. */
+/**
+ * Lowers one number for as long as proposals are kept: first to the minimum, then by large steps, then to a rounder
+ * value.
+ */
 function* lower(
   scenario: Scenario,
   least: number,
@@ -384,7 +390,7 @@ function* lower(
   }
 }
 
-/** Whole numbers below a number, and not below the least; none for what is not finite. */
+/** Returns candidate integers below `value` and not below `least`. Empty if `value` is not finite. */
 export function smallerNumbers(value: number, least: number): number[] {
   if (!Number.isFinite(value)) return []
   const between = (share: number) => Math.floor(least + (value - least) * share)

@@ -1,6 +1,6 @@
-// One run of one scenario: builds hosts and network, lets virtual time pass event by event, carries the faults out,
-// feeds the checkers, and after the end of the faults demands that the cluster settles (L1), delivers (L2) and stays
-// quiet. In: a scenario and a way to make nodes. Out: a result with a hash over everything that happened.
+// Runs one scenario. It builds the hosts and the network, advances virtual time event by event, injects the faults and
+// feeds the checkers. After the faults end, the cluster must converge (L1), deliver all messages (L2) and stay idle.
+// Input: a scenario and a node factory. Output: a result with a hash of all events.
 
 import type { LogLevel, Subsystem } from '../base/log-types.js'
 import type { WireGeneration } from '../base/wire/generation.js'
@@ -31,24 +31,24 @@ import type { Workload } from './workload/types.js'
 
 export interface SimulationOptions {
   readonly factory: SimNodeFactory
-  /** One wire object per host: it holds what that host last read. */
+  /** Creates a host's codec. Each host needs its own, because it holds the last decoded message. */
   readonly wire: (scenario: Scenario, host: number) => WireGeneration
-  /** Everything that happens, as it happens; see `observe.ts`. */
+  /** Receives every event as it happens; see `observe.ts`. */
   readonly observe?: SimObserver
-  /** The same as text for a reader. */
+  /** Receives the events as readable text. */
   readonly story?: StoryTeller
-  /** Sees what the checkers see, of all nodes. */
+  /** Receives the same Totem events as the checkers, from all nodes. */
   readonly watch?: TotemObserver
-  /** Compare every datagram before and after a node had it: nodes must not write into what they receive. */
+  /** If true, verifies that nodes do not modify the datagrams that they receive. */
   readonly guardInput?: boolean
-  /** For scenarios that need more events than any generated one. */
+  /** Overrides the event limit, for scenarios larger than any generated one. */
   readonly eventLimit?: number
 }
 
 export interface RunResult {
   readonly seed: number
   readonly violations: readonly Violation[]
-  /** Equal for equal runs. */
+  /** A hash of the run's events. Identical runs have the same hash. */
   readonly hash: string
   readonly virtualMs: number
   readonly events: number
@@ -56,25 +56,31 @@ export interface RunResult {
   readonly packetsDelivered: number
   readonly messagesAccepted: number
   readonly installations: number
-  /** After the end of the faults: time until the last installation, and the most that one node had. */
+  /**
+   * The time from the end of the faults to the last installation, and the most installations on one node in that
+   * period.
+   */
   readonly settleMs: number
   readonly settleChanges: number
-  /** False when the run had no orderly end and needed none: a node is misconfigured, or two rings shared an id. */
+  /**
+   * False if the run did not converge and was not required to, because a node is misconfigured or two rings shared an
+   * id.
+   */
   readonly settled: boolean
-  /** Registers and queues of replicas on which there was too much at a time to judge the answers (R3). */
+  /** The number of replicated registers and queues with too many concurrent calls to check for linearizability (R3). */
   readonly undecided: number
 }
 
-/** After settling the programs go on for this long, and no configuration may change any more. */
+/** After convergence, clients keep running for this long, and the configuration must not change. */
 const QUIET_MS = 1500
-/** L2: what was accepted is delivered within this time once sending has stopped. */
+/** The bound of L2: accepted messages are delivered within this time after sending stops. */
 const DRAIN_MS = 60_000
 const DRAIN_POLL_MS = 50
 /** A cluster counts as settled when nothing has changed for this many token timeouts. */
 const STABLE_TOKENS = 2.5
-/** More events than any scenario needs: a machine that loops in no time is stopped here. */
+/** The event limit, which stops a node that loops without time advancing. No generated scenario reaches it. */
 const EVENT_LIMIT = 5_000_000
-/** Above this size the limit grows like the number of pairs of nodes. */
+/** Above this cluster size, the event limit grows quadratically. */
 const EVENT_LIMIT_NODES = 16
 
 const STATE_CODES: Record<TotemState, number> = { operational: 1, gather: 2, commit: 3, recovery: 4 }
@@ -105,13 +111,13 @@ export class Simulation implements FaultTarget, HostEvents {
   #packetsDelivered = 0
   #lastInstallMs = 0
   #settledAtMs = 0
-  /** Since the end of the faults two rings had one id at the same time. */
+  /** True if two active rings have shared an id since the faults ended. */
   #idShared = false
-  /** Liveness was not kept, and is not demanded: what the end of a run should look like is not known. */
+  /** True if a liveness bound was missed where that is allowed. The final checks are then skipped. */
   #unsettled = false
-  /** Per host: regular configurations since the end of the faults. */
+  /** For each host, the number of regular configurations installed since the faults ended. */
   readonly #changes: number[]
-  /** Per host: regular configurations that `rest` of the scenario counts. */
+  /** For each host, the number of regular configurations that count towards the scenario's `rest` limit. */
   readonly #changesUnderFault: number[]
 
   constructor(scenario: Scenario, options: SimulationOptions) {
@@ -286,12 +292,12 @@ export class Simulation implements FaultTarget, HostEvents {
       this.#runUntil(this.now + DRAIN_POLL_MS)
     } while (!this.#over && this.now < end && !(this.workload.isDrained() && this.#isEven()))
     if (this.#over) return
-    // What the last one delivered, the others deliver within a rotation.
+    // The configuration must not have changed while the last messages were delivered.
     this.#expectUnchanged()
     if (!this.workload.isDrained()) this.#missed('L2', `messages are still under way ${DRAIN_MS} ms after the last one`)
   }
 
-  /** Nobody has anything to send: the ring has to be quiet, and nobody to hold anything. */
+  /** Checks that the idle ring sends little traffic and that no node retains frames. */
   #rest(): void {
     if (this.#over) return
     const { totem, conditions, clockRates } = this.scenario
@@ -321,7 +327,7 @@ export class Simulation implements FaultTarget, HostEvents {
     }
   }
 
-  /** A bound of liveness was not kept: a violation, unless a fault of this run suspends liveness. */
+  /** Reports a missed liveness bound. It is a violation unless a fault of this run exempts it from liveness. */
   #missed(property: string, text: string): void {
     if (this.scenario.misconfigured === undefined && !this.#idShared) {
       this.#fail(property, 0, text)
@@ -337,7 +343,7 @@ export class Simulation implements FaultTarget, HostEvents {
     return this.checker.violations.length > 0
   }
 
-  /** Nothing more can be learned from this run. */
+  /** Whether the run should stop, because further checks would be meaningless. */
   get #over(): boolean {
     return this.#failed || this.#unsettled || this.checker.model.excused.length > 0
   }
@@ -414,10 +420,10 @@ export class Simulation implements FaultTarget, HostEvents {
     carryOut(this, now, scheduled.fault)
   }
 
-  /** L1 for the death of one node in a calm cluster. */
+  /** Schedules the short L1 check for the failure of one node in a stable cluster. */
   #expectNotice(now: number, fault: Fault): void {
     const running = this.hosts.filter(host => host.state === 'running')
-    // The first probes of a ring find out which hosts answer.
+    // A new ring needs its first probes to learn which hosts respond.
     const isCalm = this.#isWhole() && now - this.#lastInstallMs > 2 * PROBE_MS
     const boundMs = this.#notice.faultComes(now, fault, isCalm ? running.map(host => host.index) : undefined)
     if (boundMs === undefined) return
@@ -455,7 +461,7 @@ export class Simulation implements FaultTarget, HostEvents {
     }
   }
 
-  // ---- what hosts tell ---------------------------------------------------------------------------------------------
+  // ---- events from hosts ----
 
   started(host: SimHost): void {
     host.process = this.checker.start(host.nodeId)
@@ -503,7 +509,7 @@ export class Simulation implements FaultTarget, HostEvents {
 
   observer(host: SimHost): TotemObserver {
     const incarnation = host.incarnation
-    // Whatever a dead incarnation still says is judged as said after its end.
+    // Events from a dead incarnation must not be attributed to its successor.
     const process = () => (host.incarnation === incarnation ? host.process : -1)
     return {
       numbered: (ring, seq, buf, off, len) => {
@@ -585,7 +591,7 @@ export class Simulation implements FaultTarget, HostEvents {
     if (!this.#over) this.groups.installed(this.#process(host))
   }
 
-  /** L5: under a fault that lasts, the cluster comes to rest. */
+  /** Checks L5: the membership stabilises while a fault persists. */
   #checkRest(host: SimHost): void {
     const { rest } = this.scenario
     if (rest === undefined || this.now < rest.sinceMs) return
@@ -596,20 +602,22 @@ export class Simulation implements FaultTarget, HostEvents {
       this.#fail('L5', host.nodeId, `another configuration ${late.toFixed(0)} ms after the fault`)
   }
 
-  /** One for each receiver. Knet and redundant rings have datagrams of their own, or several for one packet. */
+  /**
+   * The number of Totem packets sent, per receiver. With knet and redundant rings this differs from the datagram count.
+   */
   get #packetsSent(): number {
     const { knet, rings } = this.scenario
     if (knet === undefined && rings === undefined) return this.network.sent
     return this.hosts.reduce((sum, { node }) => sum + (node?.sentPackets ?? 0), 0)
   }
 
-  // ---- looking at the whole ----------------------------------------------------------------------------------------
+  // ---- cluster state ----
 
   #process(host: SimHost): Process {
     return this.checker.model.processes[host.process]!
   }
 
-  /** One regular configuration, installed by exactly the hosts that run, and nobody about to leave it. */
+  /** Whether exactly the running hosts form one ring, and all of them are operational. */
   #isWhole(): boolean {
     const running = this.hosts.filter(host => host.state === 'running')
     const first = running[0] === undefined ? undefined : this.#process(running[0]).view?.ring
@@ -617,7 +625,7 @@ export class Simulation implements FaultTarget, HostEvents {
     return running.every(host => host.totemState === 'operational' && this.#process(host).view?.ring === first)
   }
 
-  /** Everybody has delivered the same number of packets. */
+  /** Whether every host that is up has delivered all packets of its ring. */
   #isEven(): boolean {
     for (const host of this.hosts) {
       if (host.state === 'down') continue

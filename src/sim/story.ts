@@ -1,13 +1,13 @@
-// Tells a run in words: events in, lines out. Packets and the quiet work of the token are summed up per node and
-// stretch, which ends when the node's ring or state changes; everything else is a line of its own. Must not know: what
-// is right.
+// Turns the events of a run into readable lines. Packets and routine token activity are summarised per node over a
+// period ("stretch") that ends when the node's ring or state changes. Every other event gets its own line. Must not
+// depend on the checkers.
 
 import type { LogLevel } from '../base/log-types.js'
 import { GATHER_REASONS, type TotemEvent } from '../engine/totem/events.js'
 import { type ConfigurationChange, type RingIdentity, ringText } from '../engine/totem/types.js'
 import type { SimEvent } from './observe.js'
 
-/** What a line is about, so that it can be shown or left out accordingly. */
+/** The category of a line, used for filtering and styling. */
 export type StoryKind =
   | 'fault'
   | 'node'
@@ -21,18 +21,20 @@ export type StoryKind =
   | 'violation'
 
 export interface StoryDetail {
-  /** Log lines: those of warnings and errors that the story does not tell itself, those of every notice, or all. */
+  /**
+   * Which log lines to include: warnings and errors that the story does not already cover, notices and above, or all.
+   */
   readonly log?: 'warnings' | 'notices' | 'all'
-  /** A line per packet instead of sums. */
+  /** If true, prints one line per packet instead of summaries. */
   readonly packets?: boolean
 }
 
 export type LineTeller = (now: number, nodeId: number, text: string, kind: StoryKind) => void
 
-/** A stretch without packets for this long is two stretches, and none is longer than that. */
+/** A stretch ends after IDLE_MS without packets, and lasts at most STRETCH_MS. */
 const IDLE_MS = 1000
 const STRETCH_MS = 5000
-/** Missing packets that are named; more are counted. */
+/** The maximum number of missing packets listed by number. */
 const NAMED_SEQS = 6
 /** Levels that are never left out. */
 const GRAVE: readonly LogLevel[] = ['emerg', 'alert', 'crit', 'error', 'warning']
@@ -95,7 +97,7 @@ export class Narrator {
         this.#tell(time, nodeId, event.text, nodeId === 0 ? 'fault' : 'program')
         break
       case 'fault':
-        // Told in words by whoever carries it out.
+        // The code that injects the fault emits its description as a text event.
         break
       case 'faultsEnd':
         this.#tell(time, 0, 'all faults end', 'fault')
@@ -155,14 +157,14 @@ export class Narrator {
     }
   }
 
-  /** What TOTEM logs, the story tells from the events themselves. */
+  /** Whether to include a log line. TOTEM lines are omitted by default, because the story covers the same events. */
   #tells(level: LogLevel, subsystem: string): boolean {
     if (this.#log === 'all') return true
     if (this.#log === 'notices') return level !== 'debug' && level !== 'trace'
     return GRAVE.includes(level) && subsystem !== 'TOTEM'
   }
 
-  /** The node's stretch; a new one where packets of another ring begin, or after a long time. */
+  /** Returns the node's current stretch, or starts a new one if the ring changed or the old one expired. */
   #stretch(time: number, nodeId: number, ring: RingIdentity | undefined): Stretch {
     const current = this.#stretches.get(nodeId)
     if (current?.takes(time, ring)) return current
@@ -188,11 +190,11 @@ export class Narrator {
   }
 }
 
-/** What one node did with packets and token, without anything else happening to it. */
+/** A summary of one node's packet and token activity between two other events. */
 class Stretch {
   readonly #since: number
   #last: number
-  /** Of the packets; a stretch without packets has none. */
+  /** The ring of the stretch's packets, or undefined if there were none. */
   ring: RingIdentity | undefined
   held = 0
   resent = 0
@@ -233,7 +235,7 @@ class Stretch {
     for (const seq of seqs) this.#requested.add(seq)
   }
 
-  /** Nothing missing, nothing repeated, nothing refused. */
+  /** Whether the stretch had no retransmit requests, token retransmissions or rejected datagrams. */
   get isSmooth(): boolean {
     return this.resent + this.#visits + this.refused === 0
   }
@@ -271,7 +273,7 @@ class Stretch {
   }
 }
 
-/** As in the executive's log. */
+/** Formats a sequence number in hex, as the daemon's log does. */
 function seqText(seq: number): string {
   return seq.toString(16)
 }
@@ -286,7 +288,7 @@ export function changeText(change: ConfigurationChange): string {
   return `${change.kind} configuration ${ringText(change.ring)} {${change.members.join(' ')}}${left}${joined}`
 }
 
-/** Who holds whom for failed, and why; undefined for all other events. */
+/** Describes a failure detection event. Returns undefined for other events. */
 export function declarationText(event: TotemEvent): string | undefined {
   switch (event.kind) {
     case 'silentProcessors':
@@ -324,7 +326,7 @@ export function declarationText(event: TotemEvent): string | undefined {
   }
 }
 
-/** What became of the token; undefined for all other events. */
+/** Describes a lost or late token, or a detected pause. Returns undefined for other events. */
 export function tokenText(event: TotemEvent): string | undefined {
   switch (event.kind) {
     case 'tokenLost':

@@ -1,6 +1,6 @@
-// A stand-in for real packet security: as large on the wire as a cipher with 16-byte blocks and a short hash, and as
-// unforgiving towards packets that were cut, opened before, or sealed with another key, but cheap and the same on every
-// run. Only the beginning of a packet is changed and checked. Keeps no secret.
+// A cheap, deterministic stand-in for packet encryption, with no real security. It has the wire overhead of a 16-byte
+// block cipher with a short hash, and rejects packets that are truncated, already decrypted or encrypted with another
+// key. Only the start of a packet is scrambled and checked.
 
 import { readU32, writeU32 } from '../base/wire/cursor.js'
 import type { OpenFailure, PacketSecurity } from '../engine/knet/types.js'
@@ -10,7 +10,7 @@ const BLOCK = 16
 const SALT = 4
 const DIGEST = 4
 const LITTLE = true
-/** Covers the headers of knet and totem. */
+/** The number of bytes scrambled and checked, enough for the knet and Totem headers. */
 const COVERED = 64
 
 export class ToySecurity implements PacketSecurity {
@@ -57,7 +57,7 @@ export class ToySecurity implements PacketSecurity {
     return (hashBytes(bytes, off, Math.min(end - off, COVERED)) ^ this.#key ^ (end - off)) >>> 0
   }
 
-  /** The same twice gives what was there before. */
+  /** Scrambles the bytes with XOR. Applying it twice restores them. */
   #flip(bytes: Uint8Array, from: number, to: number): void {
     const mask = (this.#key & 0xff) | 1
     const end = Math.min(to, from + COVERED)

@@ -1,5 +1,5 @@
-// What happened in a run, in two forms: a hash over everything (two runs are the same run exactly when their hashes are
-// equal) and, on request, a story for a reader. In: events of the hosts, in order. Must not know: what is right.
+// The trace of a run, in two forms: a hash of all events, which identifies the run, and optionally a readable story.
+// Input: the hosts' events in order. Must not depend on the checkers.
 
 import type { Violation } from './checker/model.js'
 
@@ -9,7 +9,7 @@ export function hashText(text: string): number {
   return hash >>> 0
 }
 
-/** Two independent lanes of 32 bits, fed with numbers. */
+/** A running hash of numbers, made of two independent 32-bit halves. */
 export class TraceHash {
   #a = 0x243f6a88
   #b = 0x85a308d3
@@ -22,7 +22,7 @@ export class TraceHash {
     this.#b = Math.imul(((this.#b << 5) | (this.#b >>> 27)) ^ value, 0x85ebca6b)
   }
 
-  /** Virtual times are fractions of milliseconds; a nanosecond tells any two apart. */
+  /** Adds a virtual time, with nanosecond resolution. */
   addTime(now: number): void {
     this.add(Math.floor(now * 1e6) | 0)
     this.add(Math.floor(now / 1000) | 0)
@@ -37,7 +37,7 @@ export class TraceHash {
   }
 }
 
-/** Takes the readable story, line by line. `nodeId` 0: the laboratory itself. */
+/** Receives the readable story line by line. `nodeId` is 0 for the simulator itself. */
 export type StoryTeller = (now: number, nodeId: number, text: string) => void
 
 export function formatStoryLine(now: number, nodeId: number, text: string): string {
@@ -45,11 +45,11 @@ export function formatStoryLine(now: number, nodeId: number, text: string): stri
   return `${(now / 1000).toFixed(6).padStart(11)}  ${who.padEnd(15)} ${text}`
 }
 
-/** One line about a run that failed; its seed is all that is needed to see it again. */
+/** Summarises a run's outcome in one line, with the seed that reproduces it. */
 export function formatFailure(result: {
   readonly seed: number
   readonly violations: readonly Violation[]
-  /** False for a run that had no orderly end and needed none. */
+  /** False if the run did not converge and was not required to. */
   readonly settled?: boolean
 }): string {
   const first = result.violations[0]

@@ -1,5 +1,6 @@
-// Makes a timeline out of a run: events in, phases, faults, marks and packets of every lane out, as plain data.
-// Bounded: what exceeds the limits below is left out, and the timeline says so. Must not know: how any of it is drawn.
+// Builds a timeline from a run. Input: events. Output: the phases, faults, marks and packets of each node's lane, as
+// plain data. Anything beyond the limits below is omitted, and the timeline reports that. Must not depend on how it is
+// drawn.
 
 import type { TotemEvent } from '../../engine/totem/events.js'
 import type { ConfigurationChange } from '../../engine/totem/types.js'
@@ -23,9 +24,9 @@ import { TrafficCounter } from './traffic.js'
 export const LINES_MAX = 12_000
 export const MARKS_MAX = 6000
 export const FAULTS_MAX = 1000
-/** Violations carry stacks at times. */
+/** The maximum length of a text. Violations can contain stack traces. */
 const TEXT_MAX = 600
-/** Rows of packets, for all lanes together, and for each at least. */
+/** The traffic rows kept for all lanes together, and the minimum per lane. */
 const TRAFFIC_ROWS = 24_000
 const TRAFFIC_ROWS_LEAST = 500
 
@@ -41,9 +42,9 @@ export class TimelineCollector {
   readonly #marks: Mark[] = []
   readonly #lines: StoryLine[] = []
   readonly #narrator: Narrator
-  /** Per lane: since when the node is stopped. */
+  /** The open pause span of each paused node, by lane. */
   readonly #stopped = new Map<number, OpenFault>()
-  /** What the crash that is being carried out does to the disk. */
+  /** A description of the disk damage caused by the crash being injected. */
   #damage = ''
   #lost = { lines: 0, marks: 0, faults: 0 }
   #lastLineMs = 0
@@ -76,7 +77,7 @@ export class TimelineCollector {
       phases: this.#lanes.map(lane => lane.finish(endMs)),
       rings: this.#rings.all(),
       faults: this.#faults,
-      // Violations are told at the end, with the time at which they were found.
+      // Violations arrive at the end with their original timestamps, so sort by time.
       marks: this.#marks.sort((a, b) => a.time - b.time),
       traffic: this.#traffic.map(traffic => traffic.result()),
       lines: this.#lines.sort(([a], [b]) => a - b),
@@ -167,7 +168,7 @@ export class TimelineCollector {
       change.members,
       this.#lanes.map(other => other.installed),
     )
-    // The phase that ends here was spent in the ring before.
+    // Close the phase before updating `installed`, because it belongs to the previous ring.
     node.enter(time, 'synchronising')
     node.installed = ring
     node.note(noteText(time, changeText(change)))
@@ -202,9 +203,9 @@ export class TimelineCollector {
 
   // ---- faults ----------------------------------------------------------------------------------------------------
 
-  /** Whatever fields a fault has say whom it concerns and how long; its kind matters to the page alone. */
+  /** Records a fault. Its lanes and duration are derived from its fields; only the page interprets its kind. */
   #fault(time: number, fault: Fault): void {
-    // What happens to a process shows in the node's own events.
+    // Process faults are drawn from the node's own events.
     if (fault.kind === 'crash') this.#damage = fault.disk === undefined ? '' : describeDamage(fault.disk)
     if (fault.kind === 'poweroff') this.#damage = ''
     if (fault.kind === 'crash' || fault.kind === 'poweroff' || fault.kind === 'leave' || fault.kind === 'pause') return
@@ -279,7 +280,7 @@ export class TimelineCollector {
   }
 }
 
-/** 0 for what happens at one moment. A swizzle begins and ends host by host. */
+/** The total duration of a fault, or 0 if it is instantaneous. A swizzle starts and ends one host at a time. */
 function durationOf(fault: Fault): number {
   if (!('forMs' in fault)) return 0
   return fault.kind === 'swizzle' ? fault.forMs + 2 * (fault.hosts.length - 1) * fault.everyMs : fault.forMs

@@ -1,6 +1,6 @@
-// Puts a timeline into one HTML file: data, style and script inside, nothing from outside (the page's own policy
-// forbids it). In: data, the page's script. Out: text. Nothing in the data can become markup: it travels as JSON
-// without '<', and the page writes it as text only.
+// Renders a timeline as one self-contained HTML file, whose content security policy forbids external resources. Input:
+// the data and the page's script. Output: HTML. The data cannot inject markup: it is embedded as JSON with '<' escaped,
+// and the page inserts it only as text.
 
 import type { TimelineData } from './page/data.js'
 import { STYLE } from './style.js'
@@ -32,12 +32,12 @@ export function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, character => `&#${character.charCodeAt(0)};`)
 }
 
-/** JSON that can stand in a script element: without '<' nothing can end the element or begin a comment. */
+/** Serialises JSON for a script element. Escaping '<' prevents it from closing the element or starting a comment. */
 export function jsonForHtml(value: unknown): string {
   return JSON.stringify(value, shortenTimes).replaceAll('<', '\\u003c')
 }
 
-/** Nanoseconds are enough, and make the file a third shorter. */
+/** Rounds times to nanoseconds, which makes the file a third smaller. */
 function shortenTimes(_key: string, value: unknown): unknown {
   return typeof value === 'number' && !Number.isInteger(value) ? Math.round(value * 1e6) / 1e6 : value
 }

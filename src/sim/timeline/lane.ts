@@ -1,11 +1,11 @@
-// The phases of one node: follows the states of its ring machine and its incarnations, and keeps what the reader will
-// ask about each phase. In: events of that node, in order. Out: phases that cover the time from 0 on without gaps.
+// Tracks the phases of one node through its Totem states and restarts, with notes for each phase. Input: the node's
+// events in order. Output: phases that cover the time from 0 without gaps.
 
 import type { Phase, PhaseKind } from './page/data.js'
 
-/** Phases kept of one lane; a storm has more, and nobody can tell them apart. */
+/** The maximum number of phases per lane. More would be indistinguishable on screen. */
 export const PHASES_MAX = 3000
-/** Notes kept of one phase. */
+/** The maximum number of notes per phase. */
 export const NOTES_MAX = 12
 
 export class Lane {
@@ -26,7 +26,7 @@ export class Lane {
     return this.#kind === 'more'
   }
 
-  /** Begins another phase. A phase in which no time passed leaves only its notes behind. */
+  /** Starts a new phase. A phase of zero length is dropped, and its notes carry over. */
   enter(time: number, kind: PhaseKind, target = -1): void {
     if (this.isFull) return
     if (time > this.#from) this.#close(time)

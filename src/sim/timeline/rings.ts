@@ -1,17 +1,17 @@
-// The rings of a run and their colours. A ring gets its colour when it is first installed: the one unused for longest
-// among those that no node stands in at that moment, so that what is on the screen together differs, and equal runs
-// look alike. Must not know: how colours look.
+// Assigns colours to the rings of a run. On its first installation, a ring gets the least recently used colour that no
+// active ring has. Concurrent rings therefore differ, and identical runs look the same. Must not depend on the actual
+// colour values.
 
 import { type RingIdentity, ringText } from '../../engine/totem/types.js'
 import { PALETTE_SIZE, type TimelineRing } from './page/data.js'
 
-/** Each strong and pale. */
+/** The number of hues. Each has a strong and a pale variant. */
 const HUES = PALETTE_SIZE / 2
 
 export class RingTable {
   readonly #rings: { name: string; members: readonly number[]; colour: number }[] = []
   readonly #indexOf = new Map<string, number>()
-  /** Colours, the one unused for longest first. */
+  /** The colours, least recently used first. */
   readonly #strong = Array.from({ length: HUES }, (_, hue) => hue)
   readonly #pale = Array.from({ length: HUES }, (_, hue) => HUES + hue)
 
@@ -30,7 +30,7 @@ export class RingTable {
     return this.#rings[index]?.name ?? 'none'
   }
 
-  /** `inUse`: rings that nodes stand in at this moment. */
+  /** Assigns a colour to a newly installed ring. `inUse` lists the rings that nodes are currently on. */
   install(index: number, members: readonly number[], inUse: readonly number[]): void {
     const ring = this.#rings[index]!
     if (ring.colour >= 0) return
@@ -50,7 +50,7 @@ export class RingTable {
   }
 }
 
-/** The colour unused for longest that will do. */
+/** Takes the least recently used colour that satisfies `willDo`. */
 function take(colours: number[], willDo: (colour: number) => boolean): number | undefined {
   const at = colours.findIndex(willDo)
   if (at < 0) return undefined

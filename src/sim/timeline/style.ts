@@ -1,5 +1,5 @@
-// The look of the timeline, light and dark. Colour has one job each: hues are rings, greys are the ways to a ring, ink
-// is what was done to the cluster, amber is what nodes conclude, red is a violated property and nothing else.
+// The timeline's light and dark styles. Each colour has one meaning: hues for rings, greys for ring formation, ink for
+// injected faults, amber for failure detection, and red only for violations.
 
 const LIGHT_RINGS = [
   '#88bcf6',

@@ -1,11 +1,11 @@
-// Counts the packets of one lane in buckets of time. Begins with narrow ones and doubles their width whenever there are
-// too many, so that a short run shows every packet and a long one stays small. In: packets in the order of time.
+// Counts one lane's packets in time buckets. The bucket width doubles whenever there are too many buckets, so a short
+// run shows every packet and a long one stays small. Input: packets in time order.
 
 import type { Traffic, TrafficRow } from './page/data.js'
 
 /** About the time between two packets of a busy ring. */
 export const NARROWEST_MS = 0.25
-/** A bucket in which the ring changes is not split. */
+/** Marks a bucket that has packets of more than one ring. */
 const SEVERAL_RINGS = -1
 
 export class TrafficCounter {
@@ -49,7 +49,9 @@ export class TrafficCounter {
     return row
   }
 
-  /** Rows that fall together are added up. Where they are sparse it may take several rounds until some do. */
+  /**
+   * Doubles the bucket width and merges rows that then coincide. Sparse rows may need several calls before any merge.
+   */
   #widen(): void {
     this.#bucketMs *= 2
     const merged: TrafficRow[] = []

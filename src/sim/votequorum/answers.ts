@@ -1,4 +1,4 @@
-// What a node with the services votequorum and quorum answers, in the form in which the model does.
+// Reads the state of a node's votequorum and quorum services, in the form that the reference model uses.
 
 import { NodeFlag } from '../../base/wire/votequorum.js'
 import type { LiveMap } from '../../engine/services/cmap/live-map.js'
@@ -6,7 +6,10 @@ import type { QuorumService } from '../../engine/services/quorum/service.js'
 import type { VotequorumService } from '../../engine/services/votequorum/service.js'
 import type { NodeAnswer } from './history.js'
 
-/** `results` of requests, and expected votes `told` to a tracker, since the last step. */
+/**
+ * `results` are the request results since the last step, and `told` the expected votes reported to a tracker since
+ * then.
+ */
 export function answerOf(
   service: VotequorumService,
   quorum: QuorumService,

@@ -1,4 +1,5 @@
-// Many histories, and what they had in them. In: a range of seeds. Out: counts, faults. Must not know: files, time.
+// Aggregates the results of many votequorum histories. Input: a range of seeds. Output: counts and failures. Must not
+// depend on files or time.
 
 import type { ServiceFactory } from './cluster.js'
 import { generateHistory } from './generate.js'
@@ -16,7 +17,7 @@ export function createCounts(): CampaignCounts {
   return { histories: 0, compared: 0, faults: 0, sights }
 }
 
-/** One more history; the fault, if it has one. */
+/** Runs and counts one history, and returns its failure, if any. */
 export function runVotequorumSeed(seed: number, counts: CampaignCounts, make?: ServiceFactory): string | undefined {
   const { compared, sights, fault } = runHistory(generateHistory(seed), make)
   counts.histories++

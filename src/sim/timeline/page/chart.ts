@@ -1,6 +1,6 @@
-// Draws what the window of time shows: axis, faults, and for every node its phases, marks and packets. What is too
-// small to be told apart is drawn as one. In: model, scale, selection. Out: elements with `data-item`; who acts on them
-// is the business of main.ts.
+// Draws the visible time window: the axis, the faults, and each node's phases, marks and packets. Items too small to
+// distinguish are merged. Input: model, scale and selection. Output: elements with `data-item`, whose events main.ts
+// handles.
 
 import type { PhaseKind, Traffic } from './data.js'
 import { Layer, svg, textWidth } from './elements.js'
@@ -17,14 +17,14 @@ const LANE_GAP = 7
 const LANE_LEAST = 46
 const LANE_MOST = 146
 const BLOCK_MOST = 48
-/** Narrower phases are drawn as one. */
+/** Adjacent phases narrower than this are merged. */
 const PHASE_PX = 2
-/** Marks closer than this are. */
+/** Marks closer together than this are merged. */
 const MARK_PX = 11
-/** Faults are laid out in rows for this width of the whole run, so that names fit beside each other. */
+/** The nominal width of the whole run, used to assign faults to rows so that their names fit. */
 const LAYOUT_PX = 900
 const NAME_LENGTH = 48
-/** Bars of packets. */
+/** The width of a packet bar. */
 const BAR_PX = 2
 
 const FILLS: Readonly<Record<Exclude<PhaseKind, 'operational' | 'synchronising' | 'down'>, string>> = {
@@ -54,7 +54,7 @@ export class Chart {
   readonly #over: Layer
   readonly #faults: Layer
   readonly #lanes: LaneView[]
-  /** Row of every fault. */
+  /** The row in which each fault is drawn. */
   readonly #rows: readonly number[]
   readonly #head: number
   #laneHeight = LANE_LEAST
@@ -117,7 +117,7 @@ export class Chart {
     )
   }
 
-  /** To be called when there is more or less room. */
+  /** Recomputes the layout. Call it when the available size changes. */
   layout(width: number, height: number): void {
     const scale = this.#scale
     const widest = Math.max(0, ...this.#model.data.nodes.map((_, lane) => textWidth(this.#model.who(lane), 12)))
@@ -157,7 +157,7 @@ export class Chart {
     })
   }
 
-  /** The lane at a height within the drawing; -1 above all lanes. */
+  /** The lane at a y coordinate, or -1 above the first lane. */
   laneAt(y: number): number {
     if (y < this.#head) return -1
     return Math.min(Math.floor((y - this.#head) / (this.#laneHeight + LANE_GAP)), this.#lanes.length - 1)
@@ -188,7 +188,7 @@ export class Chart {
     for (const item of this.#model.milestones) {
       if (item.mark?.kind !== 'milestone' || !this.#isVisible(item)) continue
       const x = scale.x(item.from)
-      // Not through the names of faults.
+      // Interrupt the line so that it does not cross the fault names.
       const d = `M${x} ${AXIS_HEIGHT - 2}V${FAULTS_TOP}M${x} ${this.#head - 6}V${bottom}`
       this.#axis.draw(item.id, 'path', { class: 'milestone', d })
     }
@@ -207,8 +207,7 @@ export class Chart {
     over.end()
   }
 
-  // ---- faults
-  // --------------------------------------------------------------------------------------------------------
+  // ---- faults ----
 
   #drawFaults(): void {
     const scale = this.#scale
@@ -243,7 +242,7 @@ export class Chart {
     this.#washes.end()
   }
 
-  /** No fault of the same row, nor its name, ends to the right of `x`. */
+  /** Whether all earlier faults in this row, including their names, end left of `x`. */
   #isFree(index: number, x: number): boolean {
     const { faults } = this.#model
     for (let i = 0; i < index; i++) {
@@ -256,7 +255,7 @@ export class Chart {
     return true
   }
 
-  /** The fault in the lanes that it concerns. */
+  /** Shades the lanes that the fault affects. */
   #wash(item: Item, x0: number, x1: number): void {
     const washes = this.#washes
     const { lanes, sides, kind } = item.fault!
@@ -289,8 +288,8 @@ export class Chart {
   }
 
   /**
-   * One-way faults: who no longer reaches whom, crossed out where nothing arrives, barred where it waits, a ring where
-   * it is late.
+   * Draws the arrow of a one-way fault from sender to receiver, with a cross for loss, bars for held traffic or a
+   * circle for delay.
    */
   #drawArrow(item: Item): void {
     const { path, kind } = item.fault!
@@ -310,8 +309,7 @@ export class Chart {
     this.#over.draw(item.id, 'path', { class: 'inkline', 'stroke-width': 1.6, d })
   }
 
-  // ---- lanes
-  // ---------------------------------------------------------------------------------------------------------
+  // ---- lanes ----
 
   #drawPhases(view: LaneView, lane: number): void {
     const { phases } = view
@@ -387,7 +385,7 @@ export class Chart {
     group.end()
   }
 
-  /** Ring id and members, on two lines where one is too short and the block is high enough. */
+  /** Draws the ring id and members, on two lines if one is too narrow and the block is tall enough. */
   #ringText(group: Drawing, ring: number, x: number, width: number, y: number): void {
     const full = this.#model.ringText(ring)
     const [name = '', members = ''] = full.split(/ (.*)/)
@@ -413,7 +411,7 @@ export class Chart {
     })
   }
 
-  /** Phases side by side that are too short to be told apart. */
+  /** Draws adjacent phases that are too short to distinguish as one block. */
   #drawRun(view: LaneView, run: readonly Item[]): void {
     const [first, last] = [run[0]!, run[run.length - 1]!]
     const item = run.find(each => each === this.selected) ?? first
@@ -485,7 +483,7 @@ export class Chart {
     marks.end()
   }
 
-  /** Marks with their names, where these fit; those that would cover each other as one. */
+  /** Draws a row of marks, with names where they fit. Overlapping marks are merged. */
   #drawMarkRow(layer: Layer, items: readonly Item[], y: number): void {
     const clusters: Item[][] = []
     let lastX = Number.NEGATIVE_INFINITY
@@ -498,7 +496,7 @@ export class Chart {
         lastX = x
       }
     }
-    /** From here on the row is free. */
+    /** The x coordinate from which the row is still empty. */
     let free = this.#scale.left
     clusters.forEach((cluster, i) => {
       const shown = cluster.reduce((best, item) => (weight(item) < weight(best) ? item : best))
@@ -543,7 +541,10 @@ export class Chart {
     packets.end()
   }
 
-  /** Columns of pixels: per ring what was delivered, and below the line what the node itself sent. */
+  /**
+   * Builds the SVG paths for a lane's traffic: bars for deliveries per ring, and ticks below them for the node's own
+   * sends.
+   */
   #packetPaths(traffic: Traffic, bottom: number, height: number) {
     const scale = this.#scale
     const { bucketMs, rows } = traffic
@@ -570,7 +571,7 @@ export class Chart {
     return { bars, ticks }
   }
 
-  /** Most packets of one column, so that all lanes are drawn to one measure. */
+  /** The highest packet count in any column, so that all lanes share one scale. */
   #most(): number {
     const scale = this.#scale
     const columnMs = ((scale.to - scale.from) * BAR_PX) / scale.width
@@ -591,8 +592,7 @@ export class Chart {
     return most
   }
 
-  // ---- small things
-  // --------------------------------------------------------------------------------------------------
+  // ---- utilities ----
 
   #item(layer: Layer, item: Item, attributes: Record<string, string | number> = {}): Drawing {
     const group = layer.draw(item.id, 'g', {
@@ -610,7 +610,7 @@ export class Chart {
     return to >= this.#scale.from && from <= this.#scale.to
   }
 
-  /** Left and right end within the plot, at least so far apart. */
+  /** The item's left and right x coordinates, clipped to the plot and at least `least` apart. */
   #extent(item: Item, least: number): [number, number] {
     const { left, right } = this.#scale
     const x0 = Math.max(this.#scale.x(item.from), left - 4)
@@ -618,7 +618,7 @@ export class Chart {
   }
 }
 
-/** The elements of one item. Their layer lives as long as its group. */
+/** The SVG elements of one item. Their layer lives as long as the item's group element. */
 class Drawing {
   static readonly #layers = new WeakMap<SVGElement, Layer>()
   readonly #layer: Layer
@@ -664,13 +664,13 @@ export function firstAfter(rows: Traffic['rows'], bucket: number): number {
   return low
 }
 
-/** Of a fault: how long it lasts is to be seen, and whoever wants all of it selects it. */
+/** Shortens a fault's label. The bar shows the duration, and selecting it shows the full text. */
 function shortName(label: string): string {
   const name = label.replace(/,? for [\d.]+ ms$/, '')
   return name.length > NAME_LENGTH ? `${name.slice(0, name.lastIndexOf(' ', NAME_LENGTH))} ...` : name
 }
 
-/** Faults in rows without overlap, each with room for its name. */
+/** Assigns faults to rows so that neither they nor their names overlap. */
 function packRows({ data, faults }: Model): number[] {
   const msPerPx = data.endMs / LAYOUT_PX
   const ends: number[] = []

@@ -1,20 +1,20 @@
-// A run as plain data to be drawn: what collect.ts makes and the page reads, hence the one file that both sides
-// compile. Times are virtual, in ms; lanes are indices into `nodes`, rings indices into `rings`, -1 is none. Bounded,
-// however long the run was.
+// The timeline data that collect.ts produces and the page reads; both builds compile this file. Times are virtual ms.
+// Lanes are indices into `nodes`, rings are indices into `rings`, and -1 means none. The size is bounded regardless of
+// the run's length.
 
 export interface TimelineData extends TimelineHead {
   readonly endMs: number
   /** Node ids, one lane each. */
   readonly nodes: readonly number[]
   readonly rings: readonly TimelineRing[]
-  /** Per lane, from 0 to the end, without gaps and overlaps. */
+  /** Each lane's phases, covering the whole run without gaps or overlaps. */
   readonly phases: readonly (readonly Phase[])[]
   readonly faults: readonly FaultSpan[]
   readonly marks: readonly Mark[]
-  /** Per lane. */
+  /** The packet counts of each lane. */
   readonly traffic: readonly Traffic[]
   readonly lines: readonly StoryLine[]
-  /** What was left out so that the file stays small, in words. */
+  /** Descriptions of what was omitted to keep the file small. */
   readonly limits: readonly string[]
 }
 
@@ -27,15 +27,17 @@ export interface TimelineHead {
 
 export interface TimelineRing {
   readonly name: string
-  /** Of the regular configuration; empty when nobody installed it. */
+  /** The members of the regular configuration, or empty if no node installed it. */
   readonly members: readonly number[]
   /**
-   * Index into the palette; -1 when nobody installed it. No two rings in use at once share one while there are enough.
+   * The palette index, or -1 if no node installed the ring. Concurrent rings get different colours if there are enough.
    */
   readonly colour: number
 }
 
-/** Colours of the palette: the first half is for rings of several, the second, paler, for rings of one. */
+/**
+ * The number of ring colours. The first half is for multi-node rings, and the paler second half for single-node rings.
+ */
 export const PALETTE_SIZE = 24
 
 export type PhaseKind =
@@ -46,28 +48,28 @@ export type PhaseKind =
   /** The ring is installed, the services are being synchronised. */
   | 'synchronising'
   | 'operational'
-  /** Further phases that are not kept one by one. */
+  /** Stands for all phases beyond the per-lane limit. */
   | 'more'
 
 export interface Phase {
   readonly kind: PhaseKind
   readonly from: number
   readonly to: number
-  /** The ring whose regular configuration the node has installed; that of before while a new one is formed. */
+  /** The node's installed ring. While a new ring forms, this is the previous one. */
   readonly ring: number
   /** The ring being formed (commit, recovery). */
   readonly target: number
-  /** What happened meanwhile: reasons, declarations. */
+  /** Notes on events during the phase, such as gather reasons and failure declarations. */
   readonly notes: readonly string[]
 }
 
 export interface FaultSpan {
-  /** As in faults.ts. */
+  /** The fault kind, as defined in faults.ts. */
   readonly kind: string
   readonly from: number
   readonly to: number
   readonly label: string
-  /** Those concerned, ascending. */
+  /** The affected lanes, ascending. */
   readonly lanes: readonly number[]
   /** Partitions: the lanes of each side. */
   readonly sides: readonly (readonly number[])[]
@@ -83,14 +85,14 @@ export type MarkKind =
   | 'declared'
   | 'transitional'
   | 'fault'
-  /** End of the faults, settled. */
+  /** The end of the faults, or the convergence of the cluster. */
   | 'milestone'
   | 'violation'
 
 export interface Mark {
   readonly kind: MarkKind
   readonly time: number
-  /** -1: the laboratory itself. */
+  /** The node's lane, or -1 for an event of the simulator itself. */
   readonly lane: number
   readonly label: string
   readonly detail: string
@@ -99,11 +101,14 @@ export interface Mark {
 /** Packets of one lane, counted in buckets of equal width. */
 export interface Traffic {
   readonly bucketMs: number
-  /** In order of time. */
+  /** The non-empty buckets, in time order. */
   readonly rows: readonly TrafficRow[]
 }
 
-/** Bucket, ring (-1: more than one), delivered, first and last sequence number delivered, numbered. */
+/**
+ * One bucket of traffic: its index, its ring (-1 if several), the packets delivered, the first and last sequence number
+ * delivered, and the packets sent.
+ */
 export type TrafficRow = [
   bucket: number,
   ring: number,
@@ -113,5 +118,5 @@ export type TrafficRow = [
   numbered: number,
 ]
 
-/** Kinds as in story.ts. */
+/** One line of the story. `kind` is a StoryKind from story.ts. */
 export type StoryLine = readonly [time: number, lane: number, kind: string, text: string]

@@ -1,5 +1,5 @@
-// Making elements, and drawing the same thing again with the elements that are there already: an element keeps its
-// identity, and with it the focus, from one frame to the next. Text goes in as text only.
+// DOM utilities. Redrawing reuses existing elements, so an element keeps its identity and focus between frames. Strings
+// are inserted only as text.
 
 export type Attributes = Readonly<Record<string, string | number>>
 
@@ -65,7 +65,7 @@ export class Layer {
     if (element.textContent !== text) element.textContent = text
   }
 
-  /** Whatever was not drawn since `begin` goes. */
+  /** Removes the elements that were not drawn since `begin`. */
   end(): void {
     for (const [key, element] of this.#children) {
       if (this.#drawn.has(key)) continue

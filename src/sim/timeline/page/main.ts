@@ -1,4 +1,4 @@
-// Puts the page together and listens: pointer, wheel and keys move the window of time and the selection.
+// Assembles the page and handles input: pointer, wheel and keys move the time window and the selection.
 
 import { Chart, firstAfter } from './chart.js'
 import type { TimelineData } from './data.js'
@@ -9,7 +9,7 @@ import { Details, Story } from './panel.js'
 import { durationText, momentText, Scale } from './scale.js'
 import { SYMBOLS } from './symbols.js'
 
-/** A pointer that moves less has clicked. */
+/** A pointer movement below this distance counts as a click. */
 const CLICK_PX = 4
 const ZOOM_STEP = 1.6
 
@@ -59,7 +59,7 @@ function draw(): void {
 }
 
 function layout(): void {
-  // The drawing must not hold the box open when that could become smaller.
+  // Collapse the chart first, so that it does not keep its container from shrinking.
   chart.element.setAttribute('height', '0')
   const { clientWidth, clientHeight } = scroll
   chart.layout(clientWidth, clientHeight)
@@ -67,8 +67,7 @@ function layout(): void {
   redraw()
 }
 
-// ---- selection
-// -------------------------------------------------------------------------------------------------------
+// ---- selection ----
 
 function select(item: Item | undefined, how: { focus?: boolean; reveal?: boolean; follow?: boolean } = {}): void {
   chart.selected = item
@@ -83,14 +82,14 @@ function select(item: Item | undefined, how: { focus?: boolean; reveal?: boolean
   redraw()
 }
 
-/** Moves the window where nothing of this is shown. */
+/** Pans the window if the time range is not visible. */
 function reveal(from: number, to: number): void {
   const span = scale.to - scale.from
   if (to < scale.from + span * 0.02) scale.show(to - span * 0.3, to + span * 0.7)
   else if (from > scale.to - span * 0.02) scale.show(from - span * 0.5, from + span * 0.5)
 }
 
-/** Fills a good part of the window with the item. */
+/** Zooms so that the item fills most of the window. */
 function zoomTo(item: Item): void {
   const length = Math.max(item.to - item.from, 0)
   if (length === 0) scale.zoom(1 / 8, item.from)
@@ -118,8 +117,7 @@ function isEnd({ mark }: Item): boolean {
   return mark?.kind === 'crash' || mark?.kind === 'leave'
 }
 
-// ---- keys
-// ------------------------------------------------------------------------------------------------------------
+// ---- keys ----
 
 scroll.addEventListener('keydown', event => {
   if (event.ctrlKey || event.metaKey || event.altKey) return
@@ -127,7 +125,7 @@ scroll.addEventListener('keydown', event => {
   event.preventDefault()
 })
 
-/** False for keys that mean nothing here. */
+/** Handles a key press. Returns false for keys without a function. */
 function press(key: string, shift: boolean): boolean {
   const { selected } = chart
   if (shift && (key === 'ArrowLeft' || key === 'ArrowRight')) {
@@ -186,8 +184,7 @@ function press(key: string, shift: boolean): boolean {
   }
 }
 
-// ---- pointer
-// ---------------------------------------------------------------------------------------------------------
+// ---- pointer ----
 
 function position(event: MouseEvent): { x: number; y: number } {
   const box = chart.element.getBoundingClientRect()
@@ -203,7 +200,7 @@ chart.element.addEventListener(
   'wheel',
   event => {
     const { x } = position(event)
-    // Beside the plot the wheel scrolls, as everywhere.
+    // Left of the plot, the wheel scrolls the page as usual.
     if (x < scale.left && !event.ctrlKey) return
     event.preventDefault()
     const sideways = Math.abs(event.deltaX) > Math.abs(event.deltaY)
@@ -277,7 +274,7 @@ chart.element.addEventListener('pointermove', event => {
 })
 chart.element.addEventListener('pointerleave', () => tip.hide())
 
-/** A click beside all items: the packets there, if it was on them, and the story at that time. */
+/** Handles a click outside any item: shows the packets there, if any, and scrolls the story to that time. */
 function showMoment(x: number, y: number): void {
   select(undefined)
   const time = scale.time(x)
@@ -332,8 +329,7 @@ overview.element.addEventListener('pointermove', event => {
   if (event.buttons === 1) overviewTo(event)
 })
 
-// ---- the page
-// --------------------------------------------------------------------------------------------------------
+// ---- the page ----
 
 function button(text: string, label: string, action: () => void): HTMLButtonElement {
   const element = html('button', { type: 'button', 'aria-label': label, title: label }, text)

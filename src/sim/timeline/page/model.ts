@@ -1,12 +1,12 @@
-// The timeline's data as things that can be selected: what there is, in which order, what belongs to it, and what is to
-// be said about it. Must not know: where anything is on the screen.
+// Presents the timeline data as selectable items, with their order, relations and descriptions. Must not depend on
+// screen positions.
 
 import type { FaultSpan, Mark, Phase, TimelineData } from './data.js'
 import { durationText, momentText } from './scale.js'
 
 export interface Item {
   readonly id: string
-  /** -1: the cluster as a whole. */
+  /** The item's lane, or -1 for the cluster as a whole. */
   readonly lane: number
   readonly from: number
   readonly to: number
@@ -24,7 +24,7 @@ export interface Description {
   readonly notes: readonly string[]
 }
 
-/** Greater node ids stand alone: there is no room for more. */
+/** Larger node ids are shown without the "node" prefix, to save space. */
 const LONG_ID = 99_999
 
 const PHASE_TITLES: Readonly<Record<Phase['kind'], string>> = {
@@ -51,14 +51,14 @@ const MARK_TITLES: Readonly<Record<Mark['kind'], string>> = {
 
 export class Model {
   readonly data: TimelineData
-  /** Per lane, in order of time; that of the cluster comes first. */
+  /** The items of each lane in time order. The cluster's lane comes first. */
   readonly #lanes: readonly (readonly Item[])[]
   readonly #byId = new Map<string, Item>()
-  /** By lane: its phases, its marks. */
+  /** The phases and marks of each lane. */
   readonly phases: readonly (readonly Item[])[]
   readonly marks: readonly (readonly Item[])[]
   readonly faults: readonly Item[]
-  /** Milestones, and violations of the whole. */
+  /** The marks of the cluster lane: milestones and cluster-wide violations. */
   readonly milestones: readonly Item[]
   readonly violations: readonly Item[]
 
@@ -89,7 +89,7 @@ export class Model {
     return id === null ? undefined : this.#byId.get(id)
   }
 
-  /** The first thing to look at. */
+  /** The item to select first. */
   get first(): Item | undefined {
     return this.violations[0] ?? this.faults[0] ?? this.phases[0]?.[0]
   }
@@ -103,7 +103,7 @@ export class Model {
     return this.items(item.lane).at(last ? -1 : 0)
   }
 
-  /** What the next lane up or down has at about the same time. */
+  /** The item at about the same time in the next lane up or down. */
   across(item: Item, step: 1 | -1): Item | undefined {
     for (let lane = item.lane + step; lane >= -1 && lane < this.data.nodes.length; lane += step) {
       const found = this.at(lane, lane < 0 || item.lane < 0 ? item.from : Math.max(item.from, item.to - 1e-6))
@@ -112,7 +112,7 @@ export class Model {
     return undefined
   }
 
-  /** The phase of a lane at a time; of the cluster, whatever is nearest. */
+  /** A node's phase at the given time or, for the cluster lane, the nearest item. */
   at(lane: number, time: number): Item | undefined {
     if (lane >= 0) {
       const phases = this.phases[lane]!
@@ -125,7 +125,7 @@ export class Model {
     )
   }
 
-  /** What a line of the story is about. */
+  /** The item to which a story line refers. */
   about(lane: number, time: number): Item | undefined {
     const exact = this.items(lane).find(item => item.from === time && item.phase === undefined)
     return exact ?? this.at(lane, time)
@@ -151,7 +151,7 @@ export class Model {
     return this.data.rings[ring]?.colour ?? -1
   }
 
-  /** One line, for those who cannot see the chart. */
+  /** A one-line description for screen readers. */
   label(item: Item): string {
     const { title, text } = this.describe(item)
     const when =

@@ -1,5 +1,5 @@
-// The whole run in a strip above the chart, with the window that is shown: dragging in it moves the window, and where
-// it is clicked the window goes.
+// The strip above the chart that shows the whole run and the visible window. Clicking or dragging in it moves the
+// window.
 
 import { html, svg } from './elements.js'
 import type { Model } from './model.js'
@@ -76,7 +76,7 @@ export class Overview {
   }
 }
 
-/** What follows the pointer. */
+/** The tooltip that follows the pointer. */
 export class Tip {
   readonly element = html('div', { class: 'tip', hidden: '', 'aria-hidden': 'true' })
 

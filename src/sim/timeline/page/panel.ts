@@ -1,13 +1,13 @@
-// The two boxes beside the chart: what is known about the selection, and the story, which follows it. In: the model,
-// what is selected. Out: calls of `choose` when a line of the story is chosen. Everything goes in as text.
+// The two panels beside the chart: the details of the selection, and the story, which scrolls to it. Input: the model
+// and the selection. Output: calls to `choose` when a story line is picked. Strings are inserted only as text.
 
 import type { StoryLine } from './data.js'
 import { html } from './elements.js'
 import type { Description, Item, Model } from './model.js'
 
-/** Lines per part of the list; the browser lays out only the parts it shows. */
+/** The number of lines per list chunk. The browser lays out only visible chunks. */
 const CHUNK = 100
-/** Lines of a selection that are marked. */
+/** The maximum number of lines highlighted for a selection. */
 const MARKED_MAX = 400
 
 export class Details {
@@ -87,13 +87,13 @@ export class Story {
     this.#list.addEventListener('keydown', event => this.#key(event))
   }
 
-  /** Marks what belongs to the item, and shows where that begins. */
+  /** Highlights the item's lines and scrolls to the first. */
   follow(item: Item | undefined): void {
     for (const element of this.#marked) element.classList.remove('within')
     this.#marked = []
     if (item === undefined) return
     const from = this.#firstAt(item.from)
-    // A phase ends with what follows it; a mark is one moment.
+    // A phase excludes its end time; a mark covers a single instant.
     for (let i = from; i < this.#lines.length && this.#marked.length < MARKED_MAX; i++) {
       const [time, lane] = this.#lines[i]!
       if (time > item.to || (time === item.to && item.to > item.from)) break

@@ -1,13 +1,13 @@
 // The window of time that is on the screen: times to pixels and back, zooming, panning, ticks, and times as text.
 
-/** Narrowest window; the ring's own steps take some microseconds. */
+/** The narrowest time window. Individual protocol steps take a few microseconds. */
 const NARROWEST_MS = 0.02
 const TICK_PX = 110
 
 export class Scale {
   from: number
   to: number
-  /** Of the plot, in px. */
+  /** The left edge and width of the plot, in px. */
   left = 0
   width = 1
   readonly #least: number
@@ -44,7 +44,7 @@ export class Scale {
     this.to = start + span
   }
 
-  /** `factor` below 1 shows less time; what is at `time` stays where it is. */
+  /** Zooms around `time`. A `factor` below 1 zooms in. */
   zoom(factor: number, time: number): void {
     const span = Math.min(Math.max((this.to - this.from) * factor, NARROWEST_MS), this.whole)
     const share = (time - this.from) / (this.to - this.from)
@@ -52,7 +52,7 @@ export class Scale {
     this.show(from, from + span)
   }
 
-  /** By a share of what is shown. */
+  /** Pans by a fraction of the visible window. */
   pan(share: number): void {
     const by = share * (this.to - this.from)
     this.show(this.from + by, this.to + by)
@@ -73,7 +73,7 @@ export class Scale {
   }
 }
 
-/** 1, 2 or 5 times a power of ten, at least as much. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function niceStep(least: number): number {
   const power = 10 ** Math.floor(Math.log10(least))
   for (const factor of [1, 2, 5]) if (factor * power >= least) return factor * power

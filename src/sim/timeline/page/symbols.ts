@@ -1,4 +1,4 @@
-// The shapes of the marks, around (0, 0), and the fill patterns: also what the legend shows.
+// The mark shapes, centred on (0, 0), and the fill patterns. The chart and the legend share them.
 
 import type { MarkKind } from './data.js'
 import { type Attributes, svg } from './elements.js'
@@ -26,7 +26,7 @@ export const SYMBOLS: Readonly<Record<MarkKind, MarkSymbol>> = {
   violation: { path: 'M0 -7L7 0L0 7L-7 0Z', attributes: { class: 'bad' } },
 }
 
-/** Of marks so close together that one shape stands for all, the first of these. */
+/** Mark kinds by priority. Merged marks are drawn with the shape of the earliest kind in this list. */
 export const WEIGHT: readonly MarkKind[] = [
   'violation',
   'crash',
