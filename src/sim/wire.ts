@@ -1,5 +1,5 @@
-// The wire that the hosts of a scenario speak. Members of older rings are ordered by address, so the seed deals out
-// addresses in another order than the node ids.
+// Creates the wire codec of a scenario's host. Legacy rings order their members by address, so the seed assigns
+// addresses in a different order than the node ids.
 
 import type { WireGeneration } from '../base/wire/generation.js'
 import { createLegacyGeneration } from '../base/wire/generation-legacy.js'
@@ -7,7 +7,7 @@ import { createGeneration3 } from '../base/wire/generation3.js'
 import { Prng } from './prng.js'
 import type { Scenario } from './scenario.js'
 
-/** How often hosts have IPv6 addresses, and a second ring. */
+/** The fractions of runs with IPv6 addresses and with a second ring. */
 const IPV6_RUNS = 0.25
 const SECOND_RING_RUNS = 0.25
 

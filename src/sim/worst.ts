@@ -1,16 +1,16 @@
-// Numbers that faults change for a while, one per place (a host, a pair of hosts). Faults overlap: while several are in
-// force at one place, the worst counts; when the last one ends, the place is as it was. Must not know: what is counted.
+// An array of values that faults override temporarily, one per place (a host or a pair of hosts). If faults overlap,
+// the worst value applies; when the last one ends, the normal value returns. Must not depend on what the values mean.
 
 export class Worst {
-  /** What holds now, place by place. */
+  /** The effective value of each place. */
   readonly current: Float64Array
-  /** Changes in force, at all places together. */
+  /** The number of active overrides, over all places. */
   inForce = 0
   readonly #normal: number
   readonly #worse: (a: number, b: number) => number
   readonly #values: Map<number, number[]> = new Map()
 
-  /** `worse`: Math.min for a limit, Math.max for a burden. */
+  /** `worse` picks the worse of two values: Math.min for a limit, Math.max for a delay or loss rate. */
   constructor(places: number, normal: number, worse: (a: number, b: number) => number) {
     this.#normal = normal
     this.#worse = worse
@@ -25,7 +25,7 @@ export class Worst {
     this.#settle(place, values)
   }
 
-  /** Takes one `begin` of the same value back; nothing happens if there was none. */
+  /** Reverts one `begin` with the same value. Does nothing if there was none. */
   end(place: number, value: number): void {
     const values = this.#values.get(place)
     const index = values?.indexOf(value) ?? -1

@@ -1,6 +1,6 @@
-// The services votequorum and quorum of a cluster on an idealised ring: what is sent is delivered to all members in one
-// order, and every synchronisation goes through its steps. No Totem, no packets, no barriers: thousands of histories a
-// minute. In: a history, step by step. Out: what every node answers. How it goes on real rings: the rest of sim/.
+// Runs a cluster's votequorum and quorum services on an idealised ring, which delivers every message to all members in
+// one order and performs all synchronisation steps. Without Totem, packets and barriers, it runs thousands of histories
+// a minute. Input: a history, step by step. Output: each node's state. whole.ts tests the services on real rings.
 
 import { checkServiceMessage, functionOf } from '../../base/wire/service.js'
 import { SERVICE_WIRE } from '../../base/wire/service-wire.js'
@@ -14,13 +14,13 @@ import type { ClusterConfig, NodeAnswer, Step } from './history.js'
 import { Program } from './program.js'
 
 const LITTLE = true
-/** From one ring to the next, as in Totem. */
+/** The increment of the ring sequence number, as in Totem. */
 const RING_STEP = 4
 
 interface Ring {
   readonly seq: number
   readonly members: readonly number[]
-  /** In which the nodes send their shares. */
+  /** The order in which the nodes send their synchronisation messages. */
   readonly order: readonly number[]
   readonly ended: Set<number>
   readonly shared: Set<number>
@@ -28,7 +28,7 @@ interface Ring {
   done: boolean
 }
 
-/** Makes the service; mutations replace it by a broken one. */
+/** Creates the service. Mutation tests substitute a broken one. */
 export type ServiceFactory = (options: VotequorumServiceOptions) => VotequorumService
 
 class IdealNode implements RingPort {
@@ -42,7 +42,7 @@ class IdealNode implements RingPort {
   readonly program: Program
   readonly #cluster: IdealCluster
   ring: Ring | undefined
-  /** Before there is a ring, or until its synchronisation ends. */
+  /** Messages queued before the node has a ring (`early`), or until synchronisation ends (`held`). */
   readonly early: Uint8Array[] = []
   readonly held: Uint8Array[] = []
 
@@ -89,7 +89,7 @@ class IdealNode implements RingPort {
 
 export class IdealCluster {
   readonly queue: { readonly ring: Ring; readonly origin: number; readonly message: Uint8Array }[] = []
-  /** Per node, what it keeps from one life to the next. */
+  /** Each node's tracked expected votes, which survive a restart. */
   readonly disks = new Map<number, number>()
   now = 0
   readonly #make: ServiceFactory
@@ -102,7 +102,7 @@ export class IdealCluster {
     this.#make = make
   }
 
-  /** Throws what a service throws that cannot start. */
+  /** Performs one step. Propagates the error of a service that cannot start. */
   step(step: Step): void {
     for (const node of this.#nodes.values()) {
       node.program.results = []
@@ -144,12 +144,12 @@ export class IdealCluster {
     this.#settle()
   }
 
-  /** Members of the rings that are synchronised. */
+  /** The members of each synchronised ring. */
   rings(): (readonly number[])[] {
     return [...this.#rings()].filter(ring => ring.done && this.#isWhole(ring)).map(ring => ring.members)
   }
 
-  /** A synchronisation waits for the word of a device. */
+  /** Whether a synchronisation is waiting for a quorum device's poll. */
   get deviceAwaited(): boolean {
     return [...this.#nodes.values()].some(node => node.service.device.awaited)
   }
@@ -180,7 +180,7 @@ export class IdealCluster {
     this.#settle()
   }
 
-  /** Delivers what was sent, and lets synchronisations go on, until nothing moves. */
+  /** Delivers messages and advances synchronisations until no more progress is possible. */
   #settle(): void {
     do this.#deliver()
     while (this.#goOn())
@@ -200,7 +200,7 @@ export class IdealCluster {
     this.queue.length = 0
   }
 
-  /** One move of one synchronisation; false when none can. */
+  /** Advances one synchronisation by one step. Returns false if none can advance. */
   #goOn(): boolean {
     for (const ring of this.#rings()) {
       if (ring.done || !this.#isWhole(ring)) continue
@@ -232,7 +232,9 @@ export class IdealCluster {
     }
   }
 
-  /** Timers go off one after the other, by time and then by node; what follows from one is done before the next. */
+  /**
+   * Advances time. Timers fire in order of time, then node id, and each one's effects complete before the next fires.
+   */
   #wait(ms: number): void {
     const end = this.now + ms
     for (;;) {
@@ -252,7 +254,7 @@ export class IdealCluster {
     this.now = end
   }
 
-  /** A ring with a dead member waits for the next one. */
+  /** Whether all members are still on this ring. A ring with a dead member stalls until it is replaced. */
   #isWhole(ring: Ring): boolean {
     return ring.order.every(id => this.#nodes.get(id)?.ring === ring)
   }

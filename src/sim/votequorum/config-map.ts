@@ -1,4 +1,4 @@
-// A configuration of a history as the configuration map has it, and a reload of another one.
+// Converts a history's configuration to a configuration map, and simulates reloads.
 
 import { CsError } from '../../base/cs-errors.js'
 import type { MapValue } from '../../engine/config/map.js'
@@ -7,17 +7,17 @@ import type { ClusterConfig } from './history.js'
 
 const RELOAD_IN_PROGRESS = 'config.totemconfig_reload_in_progress'
 const RELOAD_STATUS = 'config.reload_status'
-/** Written by programs, in no file. */
+/** A key that clients set at run time. It is not in the file, so a reload keeps it. */
 const CANCEL_KEY = 'quorum.cancel_wait_for_all'
 
-/** The map of node `nodeId`. */
+/** Builds the configuration map of node `nodeId`. */
 export function configMap(nodeId: number, config: ClusterConfig): LiveMap {
   const map = new LiveMap()
   for (const [key, value] of entries(nodeId, config)) map.set(key, value)
   return map
 }
 
-/** As the daemon reloads: services look when all of it is there. */
+/** Reloads like the daemon: services read the new values only once all are set. */
 export function reload(map: LiveMap, nodeId: number, config: ClusterConfig): void {
   map.set(RELOAD_IN_PROGRESS, { type: 'u8', value: 1 })
   const wanted = new Map(entries(nodeId, config))

@@ -1,5 +1,5 @@
-// Random histories: a cluster with some of the features, and what happens to its nodes. In: a seed. Out: a history that
-// makes sense (who is dead is not asked; everybody alive is in a ring). All of it follows from the seed.
+// Generates random histories: a cluster with a subset of the features, and events on its nodes. Input: a seed, which
+// determines everything. Output: a valid history, in which dead nodes get no requests and every live node is on a ring.
 
 import { Prng } from '../prng.js'
 import type { ClusterConfig, DeviceConfig, Request, Step, VoteHistory } from './history.js'
@@ -7,9 +7,9 @@ import type { ClusterConfig, DeviceConfig, Request, Step, VoteHistory } from './
 const NODES_MAX = 6
 const STEPS_MIN = 6
 const STEPS_MAX = 24
-/** Most clusters are small, as in life. */
+/** The cluster sizes to choose from. Most are small, as in practice. */
 const SIZES = [1, 2, 2, 3, 3, 3, 4, 4, 5, NODES_MAX] as const
-/** Share of histories in which nothing but votes decides. */
+/** The fraction of histories that use plain voting without special features. */
 const PLAIN = 0.15
 const VOTES = [1, 1, 1, 1, 0, 2, 3] as const
 
@@ -20,7 +20,7 @@ export function generateHistory(seed: number): VoteHistory {
   return { seed, config, steps: new Story(prng, config, ids).write() }
 }
 
-/** For these nodes; some configurations are such that no node starts with them. */
+/** Generates a configuration for these nodes. Some are deliberately invalid, so that no node starts. */
 export function randomCluster(prng: Prng, ids: readonly number[]): ClusterConfig {
   return prng.chance(PLAIN) ? plainConfig(prng, ids) : randomConfig(prng, ids)
 }
@@ -37,7 +37,7 @@ function randomConfig(prng: Prng, ids: readonly number[]): ClusterConfig {
   for (const id of ids) votes[id] = unequal ? prng.pick(VOTES) : 1
   const device = prng.chance(0.35)
   const expectedGiven = prng.chance(0.15)
-  // With a device most features are refused. That is worth a few histories, not most.
+  // Most features are rejected in combination with a device, so generate that combination rarely.
   const bold = !device || prng.chance(0.05)
   return {
     votes,
@@ -60,7 +60,7 @@ function randomTieBreaker(prng: Prng, ids: readonly number[]): ClusterConfig['ti
   return prng.shuffled(ids).slice(0, 1 + prng.int(ids.length))
 }
 
-/** Votes left out go with equal nodes only. */
+/** Generates a device. Its votes may be omitted only if all nodes have equal votes, so `given` makes that rare. */
 function randomDevice(prng: Prng, nodes: number, given: boolean): DeviceConfig {
   return {
     votes: prng.chance(given ? 0.05 : 0.5) ? undefined : prng.int(nodes + 1),
@@ -69,7 +69,7 @@ function randomDevice(prng: Prng, nodes: number, given: boolean): DeviceConfig {
   }
 }
 
-/** Who is alive, and on which ring, while the steps are written. */
+/** Generates the steps, tracking which nodes are alive and on which ring. */
 class Story {
   readonly #prng: Prng
   readonly #ids: readonly number[]
@@ -132,7 +132,7 @@ class Story {
     this.#bury([node])
   }
 
-  /** Those who shared a ring with the dead form new ones; the others may stay as they are. */
+  /** Removes dead nodes. Their former ring members form new rings; other rings may stay unchanged. */
   #bury(nodes: readonly number[]): void {
     this.#alive = this.#alive.filter(id => !nodes.includes(id))
     const left = (ring: readonly number[]) => ring.filter(id => !nodes.includes(id))
@@ -142,7 +142,7 @@ class Story {
     else this.#regroup(hurt.map(left).filter(ring => ring.length > 0))
   }
 
-  /** Rings of these; sometimes given up on the way, for the same or others. */
+  /** Forms rings from these groups, sometimes after a ring whose synchronisation is interrupted. */
   #regroup(groups: readonly (readonly number[])[]): void {
     if (groups.length === 0) return
     const prng = this.#prng
@@ -163,7 +163,7 @@ class Story {
     this.#steps.push({ do: 'rings', rings })
   }
 
-  /** Everybody alive, in one to three parts. */
+  /** Splits the live nodes into one to three groups. */
   #partition(): number[][] {
     const parts: number[][] = [[], [], []]
     const count = 1 + this.#prng.int(3)
@@ -194,7 +194,7 @@ class Story {
     this.#steps.push({ do: 'ask', requests })
   }
 
-  /** One, or the same of everybody. */
+  /** Generates one request, or the same request on every live node. */
   #request(node: number): Request[] {
     const prng = this.#prng
     const request = randomRequest(prng, this.#config, node)
@@ -203,7 +203,7 @@ class Story {
   }
 }
 
-/** Another configuration that a running cluster may be given. */
+/** Generates a changed configuration for a reload. */
 export function randomReload(prng: Prng, config: ClusterConfig): ClusterConfig {
   const ids = Object.keys(config.votes).map(Number)
   switch (prng.int(4)) {
@@ -218,7 +218,7 @@ export function randomReload(prng: Prng, config: ClusterConfig): ClusterConfig {
   }
 }
 
-/** What a program may ask of `node`. */
+/** Generates a client request to `node`. */
 export function randomRequest(prng: Prng, config: ClusterConfig, node: number): Request {
   const ids = Object.keys(config.votes).map(Number)
   const roll = prng.float()

@@ -1,8 +1,8 @@
-// What can happen to a cluster with votequorum, as plain data: a configuration and a list of steps. The idealised
-// cluster (cluster.ts) and the reference model (model.ts) each live through it.
+// A votequorum history as plain data: a configuration and a list of steps. Both the idealised cluster (cluster.ts) and
+// the reference model (model.ts) execute it.
 
 export interface ClusterConfig {
-  /** Ids of the node list, and their votes. */
+  /** The votes of each node in the nodelist, by node id. */
   readonly votes: Readonly<Record<number, number>>
   /** quorum.expected_votes; undefined when not given. */
   readonly expectedVotes?: number | undefined
@@ -17,13 +17,13 @@ export interface ClusterConfig {
 }
 
 export interface DeviceConfig {
-  /** Undefined when not given. */
+  /** The device's votes, or undefined if not configured. */
   readonly votes?: number | undefined
   readonly timeoutMs: number
   readonly syncTimeoutMs: number
 }
 
-/** What a program asks of a node. Of the current ring, unless `stale`. */
+/** A client request to a node. A poll names the current ring unless `stale` is set. */
 export type Request =
   | { readonly ask: 'expected'; readonly node: number; readonly votes: number }
   | { readonly ask: 'votes'; readonly node: number; readonly of: number; readonly votes: number }
@@ -37,17 +37,17 @@ export type Step =
   /** A node starts, alone on a ring of its own. */
   | { readonly do: 'start'; readonly node: number }
   /**
-   * New rings; everybody alive is in one, in the order in which they send their shares. With `shares`, only so many
-   * nodes of each ring come to that before the next rings.
+   * New rings form. Each lists its members in the order in which they send their synchronisation messages. With
+   * `shares`, only that many nodes per ring send them before the next ring change.
    */
   | { readonly do: 'rings'; readonly rings: readonly (readonly number[])[]; readonly shares?: number }
-  /** Nodes die, new rings follow. */
+  /** Nodes crash. A `rings` step follows. */
   | { readonly do: 'kill'; readonly nodes: readonly number[] }
-  /** A node ends in order, new rings follow. */
+  /** A node shuts down cleanly. A `rings` step follows. */
   | { readonly do: 'stop'; readonly node: number }
-  /** All of them before any of their messages is delivered. */
+  /** Clients make requests, all before any resulting message is delivered. */
   | { readonly do: 'ask'; readonly requests: readonly Request[] }
-  /** The configuration of these nodes is another one from here on. */
+  /** These nodes reload their configuration. */
   | { readonly do: 'reload'; readonly nodes: readonly number[]; readonly config: ClusterConfig }
   | { readonly do: 'wait'; readonly ms: number }
 
@@ -57,7 +57,7 @@ export interface VoteHistory {
   readonly steps: readonly Step[]
 }
 
-/** What a node answers at some point of a history. */
+/** The observable state of a node at one point in a history. */
 export interface NodeAnswer {
   readonly quorate: boolean
   readonly expected: number
@@ -68,20 +68,20 @@ export interface NodeAnswer {
   readonly waitForAll: boolean
   readonly waiting: boolean
   readonly lastManStanding: boolean
-  /** What the quorum service was told last. */
+  /** The quorum state last reported to the quorum service. */
   readonly reported: boolean
-  /** Known nodes in the order of the list: id, state as programs see it, votes. */
+  /** The known nodes in list order, each as id:state:votes. */
   readonly nodes: readonly string[]
-  /** Device: registered, alive, casting its vote, master wins; votes. */
+  /** The device's flags (Registered, Alive, casting its Vote, Master wins), followed by its votes. */
   readonly device: string
   readonly barrier: number
   readonly tracked: number
-  /** Of the last quorate membership. */
+  /** The lowest and highest node id of the last quorate membership. */
   readonly lowest: number
   readonly highestId: number
   /** Results of the requests of this step, in order. */
   readonly results: readonly number[]
-  /** Expected votes that trackers were told of in this step. */
+  /** The expected votes reported to trackers in this step. */
   readonly told: readonly number[]
 }
 

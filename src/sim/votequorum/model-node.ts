@@ -1,7 +1,7 @@
-// One node of the reference that votequorum is held against: what it makes of what it hears, written from the
-// definitions (spec: services 4.3 to 4.5) and from them alone; it shares no code with services/votequorum. Slow and
-// plain on purpose. In: rings, messages, requests, time. Out: what the node has to answer and to say. Must not know:
-// bytes, services, the configuration map.
+// One node of the reference model against which votequorum is tested. It is written only from the specification (spec:
+// services 4.3 to 4.5), shares no code with services/votequorum, and favours simplicity over speed. Input: rings,
+// messages, requests and time. Output: the state and messages that a node must produce. Must not depend on encodings,
+// services or the configuration map.
 
 import type { ClusterConfig, NodeAnswer, Request } from './history.js'
 
@@ -30,7 +30,7 @@ interface Seen {
   master: boolean
 }
 
-/** What a node says of itself. */
+/** The state that a node announces about itself. */
 export interface About extends Readonly<Seen> {
   readonly leaving: boolean
 }
@@ -55,10 +55,10 @@ interface Settings {
   canOperate: boolean
 }
 
-/** A node that cannot start with its configuration. */
+/** Thrown if a node cannot start with its configuration. */
 export class ModelRefusal extends Error {}
 
-/** Where messages go, and what is to be remembered. */
+/** The model's outputs: cluster messages, and the tracked expected votes to persist. */
 export interface ModelOutput {
   send(message: Message): void
   remember(tracked: number): void
@@ -70,7 +70,7 @@ export class ModelNode {
   readonly #start: ClusterConfig
   #config: ClusterConfig
   #settings: Settings
-  /** In the order in which programs see them. */
+  /** The known node ids, in the order in which clients see them. */
   readonly #order: number[]
   readonly #seen = new Map<number, Seen>()
   readonly #own: Seen
@@ -93,11 +93,11 @@ export class ModelNode {
   #masterWins = false
   #nameKnown = false
   #pending = false
-  /** Of this step: results of requests, expected votes that trackers were told of. */
+  /** The request results, and the expected votes reported to trackers, in the current step. */
   results: number[] = []
   told: number[] = []
 
-  /** `tracked`: from an earlier life. Throws ModelRefusal. */
+  /** `tracked` is the expected votes persisted by an earlier incarnation. Throws ModelRefusal. */
   constructor(id: number, config: ClusterConfig, tracked: number, output: ModelOutput) {
     const settings = read(id, config, config, tracked, 'start', false)
     this.id = id
@@ -147,9 +147,9 @@ export class ModelNode {
     }
   }
 
-  // A node's life.
+  // Lifecycle.
 
-  /** Says the first thing that its first ring hears. */
+  /** Starts the node and sends its initial node info. */
   start(): void {
     this.#count(false, false)
     this.#tellAboutMe()
@@ -201,7 +201,10 @@ export class ModelNode {
     if (this.#awaited) this.#pollBy = now + (this.#config.device?.syncTimeoutMs ?? DEVICE_SYNC_TIMEOUT_MS)
   }
 
-  /** This node's part of a synchronisation; it goes on while the device is awaited. */
+  /**
+   * Sends this node's synchronisation messages. Synchronisation then continues until the device, if awaited, has
+   * polled.
+   */
   share(): void {
     this.#tellAboutMe()
     this.#tellAboutDevice()
@@ -316,7 +319,7 @@ export class ModelNode {
     return this.#start.expectedVotesTracking === true || this.#start.allowDownscale === true
   }
 
-  /** Everybody that is a member as far as this node knows. */
+  /** The nodes that this node considers members. */
   #present(): Seen[] {
     return [...this.#seen.values()].filter(seen => seen.state === 'member')
   }
@@ -394,7 +397,10 @@ export class ModelNode {
 
   // Requests.
 
-  /** The result; that of a registration, which is answered when it has come round, is what it will be. */
+  /**
+   * Handles a request and returns its result. For a registration, which completes asynchronously, returns the eventual
+   * result.
+   */
   ask(request: Request, now: number): number {
     const own = this.#own
     switch (request.ask) {
@@ -506,7 +512,10 @@ function sum(seen: readonly Seen[]): number {
   return seen.reduce((total, { votes }) => total + votes, 0)
 }
 
-/** The settings of a node; `start` are those that it was started with, some of which hold for its whole life. */
+/**
+ * Derives a node's settings from `config`. Some come from `start`, the startup configuration, because a reload cannot
+ * change them.
+ */
 function read(
   id: number,
   start: ClusterConfig,

@@ -1,6 +1,6 @@
-// The reference for whole histories: the nodes of model-node.ts on an idealised ring of their own. In: a history, step
-// by step. Out: what every node has to answer. Shares no code with cluster.ts, which lives through the same with the
-// services.
+// The reference model for whole histories: the nodes of model-node.ts on their own idealised ring. Input: a history,
+// step by step. Output: the expected state of each node. Shares no code with cluster.ts, which runs the same history on
+// the real services.
 
 import type { ClusterConfig, NodeAnswer, Step } from './history.js'
 import { type Message, ModelNode } from './model-node.js'
@@ -8,10 +8,10 @@ import { type Message, ModelNode } from './model-node.js'
 interface Ring {
   readonly members: readonly number[]
   readonly order: readonly number[]
-  /** Members that have sent their share, and those of them that have nothing to wait for any more. */
+  /** The members that have sent their synchronisation messages, and those that have finished synchronising. */
   readonly shared: Set<number>
   readonly ended: Set<number>
-  /** How many will; fewer than all when the ring is given up before. */
+  /** The number of members that will send theirs. It is less than all if the ring is abandoned early. */
   readonly sharing: number
   done: boolean
 }
@@ -19,16 +19,16 @@ interface Ring {
 interface Place {
   readonly node: ModelNode
   ring: Ring | undefined
-  /** Said before there was a ring. */
+  /** Messages sent before the node had a ring. */
   readonly early: Message[]
-  /** Said while a synchronisation ran in which this node had said everything. */
+  /** Messages sent after this node finished its part of a synchronisation that is still running. */
   readonly held: Message[]
 }
 
 export class VotequorumModel {
   readonly #places = new Map<number, Place>()
   readonly #disks = new Map<number, number>()
-  /** Sent on rings, in order, and not delivered yet. */
+  /** Messages in flight, in sending order. */
   readonly #queue: { readonly ring: Ring; readonly by: number; readonly message: Message }[] = []
   #config: ClusterConfig
   #now = 0
@@ -114,7 +114,7 @@ export class VotequorumModel {
     else this.#queue.push({ ring, by: node.id, message })
   }
 
-  /** Delivers what was sent, and lets synchronisations go on, until nothing moves. */
+  /** Delivers messages and advances synchronisations until no more progress is possible. */
   #settle(): void {
     for (;;) {
       const next = this.#queue.shift()
@@ -129,10 +129,10 @@ export class VotequorumModel {
     }
   }
 
-  /** One step of one ring; false when there is none to be made. */
+  /** Advances one ring's synchronisation by one step. Returns false if none can advance. */
   #synchronise(): boolean {
     for (const ring of new Set([...this.#places.values()].map(place => place.ring))) {
-      // A ring with a dead member waits for the next one.
+      // A ring with a dead member stalls until it is replaced.
       if (ring === undefined || ring.done || !ring.order.every(id => this.#places.get(id)?.ring === ring)) continue
       const turn = ring.order
         .slice(0, ring.sharing)
@@ -156,7 +156,9 @@ export class VotequorumModel {
     return false
   }
 
-  /** Timers go off one after the other, by time and then by node; what follows from one is done before the next. */
+  /**
+   * Advances time. Timers fire in order of time, then node id, and each one's effects complete before the next fires.
+   */
   #wait(ms: number): void {
     const end = this.#now + ms
     for (;;) {

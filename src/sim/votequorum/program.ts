@@ -1,5 +1,5 @@
-// The one program of a node in a history: it asks, keeps results, and tracks. In: requests. Out: results, expected
-// votes that it was told of.
+// A node's single client in a history. It sends requests and tracks quorum changes. Input: requests. Output: their
+// results, and the expected votes that it was notified of.
 
 import { CsError } from '../../base/cs-errors.js'
 import { readS32, readU32 } from '../../base/wire/cursor.js'
@@ -13,7 +13,7 @@ import type { Request } from './history.js'
 
 const LITTLE = true
 const DEVICE_NAME = 'qdevice'
-/** Of an event about expected votes, behind its context. */
+/** The offset of the value in an expected votes event, after its context. */
 const EVENT_VALUE = RESPONSE_HEADER_LENGTH + 8
 
 export class Program implements Client {
@@ -21,7 +21,7 @@ export class Program implements Client {
   readonly pid = 1
   readonly uid = 0
   readonly gid = 0
-  /** Since the last step. */
+  /** The results and notifications since the last step. */
   results: number[] = []
   told: number[] = []
   readonly #service: VotequorumService
@@ -35,7 +35,7 @@ export class Program implements Client {
     this.results = []
   }
 
-  /** A registration is answered later; until then it counts as granted. */
+  /** Sends a request. A registration completes later, and counts as successful until then. */
   ask(request: Request, map: LiveMap): void {
     const message = requestBytes(request, this.#service)
     if (message !== undefined) {
@@ -72,7 +72,7 @@ export class Program implements Client {
   }
 }
 
-/** The number of the request and its bytes; undefined for what is asked through the configuration map. */
+/** Returns the request's id and bytes, or undefined for a request made through the configuration map. */
 function requestBytes(request: Request, service: VotequorumService): [number, Uint8Array] | undefined {
   const name = DEVICE_NAME
   const write = (id: number, fields: Parameters<typeof writeVotequorumRequest>[1]): [number, Uint8Array] => [

@@ -1,6 +1,6 @@
-// One history, on the services and on the model: after every step every node has to answer as the model says, and where
-// nothing but votes decides, what must never happen is looked for without the model. In: a history. Out: the first
-// fault, if there is one, and what the history had in it.
+// Runs one history on both the services and the model, and compares every node after every step. Histories with plain
+// voting are also checked for safety independently of the model. Input: a history. Output: the first failure, if any,
+// and the events covered.
 
 import { QuorumConfigurationError } from '../../engine/services/quorum/provider.js'
 import { IdealCluster, type ServiceFactory } from './cluster.js'
@@ -8,7 +8,7 @@ import { type NodeAnswer, showAnswer, type VoteHistory } from './history.js'
 import { VotequorumModel } from './model.js'
 import { ModelRefusal } from './model-node.js'
 
-/** What a history may have in it; a campaign without one of these says nothing about it. */
+/** The events that a history can cover. A campaign that never hits one of them has not tested it. */
 export const SIGHTS = [
   'refused',
   'quorate',
@@ -29,10 +29,10 @@ export const SIGHTS = [
 export type Sight = (typeof SIGHTS)[number]
 
 export interface HistoryResult {
-  /** Answers compared. */
+  /** The number of node states compared. */
   readonly compared: number
   readonly sights: ReadonlySet<Sight>
-  /** Undefined when all went as it should. */
+  /** The failure, or undefined if the history passed. */
   readonly fault: string | undefined
 }
 
@@ -92,7 +92,7 @@ function look({ config }: VoteHistory, answer: NodeAnswer, sights: Set<Sight>): 
   if (config.expectedVotesTracking && !config.allowDownscale && expected > listed) sights.add('tracked over a restart')
 }
 
-/** Nothing but votes decides, and nobody changes them. */
+/** Whether the history uses plain voting, with no special features and no vote changes. */
 function isPlain({ config, steps }: VoteHistory): boolean {
   const listed = Object.values(config.votes).reduce((a, b) => a + b, 0)
   const features =
@@ -110,7 +110,8 @@ function isPlain({ config, steps }: VoteHistory): boolean {
 }
 
 /**
- * More than half is needed, more than half suffices (unless all are waited for), and so at most one ring has quorum.
+ * Checks that a majority is necessary for quorum, and sufficient except with wait_for_all, and that at most one ring is
+ * quorate.
  */
 function plainFault(
   { config }: VoteHistory,
@@ -132,7 +133,7 @@ function plainFault(
   return quorateRings > 1 ? `${quorateRings} rings have quorum` : undefined
 }
 
-/** Anything else that is thrown goes on. */
+/** Whether `call` throws an error of class `refusal`. Other errors propagate. */
 function refuses(call: () => void, refusal: new (...args: never[]) => Error): boolean {
   try {
     call()

@@ -1,7 +1,7 @@
-// A whole node of the simulator whose votequorum is watched: beside it stands a model that is told all that the service
-// is told, in the same order, and has to send and to answer the same at every step. A program on the node asks for
-// things at random times. In: what a simulated host gives its node. Out: faults. So rings, losses and crashes are real,
-// and the model needs to know nothing of them.
+// A full simulated node whose votequorum service is checked against the model. The model gets the same inputs in the
+// same order, and both must send and report the same at every step. A client on the node makes requests at random
+// times. Input: the host's services. Output: failures. This covers real rings, packet loss and crashes without
+// modelling them.
 
 import { checkServiceMessage, functionOf, ServiceId, serviceOf } from '../../base/wire/service.js'
 import {
@@ -26,15 +26,15 @@ import { type ClusterConfig, type Request, showAnswer } from './history.js'
 import { type Message, ModelNode } from './model-node.js'
 import { Program } from './program.js'
 
-/** Mean time between two things that the program does. */
+/** The mean interval between two client actions. */
 const MEAN_PAUSE_MS = 700
-/** So that programs soon notice that they are to end. */
+/** The maximum interval, so that clients soon notice that they should stop. */
 const PAUSE_MAX_MS = 1000
-/** Share of them that is another configuration. */
+/** The fraction of client actions that are configuration reloads. */
 const RELOADS = 0.05
 
 export interface WatchCounts {
-  /** Comparisons with the model. */
+  /** The number of comparisons with the model. */
   compared: number
   requests: number
   quorate: number
@@ -43,13 +43,13 @@ export interface WatchCounts {
 export interface WatchedNodeOptions {
   readonly cluster: ClusterConfig
   readonly prng: Prng
-  /** What this host remembers from one life to the next. */
+  /** The host's persistent state, which survives restarts. */
   readonly disk: { tracked: number }
   readonly counts: WatchCounts
-  /** Whether programs still want something. */
+  /** Whether clients should still make requests. */
   readonly asks: () => boolean
   readonly fault: (text: string) => void
-  /** Breaks the service on purpose. */
+  /** Injects a bug into the service, for mutation tests. */
   readonly breaks?: ((service: VotequorumService) => void) | undefined
 }
 
@@ -63,10 +63,10 @@ export class WatchedNode implements SimNode {
   #now = 0
   #askAt = Number.POSITIVE_INFINITY
   #synchronised = false
-  /** Messages that one of both has sent and the other not yet. */
+  /** Messages that either the service or the model has sent, but not yet both. */
   readonly #sent: string[] = []
   readonly #modelSent: string[] = []
-  /** The share of the synchronisation is sent as the queue has room. */
+  /** True while the service may still have synchronisation messages waiting for room in the queue. */
   #shareOpen = false
   #inService = false
   #broken = false
@@ -136,7 +136,7 @@ export class WatchedNode implements SimNode {
     if (now >= this.#askAt) {
       const pause = this.#options.prng.exponential(MEAN_PAUSE_MS)
       this.#askAt = now + Math.min(pause, PAUSE_MAX_MS)
-      // Programs are let in when the node has agreed with others for the first time.
+      // Clients are admitted only after the node's first synchronisation.
       if (this.#synchronised) this.#act()
     }
     this.#node.expire(now)
@@ -166,7 +166,7 @@ export class WatchedNode implements SimNode {
     const node = this.#node
     node.advance(this.#now)
     if (!this.#options.asks()) {
-      // Who goes takes his device along: a ring that nobody wants anything of is idle.
+      // A departing client unregisters its device, so that the ring becomes idle.
       if (this.#service.device.registered) this.#ask({ ask: 'unregister', node: node.nodeId })
       return
     }
@@ -191,7 +191,7 @@ export class WatchedNode implements SimNode {
     )
   }
 
-  /** Puts the model beside everything that the service is told. */
+  /** Wraps the service's entry points so that the model gets the same inputs. */
   #watch(): void {
     const service = this.#service
     const { sync, handlers } = service
@@ -225,7 +225,7 @@ export class WatchedNode implements SimNode {
         },
         () => {
           done = process(true)
-          // False is also what a full queue means: then the rest of the share comes later.
+          // `process` also returns false if the queue is full; the remaining messages are then sent later.
           if (done || service.device.awaited) this.#shareOpen = false
         },
       )
@@ -248,7 +248,7 @@ export class WatchedNode implements SimNode {
     })
   }
 
-  /** What the service hands to the ring, when it does. What waits in the outbox goes out later, and is not new then. */
+  /** Records the messages that the service submits to the ring. Those deferred in the outbox are recorded only once. */
   #watchPort(): void {
     const { port } = this.#node.layer
     const little = port.littleEndian
@@ -317,14 +317,14 @@ export class WatchedNode implements SimNode {
   }
 }
 
-/** Replaces a method by one that is made of it. */
+/** Replaces a method with a wrapper around it. */
 function wrap<T extends object, K extends keyof T>(target: T, key: K, make: (method: T[K]) => T[K]): void {
   const method = target[key]
   if (typeof method !== 'function') throw new TypeError(`${String(key)} is no method`)
   Object.defineProperty(target, key, { value: make(method.bind(target) as T[K]) })
 }
 
-/** A message of votequorum as the model has it; undefined for one that it has no word for. */
+/** Decodes a votequorum message into the model's form. Returns undefined if the model has no equivalent. */
 function messageOf(fn: number, buf: Uint8Array, off: number, len: number, little: boolean): Message | undefined {
   if (fn === VotequorumFunction.nodeInfo) {
     const info = createNodeInfo()

@@ -1,5 +1,5 @@
-// Votequorum on whole simulated nodes: a scenario of the laboratory, with its network and its faults, in which every
-// node is watched beside a model. In: a seed. Out: what the laboratory's checkers found, and what the models did.
+// Tests votequorum on full simulated nodes. It runs an ordinary scenario, with its network and faults, and checks every
+// node against the model. Input: a seed. Output: the failures that the checkers and the models found.
 
 import { Prng } from '../prng.js'
 import { runScenario } from '../run.js'
@@ -12,12 +12,12 @@ import { type WatchCounts, WatchedNode, type WatchedNodeOptions } from './watche
 
 export interface WholeResult {
   readonly seed: number
-  /** Of models first, then of the laboratory. */
+  /** The model mismatches, followed by the simulator's violations. */
   readonly faults: readonly string[]
   readonly installations: number
 }
 
-/** One scenario; `counts` grow. */
+/** Runs one scenario and adds to `counts`. */
 export function runWholeSeed(
   seed: number,
   counts: WatchCounts,
@@ -28,7 +28,7 @@ export function runWholeSeed(
   const cluster = acceptedCluster(prng, scenario.nodeIds)
   const disks = new Map(scenario.nodeIds.map(id => [id, { tracked: 0 }]))
   const faults: string[] = []
-  // The laboratory wants to see an idle ring at the end.
+  // Clients stop after convergence, because the simulator requires an idle ring at the end.
   let asking = true
   const result = runScenario(scenario, {
     observe: event => {
@@ -54,7 +54,7 @@ export function runWholeSeed(
   return { seed, faults, installations: result.installations }
 }
 
-/** One with which nodes start. */
+/** Generates a configuration with which nodes can start. */
 function acceptedCluster(prng: Prng, ids: readonly number[]): ClusterConfig {
   for (;;) {
     const cluster = randomCluster(prng, ids)

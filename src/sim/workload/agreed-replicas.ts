@@ -1,5 +1,5 @@
-// Simulated replicas that answer when a command is applied: the library's core for them, over agreed delivery. What the
-// copies do and what submitters are told goes to the checker of replicas.
+// Simulated replicas that acknowledge a command once it is applied. They run the library's optimistic core over agreed
+// delivery, and report their state and their clients' results to the replica checker.
 
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import { NoQuorumError } from '../../library/core/errors.js'
@@ -23,10 +23,10 @@ class AgreedReplica implements CpgListener, SimReplica {
   readonly sender: ReplicaSender
   readonly #context: WorkloadContext
   readonly #quorum: number
-  /** Its node and its membership live. */
+  /** True while the replica's node runs and it is a group member. */
   open = true
   submitted = 0
-  /** The state has come with this very message: commands that waited for it are applied late. */
+  /** True if the current message completed a state transfer, so that queued commands are being applied late. */
   #restored = false
   /** The process ids of the members after the last change. */
   #group: readonly number[] = []
@@ -70,12 +70,12 @@ class AgreedReplica implements CpgListener, SimReplica {
     this.sender = new ReplicaSender(context, this)
   }
 
-  /** It holds the state that counts. */
+  /** Whether the replica holds the group's current state. */
   get current(): boolean {
     return this.core.state === 'active' || this.core.state === 'readonly'
   }
 
-  /** Differs between any two states that replicas ever have. */
+  /** A key that identifies the replica's state uniquely within the run. */
   get stateKey(): string {
     return `${this.core.point.count}:${this.machine.digest()}`
   }
@@ -127,7 +127,7 @@ class AgreedReplica implements CpgListener, SimReplica {
     }
     this.#group = change.members.map(({ pid }) => pid)
     this.core.membershipChanged(change.members.map(toMember), left, joined)
-    // The connection is closed later, not under the service's feet.
+    // The connection is closed later, not from within the service's callback.
     if (left.some(({ nodeId, pid }) => nodeId === this.host.nodeId && pid === this.pid)) this.end()
   }
 

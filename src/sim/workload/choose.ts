@@ -1,5 +1,5 @@
-// Which workloads a scenario has: raw packets for the single-ring machine; for whole nodes programs, and beside them
-// replicas and slow programs where the plan names them. Each draws from a stream of its own.
+// Selects a scenario's workloads: raw packets for the single-ring engine, or group clients for full nodes, plus
+// replicas and slow clients if the plan has them. Each workload has its own random stream.
 
 import type { SimHost } from '../host.js'
 import { Prng } from '../prng.js'

@@ -1,5 +1,5 @@
-// Simulated replicas that answer when a command is committed: the library's core for them, over safe delivery. What
-// their machines and submitters are told goes to the checker of committed histories.
+// Simulated replicas that acknowledge a command once it is committed. They run the library's majority core over safe
+// delivery, and report applied entries and their clients' results to the checker of committed histories.
 
 import type { CpgConnection, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import type { RingIdentity } from '../../engine/totem/types.js'
@@ -17,12 +17,12 @@ import { ReplicaSender } from './replica-sender.js'
 import { MAX_PENDING, type ReplicaKind, type SimReplica } from './replicas.js'
 import type { WorkloadContext } from './types.js'
 
-/** Share of what a program does that only reads: after a sync, or what its replica has. */
+/** The fractions of client calls that are reads after a sync, and local reads. */
 const SYNCED_READS = 0.1
 const LOCAL_READS = 0.1
-/** How often a replica that does not get on is told that time has passed. */
+/** The interval at which a replica's timeouts fire. */
 const PATIENCE_MS = 500
-/** After so many times, commands wait for a quorum no longer. */
+/** The number of intervals after which commands stop waiting for quorum. */
 const QUORUM_PATIENCE = 6
 
 class CommittedReplica implements CpgListener, SimReplica {
@@ -38,11 +38,11 @@ class CommittedReplica implements CpgListener, SimReplica {
   readonly #isAtRest: () => boolean
   readonly #disk: ReplicaDisk | undefined
   open = true
-  /** Commands and reads that have no answer yet. */
+  /** The number of pending commands and reads. */
   waiting = 0
   #submitted = 0
   #reads = 0
-  /** So many times in a row it has not got on. */
+  /** The number of consecutive intervals in which the replica was not active. */
   #stuck = 0
 
   constructor(
@@ -142,7 +142,7 @@ class CommittedReplica implements CpgListener, SimReplica {
   #read(): void {
     const { audited } = this.machine
     const command = audited.proposeRead(this.#context.prng)
-    // A client of its own: reads and commands of one replica may overtake each other.
+    // Reads use a separate client id, because a replica's reads and commands may overtake each other.
     const call = this.#checker.called(`read ${this.#reads++} of ${this.pid}`, command, -this.pid, this.copy)
     this.waiting++
     this.core.sync(
@@ -158,7 +158,7 @@ class CommittedReplica implements CpgListener, SimReplica {
 
   leave(): boolean {
     if (!this.sender.leave()) return false
-    // The others may hear of it first.
+    // Report the exit now, because other replicas may see the leave first.
     this.#checker.ended(this.copy)
     return true
   }
@@ -171,7 +171,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     this.#disk?.close()
   }
 
-  /** Time, of which the core knows nothing. */
+  /** Fires the core's timeouts periodically, since the core has no clock. */
   #watch(now: number): void {
     this.#context.queue.pushAction(now + PATIENCE_MS, at => {
       if (!this.open) return
@@ -187,7 +187,7 @@ class CommittedReplica implements CpgListener, SimReplica {
     })
   }
 
-  // What the group tells.
+  // Group events.
 
   deliver(nodeId: number, pid: number, buf: Uint8Array, off: number, len: number): void {
     if (!this.#lives()) return
@@ -203,11 +203,11 @@ class CommittedReplica implements CpgListener, SimReplica {
   membershipChanged({ members, left, joined }: CpgMembershipChange): void {
     if (!this.#lives()) return
     this.core.membershipChanged(members.map(toMember), left.map(toMemberChange), joined.map(toMemberChange))
-    // The connection is closed later, not under the service's feet.
+    // The connection is closed later, not from within the service's callback.
     if (left.some(({ nodeId, pid }) => nodeId === this.host.nodeId && pid === this.pid)) this.end()
   }
 
-  // These come also after its leave, until the connection is closed.
+  // Ring events keep arriving after the leave, until the connection is closed.
 
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
     if (this.open) this.core.ringChanged(ring, members)
@@ -231,7 +231,7 @@ class CommittedReplica implements CpgListener, SimReplica {
 export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
   readonly #context: WorkloadContext
   readonly #plan: ReplicaPlan
-  /** By host. They outlast replicas. */
+  /** The directory of each host, which outlives its replicas. */
   readonly #directories: SimDirectory[] = []
   #isAtRest = false
 
@@ -252,7 +252,7 @@ export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
     return new ReplicaDisk(this.#context, host, this.#directories[host.index]!, diskMs)
   }
 
-  /** Twice in a row: what a disk has written last, its replica still tells the others. */
+  /** Requires two consecutive idle checks, because a replica still announces its last disk write to the others. */
   isDrained(living: readonly CommittedReplica[]): boolean {
     const wasAtRest = this.#isAtRest
     const isIdle = living.every(({ waiting, isStored }) => waiting === 0 && isStored)
@@ -261,8 +261,9 @@ export class CommittedReplicas implements ReplicaKind<CommittedReplica> {
   }
 
   /**
-   * Commands are committed again after the faults, unless too few nodes are there, or a majority has lost its memory:
-   * then no replica can know what was answered. The checker knows which replicas have ended, and what the others got.
+   * Whether the replicas may stay blocked after the faults: either too few nodes are up, or a majority has lost its
+   * state, so that no replica knows which commands were acknowledged. The checker tracks which replicas exited and what
+   * the others hold.
    */
   #mayWait(living: readonly CommittedReplica[]): boolean {
     const nodes = this.#context.hosts.length

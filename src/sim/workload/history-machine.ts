@@ -1,6 +1,6 @@
-// The machine of simulated replicas that answer when committed: one of machines.ts, which also counts what it has been
-// told, as a part of its state. So each state says where in the history it stands. In: commands, changes of the
-// members. Must not know: replicas, groups, time.
+// The state machine of simulated replicas that acknowledge on commit. It wraps a machine from machines.ts and counts
+// the applied entries, so that each state includes its position in the history. Input: commands and membership changes.
+// Must not depend on replicas, groups or time.
 
 import type { ReplicasChange, StateMachine } from '../../library/replication/machine/types.js'
 import type { HistoryPlace } from '../checker/committed.js'
@@ -12,10 +12,10 @@ const decoder = new TextDecoder()
 
 export class HistoryMachine implements StateMachine<Applied> {
   readonly audited: AuditedMachine
-  /** Called each time that the machine has been told something. */
+  /** Called for every applied command or membership change. */
   readonly #told: (words: string, repeated: boolean) => void
   place: HistoryPlace = { origin: '', count: 0 }
-  /** The members, as the history has them. */
+  /** The current members according to the history. */
   #members = ''
 
   constructor(name: MachineName, told: (words: string, repeated: boolean) => void) {
@@ -52,7 +52,7 @@ export class HistoryMachine implements StateMachine<Applied> {
     this.audited.restore(encoder.encode(state))
   }
 
-  /** Of the whole state. */
+  /** A digest of the whole state. */
   digest(): number {
     return (Math.imul(this.audited.digest(), 31) ^ hashText(this.#members)) >>> 0
   }

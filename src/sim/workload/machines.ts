@@ -1,6 +1,6 @@
-// The state machines that simulated replicas hold: a key-value store with compare-and-set, and a queue. In: commands as
-// JSON; out: results and digests of the state. Both keep, as part of the state, the last command of every submitter, so
-// that a command applied twice shows wherever the state has gone. Must not know: replicas, groups, time.
+// The state machines of simulated replicas: a key-value store with compare-and-set, and a queue. Input: commands as
+// JSON. Output: results and state digests. The state includes each client's last command number, so that a duplicate is
+// detected even after a state transfer. Must not depend on replicas, groups or time.
 
 import type { StateMachine } from '../../library/replication/machine/types.js'
 import { hashBytes } from '../../runtime/recorder/payload-hash.js'
@@ -10,7 +10,7 @@ import { hashText } from '../trace.js'
 export const MACHINE_NAMES = ['keyValue', 'queue'] as const
 export type MachineName = (typeof MACHINE_NAMES)[number]
 
-/** A command's place among all of its submitter. */
+/** Identifies a command by its client and that client's command number. */
 interface Numbered {
   readonly by: number
   readonly n: number
@@ -23,25 +23,25 @@ export type KeyValueCommand =
 
 export type QueueCommand = { readonly op: 'push'; readonly item: string } | { readonly op: 'pop' }
 
-/** Looks at one register, or at the whole queue; never sent to other replicas. */
+/** A local read of one register or of the whole queue. It is not replicated. */
 export type ReadCommand = { readonly op: 'get'; readonly key: string } | { readonly op: 'list' }
 
-/** What a machine does with its own commands. */
+/** The behaviour of one kind of state machine. */
 interface Rules<Command> {
   apply(command: Command): string
-  /** The whole state, as plain data. */
+  /** Returns the whole state as plain data. */
   save(): unknown
   load(state: unknown): void
-  /** Any command that makes sense just now; others may come before it. */
+  /** Generates a command that suits the current state, although others may be applied before it. */
   propose(prng: Prng): Command
   proposeRead(prng: Prng): ReadCommand
-  /** The value of a register, or the items of a queue with a line end each; empty where there is nothing. */
+  /** Returns a register's value, or the queue's items with a newline after each. Empty if there is none. */
   read(command: ReadCommand): string
 }
 
-/** Few enough for commands to meet. */
+/** The number of keys, kept small so that commands conflict. */
 const KEYS = 12
-/** Mostly short; long ones make a state that travels in many pieces. */
+/** The maximum length of the occasional long value, which makes state transfers take many chunks. */
 const LONG_VALUE = 600
 
 export class KeyValueStore implements Rules<KeyValueCommand> {
@@ -90,7 +90,7 @@ export class KeyValueStore implements Rules<KeyValueCommand> {
   }
 }
 
-/** Items beyond this are not taken: the state stays small. */
+/** The queue's capacity, which keeps the state small. */
 export const QUEUE_LENGTH = 100
 
 export class Queue implements Rules<QueueCommand> {
@@ -126,9 +126,9 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 export interface Applied {
-  /** Names the command. */
+  /** The unique name of the command. */
   readonly command: string
-  /** This or a later command of the same submitter was in the state already. */
+  /** True if the state already contained this command, or a later one from the same client. */
   readonly repeated: boolean
   readonly result: string
 }
@@ -139,7 +139,7 @@ interface Proposal {
   readonly bytes: Uint8Array
 }
 
-/** A machine with the account of who submitted what last. */
+/** A state machine that also records each client's last command number. */
 export class AuditedMachine implements StateMachine<Applied> {
   readonly #rules: Rules<KeyValueCommand | QueueCommand>
   /** Per submitter, the number of its last command. */
@@ -150,7 +150,7 @@ export class AuditedMachine implements StateMachine<Applied> {
     this.#rules = name === 'keyValue' ? new KeyValueStore() : new Queue()
   }
 
-  /** The next command of that submitter. */
+  /** Generates command number `n` of client `by`. */
   propose(prng: Prng, by: number, n: number): Proposal {
     const command = { by, n, ...this.#rules.propose(prng) }
     return { name: nameOf(command), command, bytes: encoder.encode(JSON.stringify(command)) }
@@ -183,7 +183,7 @@ export class AuditedMachine implements StateMachine<Applied> {
     this.#digest = undefined
   }
 
-  /** Of the whole state; equal states have equal digests. */
+  /** A digest of the whole state. Equal states have equal digests. */
   digest(): number {
     if (this.#digest === undefined) {
       const bytes = this.snapshot()
@@ -192,7 +192,7 @@ export class AuditedMachine implements StateMachine<Applied> {
     return this.#digest
   }
 
-  /** The digest, with what the last command returned. */
+  /** A digest of the state and the given command's result. */
   digestWith({ result }: Applied): number {
     return (Math.imul(this.digest(), 31) ^ hashText(result)) >>> 0
   }

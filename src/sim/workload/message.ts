@@ -1,20 +1,18 @@
-// The messages that simulated programs send, made so that a receiver can tell which message it has and whether every
-// byte is right: a header of 16 bytes (pid, counter, place in the pattern, length), then bytes of one long pattern.
-// Messages shorter than the header are pattern only; their counter follows from the order.
+// The messages of simulated clients, built so that a receiver can identify each one and verify every byte. A 16-byte
+// header (pid, counter, pattern offset, length) is followed by bytes from one long pattern. Shorter messages have no
+// header, and their counter follows from the order.
 
 import { Prng } from '../prng.js'
 
 export const MESSAGE_HEADER_LENGTH = 16
-/** Longest message of the workload, and so of the pattern behind any place in it. */
+/** The maximum message length, and so the pattern's length after the last offset. */
 export const LONGEST_MESSAGE = 1024 * 1024
-/** Places in the pattern at which a message may begin. */
+/** The number of pattern offsets at which a message may start. */
 const PATTERN_PLACES = 64 * 1024
 
 let pattern: Buffer | undefined
 
-/**
- * The same bytes in every run: messages differ by where they begin. A Buffer, because that compares ranges natively.
- */
+/** Returns the pattern, which is the same in every run. It is a Buffer for its native range comparison. */
 function thePattern(): Buffer {
   if (pattern === undefined) {
     pattern = Buffer.alloc(LONGEST_MESSAGE + PATTERN_PLACES)
@@ -37,12 +35,12 @@ export function writeMessage(into: Uint8Array, pid: number, counter: number, pla
   writeU32(into, 12, length)
 }
 
-/** Counter of a message that carries one. */
+/** Reads the counter from a message's header. */
 export function readCounter(buf: Uint8Array, off: number): number {
   return readU32(buf, off + 4)
 }
 
-/** Its place in the pattern. */
+/** Reads the pattern offset from a message's header. */
 export function readPlace(buf: Uint8Array, off: number): number {
   return readU32(buf, off + 8)
 }

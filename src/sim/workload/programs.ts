@@ -1,5 +1,5 @@
-// The workload of whole nodes: programs that join closed process groups, send messages of every size singly and in
-// bursts, leave, or die. What they ask for and what they are told goes to the checker of groups.
+// The workload for full nodes: clients that join closed process groups, send messages of all sizes singly and in
+// bursts, and leave or crash. Their requests and events go to the group checker.
 
 import { CsError, type CsErrorCode } from '../../base/cs-errors.js'
 import { CPG_MAX_ATOMIC_LENGTH, type CpgConnection } from '../../engine/services/cpg/types.js'
@@ -9,7 +9,7 @@ import { LONGEST_MESSAGE, MESSAGE_HEADER_LENGTH, randomPlace, writeMessage } fro
 import { sessionListener } from './session-listener.js'
 import type { Workload, WorkloadContext } from './types.js'
 
-/** Pause before a request that has to wait is tried again. */
+/** The delay before retrying a request that returned TRY_AGAIN. */
 const RETRY_MS = 15
 const FIRST_PID = 1000
 /** Big messages come early in the run, while there are faults. */
@@ -22,9 +22,9 @@ class Program {
   readonly group: string
   connection: CpgConnection | undefined
   session: Session | undefined
-  /** Cut off, because its node leaves or has ended. */
+  /** True once the client is disconnected, because its node is leaving or has stopped. */
   ended = false
-  /** Its last request was to be tried again. */
+  /** True if the client's last request must be retried. */
   refused = false
 
   constructor(host: SimHost, group: string) {
@@ -33,7 +33,7 @@ class Program {
     this.group = group
   }
 
-  /** The node that the program talks to is still the same one. */
+  /** Whether the client is still connected to the node incarnation that it started on. */
   get alive(): boolean {
     return !this.ended && this.host.state !== 'down' && this.host.incarnation === this.incarnation
   }
@@ -95,7 +95,7 @@ export class ProgramWorkload implements Workload {
 
   finish(): void {}
 
-  /** Every program ends and lets go of its connection; nothing is heard from any of them afterwards. */
+  /** Closes every client's connection. No client acts afterwards. */
   close(now: number): void {
     for (const program of this.#programs) {
       program.ended = true
@@ -134,11 +134,11 @@ export class ProgramWorkload implements Workload {
     })
   }
 
-  /** One thing that the program does; false when it has to be tried again soon. */
+  /** Performs one client action. Returns false if it must be retried soon. */
   #step(now: number, program: Program): boolean {
     const { plan, prng } = this.#context
     const session = program.session
-    // A program that was refused until now has to get in, even though nothing more is to be sent.
+    // A client whose join was rejected keeps retrying, even after sending has stopped.
     if (session === undefined) return (this.#stopped && !program.refused) || this.#join(now, program)
     if (session.over) {
       program.connection?.close()
@@ -217,7 +217,7 @@ export class ProgramWorkload implements Workload {
     return prng.int(SHORTEST_BIG)
   }
 
-  /** The first message of a group's replicated log, from any member. */
+  /** Makes one member send the message that starts the group's replicated log. */
   #beginReplica(now: number, group: string): void {
     const { groups, queue } = this.#context
     for (const program of this.#programs) {

@@ -3,7 +3,7 @@
 import type { SimHost } from '../host.js'
 import type { Workload, WorkloadContext } from './types.js'
 
-/** Longest raw packet; with its headers twice it still fits a frame. */
+/** The maximum raw packet length, which still fits a frame with two headers. */
 const LONGEST_PACKET = 1400
 const BUFFER_LENGTH = 64 * 1024
 

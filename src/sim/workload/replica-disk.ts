@@ -1,5 +1,5 @@
-// The disk of a node as one replica has it. It writes in its own time; what it has not written when the replica ends is
-// lost. In: what the replica's core stores. Out: how far that is on disk.
+// One replica's view of its node's disk. Writes complete asynchronously, and those pending when the replica exits are
+// lost. Input: the core's writes. Output: notifications of how much is on disk.
 
 import type { ReplicaImage, SavedReplica, StoredEntry } from '../../library/replication/consensus/journal.js'
 import type { ReplicaId } from '../../library/replication/consensus/replica-id.js'
@@ -31,7 +31,7 @@ export class ReplicaDisk implements StateDirectory {
     return this.#directory.home
   }
 
-  /** Everything is on disk. */
+  /** Whether all writes have reached the disk. */
   get isIdle(): boolean {
     return !this.#isWriting
   }
@@ -74,7 +74,7 @@ export class ReplicaDisk implements StateDirectory {
     this.#writeLater(this.#host.now)
   }
 
-  /** All that waits is written at once. */
+  /** Completes all pending writes in one batch after a random delay. */
   #writeLater(now: number): void {
     const { prng, queue } = this.#context
     queue.pushAction(now + prng.exponential(this.#writeMs), at => {

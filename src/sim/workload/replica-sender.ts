@@ -1,5 +1,5 @@
-// Sends for one simulated replica what its core has to send, as a program would: not from within the event that woke
-// it, and again after a while when the node takes nothing. Joins the group first.
+// Joins the group and sends a simulated replica's outgoing messages. Like a real client, it sends outside the event
+// that triggered the send, and retries later if the node's queue is full.
 
 import { CsError } from '../../base/cs-errors.js'
 import { CPG_DELIVER_INITIAL_TOTEM_CONF, type CpgConnection } from '../../engine/services/cpg/types.js'
@@ -7,22 +7,22 @@ import type { SimHost } from '../host.js'
 import type { WorkloadContext } from './types.js'
 
 const GROUP = new TextEncoder().encode('replicas')
-/** Between the moment when there is something to send and the moment when the program sends it. */
+/** The delay between a message becoming ready and the client sending it. */
 const WAKE_MS = 0.05
-/** Pause before a request that has to wait is tried again. */
+/** The delay before retrying a request that the node rejected. */
 export const RETRY_MS = 15
 
 export interface SendingReplica {
   readonly host: SimHost
   readonly pid: number
   readonly connection: CpgConnection
-  /** Its node and its membership live. */
+  /** True while the replica's node runs and it is a group member. */
   readonly open: boolean
   readonly core: { take(): Uint8Array | undefined }
 }
 
 export class ReplicaSender {
-  /** It has asked to leave: what the node does not take any more is lost. */
+  /** True once the replica has asked to leave. Messages that the node then rejects are dropped. */
   isLeaving = false
   readonly #context: WorkloadContext
   readonly #replica: SendingReplica
@@ -45,7 +45,7 @@ export class ReplicaSender {
     return this.isLeaving
   }
 
-  /** There may be something to send. */
+  /** Schedules an attempt to send the core's pending messages. */
   wake(): void {
     if (this.#woken || !this.#replica.open) return
     this.#woken = true
@@ -70,7 +70,7 @@ export class ReplicaSender {
     this.#pumpLater(now, RETRY_MS)
   }
 
-  /** False when the node takes no more for now. */
+  /** Sends all pending messages. Returns false if it must be retried. */
   #pump(): boolean {
     const { connection, core, pid } = this.#replica
     if (!this.#joined) {

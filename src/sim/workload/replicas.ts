@@ -1,26 +1,26 @@
-// The workload of replicated state machines: one replica per node, on the library's own core and the node's process
-// groups, that submits commands, leaves, and comes back without memory. What the copies do and what submitters are told
-// goes to the checkers. Must not know: when a command is answered; each kind of replica has a file of its own.
+// The workload of replicated state machines. Each node runs one replica on the library's core and the node's process
+// groups. It submits commands, leaves, and restarts without its in-memory state. Replica states and client results go
+// to the checkers. Must not depend on when commands are acknowledged; each kind of replica has its own file.
 
 import type { SimHost } from '../host.js'
 import type { ReplicaPlan } from '../scenario.js'
 import { RETRY_MS, type ReplicaSender, type SendingReplica } from './replica-sender.js'
 import type { Workload, WorkloadContext } from './types.js'
 
-/** Pids of replicas; programs of the other workloads have lower ones. */
+/** The first replica pid. Clients of the other workloads have lower pids. */
 const FIRST_PID = 1_000_000
-/** Commands that wait for their answer; the program submits no further ones. */
+/** The maximum number of pending commands per replica. */
 export const MAX_PENDING = 50
-/** Mean pause between a replica's end and its successor. */
+/** The mean delay between a replica's exit and the start of its successor. */
 const RETURN_MS = 300
 
 export interface SimReplica extends SendingReplica {
   readonly sender: ReplicaSender
   readonly core: SendingReplica['core'] & { readonly state: string }
-  /** False while too many commands wait. */
+  /** Submits a command. Returns false while too many are pending. */
   submit(): boolean
   leave(): boolean
-  /** Nothing of the node is touched: it may be gone. */
+  /** Stops the replica without calling its node, which may be gone. */
   end(): void
 }
 
@@ -28,7 +28,7 @@ export interface ReplicaKind<Replica extends SimReplica> {
   begin(host: SimHost, pid: number): Replica
   /** A node has crashed or left. */
   nodeEnded?(): void
-  /** Every command has its answer, and who can have the state has it. */
+  /** Whether every command has completed, and every replica that can hold the state does. */
   isDrained(living: readonly Replica[]): boolean
   finish(living: readonly Replica[]): void
 }
@@ -101,7 +101,9 @@ export class ReplicaWorkload<Replica extends SimReplica> implements Workload {
     })
   }
 
-  /** One thing that the program on a host does; how long it pauses then, where that is not the usual time. */
+  /**
+   * Performs one action for the host's replica. Returns the delay until the next action, or undefined for the default.
+   */
   #step(now: number, host: SimHost): number | undefined {
     const { prng, tell } = this.#context
     const replica = this.#replicas[host.index]

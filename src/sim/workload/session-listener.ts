@@ -1,5 +1,5 @@
-// What a program is told by its node, on the way to the checker of groups, the trace and the story. In: events of one
-// connection; must not know: what kind of program it is.
+// Forwards the events that a client receives to the group checker, the trace hash and the story. Input: the events of
+// one connection. Must not depend on the kind of client.
 
 import type { CpgAddress, CpgListener, CpgMembershipChange } from '../../engine/services/cpg/types.js'
 import { ringText } from '../../engine/totem/types.js'
@@ -7,7 +7,7 @@ import type { Session } from '../checker/groups.js'
 import type { SimHost } from '../host.js'
 import type { WorkloadContext } from './types.js'
 
-/** `alive`: the node that the program talks to is still the same one. */
+/** Creates the listener. `alive` reports whether the client's node incarnation is still running. */
 export function sessionListener(
   context: WorkloadContext,
   host: SimHost,

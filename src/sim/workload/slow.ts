@@ -1,9 +1,10 @@
-// The workload of slow programs: they talk to their node as programs of the library do, through a channel, and take
-// what comes late, a little at a time. Between the node, which hands everything over at once, and such a program stands
-// the executive's side of the channel (runtime/executive/local-members.ts): a ring, then a queue, then the end of the
-// membership. S6: a program gets, in order, everything that its node told it, until it is told that it was cut off; and
-// it is cut off when, and only when, more than the bound was waiting. What the node tells goes to the checker of
-// groups, as for any program: nobody else may feel anything of it.
+// The workload of slow consumers. Like library clients, they talk to their node through a channel, but they read events
+// late and a few at a time. The daemon's side of the channel (runtime/executive/local-members.ts) buffers events in a
+// ring, then in a queue, and finally disconnects the client.
+//
+// Checks S6: a client receives all its events in order until it is notified of its disconnection, and it is
+// disconnected if and only if the backlog exceeded the limit. The node's events also go to the group checker, because a
+// slow client must not affect others.
 
 import { CsError } from '../../base/cs-errors.js'
 import type { CpgConnection, CpgListener } from '../../engine/services/cpg/types.js'
@@ -27,27 +28,30 @@ import { MESSAGE_HEADER_LENGTH, randomPlace, readPlace, writeMessage } from './m
 import { sessionListener } from './session-listener.js'
 import type { Workload, WorkloadContext } from './types.js'
 
-/** Pids of slow programs; those of ordinary ones are lower, those of replicas higher. */
+/** The first pid of slow clients, between those of ordinary clients and replicas. */
 const FIRST_PID = 500_000
-/** Pause before a refused request is tried again by the executive. */
+/** The interval at which the daemon retries rejected requests. */
 const SERVICE_MS = 15
-/** A program's owner wakes up at least so often, if only to see that it is not time yet. */
+/** The upper limit on the mean interval at which a client checks whether to read. */
 const LOOK_MS = 200
-/** Messages have at most so many bytes, so that a request never takes more than one piece of the ring. */
+/** The maximum message length, so that a request always fits in one piece of the ring buffer. */
 const LONGEST = 180
-/** Requests of a program that wait for their answer. */
+/** The maximum number of pending requests per client. */
 const MAX_PENDING = 3
-/** Accounted for each event that waits besides its bytes: more than any side of the channel accounts. */
+/** An upper bound on the overhead that the channel counts for each queued event. */
 const EVENT_OVERHEAD = 256
 
-/** An event that the node has told and the program has not taken. */
+/** An event that the node has emitted and the client has not read yet. */
 interface Untaken {
   readonly kind: number
   readonly a: number
   readonly b: number
   readonly len: number
   readonly hash: number
-  /** So much waited when it was told that nothing but the end can follow. */
+  /**
+   * True if the backlog was already over the limit, so that the client must be disconnected instead of reading this
+   * event.
+   */
   readonly tooMuch: boolean
 }
 
@@ -57,7 +61,7 @@ export class SlowProgram {
   readonly pid: number
   readonly group: string
   session: Session | undefined
-  /** Of the channel. */
+  /** The channel's shared memory. */
   readonly memory: ArrayBuffer
   readonly #context: WorkloadContext
   readonly #plan: SlowPlan
@@ -67,12 +71,12 @@ export class SlowProgram {
   readonly #scratch = new Uint8Array(LONGEST)
   #untaken: Untaken[] = []
   #untakenBytes = 0
-  /** The most that waited, with all that may be accounted for it. */
+  /** The peak backlog in bytes, including the per-event overhead. */
   #mostAccountedBytes = 0
   #longestEvent = 0
   #written = 0
   #counter = 0
-  /** The program has seen the end of its membership, or its node has ended. */
+  /** True once the client has seen its disconnection, or its node has stopped. */
   over = false
 
   constructor(context: WorkloadContext, plan: SlowPlan, host: SimHost, pid: number, group: string) {
@@ -95,7 +99,7 @@ export class SlowProgram {
     return this.#written - Atomics.load(this.#control, MailboxWord.COMPLETED)
   }
 
-  /** Everything asked for is done, everything that came is taken; or it is over, and everybody knows. */
+  /** Whether all requests are complete and all events read, or the session is over and all members have removed it. */
   get idle(): boolean {
     const { session } = this
     if (session === undefined) return false
@@ -104,7 +108,7 @@ export class SlowProgram {
     return (session.expected.get(session.pid) ?? 0) === session.places.length
   }
 
-  /** Events told and not taken. */
+  /** The number of unread events. */
   get waiting(): number {
     return this.#untaken.length
   }
@@ -119,7 +123,7 @@ export class SlowProgram {
     return true
   }
 
-  /** Takes so many events, if they are there; true when room was made that the executive waits for. */
+  /** Reads up to `count` events. Returns true if the daemon was waiting for space in the ring buffer. */
   take(count: number): boolean {
     for (let i = 0; i < count && !this.over && this.#events.peek(); i++) {
       this.#check()
@@ -128,7 +132,7 @@ export class SlowProgram {
     return Atomics.exchange(this.#control, MailboxWord.EVENT_SPACE_WANTED, 0) !== 0
   }
 
-  /** The node has ended, and the program with it. */
+  /** Ends the client because its node has stopped. */
   end(): void {
     this.over = true
     if (this.session !== undefined && !this.session.over) this.#context.groups.ending(this.session, 'node')
@@ -170,14 +174,14 @@ export class SlowProgram {
     this.#longestEvent = Math.max(this.#longestEvent, len)
     this.#untakenBytes += len
     const { maxQueuedBytes, ringBytes } = this.#plan
-    // The ring holds some, and the program the beginning of a long one.
+    // The ring buffer holds part of the backlog, and the client may hold the start of a long event.
     const tooMuch = this.#untakenBytes > maxQueuedBytes + ringBytes + this.#longestEvent
     this.#untaken.push({ kind, a, b, len, hash: hashBytes(buf, off, len), tooMuch })
     const accounted = this.#untakenBytes + this.#untaken.length * EVENT_OVERHEAD
     this.#mostAccountedBytes = Math.max(this.#mostAccountedBytes, accounted)
   }
 
-  /** The node's service, with somebody listening on both ways. */
+  /** Connects to the node's group service, and intercepts requests and events for the checkers. */
   connect(cpg: { connect(listener: CpgListener): CpgConnection }, channel: CpgListener): CpgConnection {
     const { groups } = this.#context
     let checked: CpgListener | undefined
@@ -235,10 +239,10 @@ export class SlowProgram {
   }
 }
 
-/** The executive's side on one node, and the programs that it serves. */
+/** The daemon's side of the channels on one node, and its clients. */
 interface Served {
   readonly members: LocalMembers
-  /** The last one is the one that runs; those before it were cut off, which not everybody may have noticed. */
+  /** The last client is the running one. Earlier ones were disconnected, which some members may not have seen yet. */
   programs: SlowProgram[]
 }
 
@@ -246,7 +250,7 @@ export class SlowWorkload implements Workload {
   accepted = 0
   readonly #context: WorkloadContext
   readonly #plan: SlowPlan
-  /** Per host that runs. */
+  /** The channel state of each running host. */
   readonly #served: (Served | undefined)[]
   #nextPid = FIRST_PID
   #stopped = false
@@ -309,7 +313,7 @@ export class SlowWorkload implements Workload {
     })
   }
 
-  /** At the end everything is taken at once: the run is not to wait for it. */
+  /** Lets the client read events. After sending has stopped it reads all of them, so that the run can finish. */
   #take({ members, programs }: Served, chance: number): void {
     const program = programs.at(-1)
     if (program === undefined) return

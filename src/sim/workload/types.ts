@@ -1,4 +1,4 @@
-// What the simulation and its workloads know of each other.
+// The interfaces between the simulation and its workloads.
 
 import type { GroupChecker } from '../checker/groups.js'
 import type { Process } from '../checker/model.js'
@@ -11,7 +11,7 @@ import type { TraceHash } from '../trace.js'
 
 export interface WorkloadContext {
   readonly plan: WorkloadPlan
-  /** Names of groups begin with this instead of `group-`, where one workload follows another on the same nodes. */
+  /** Replaces the group name prefix `group-`, for workloads that run one after another on the same nodes. */
   readonly groupPrefix?: string
   readonly hosts: readonly SimHost[]
   readonly queue: EventSchedule
@@ -19,27 +19,27 @@ export interface WorkloadContext {
   readonly groups: GroupChecker
   readonly replicas: ReplicaChecker
   readonly hash: TraceHash
-  /** The running incarnation of a host, as the checker knows it. */
+  /** Returns the checker's process for the host's running incarnation. */
   processOf(host: SimHost): Process
-  /** Something that must not happen, outside the named properties. */
+  /** Reports a violation that the workload itself detected. */
   fail(property: string, host: SimHost, text: string): void
-  /** A line for the story; the text is made only when somebody reads it. */
+  /** Adds a line to the story. The text is built only if there is an observer. */
   tell(now: number, host: SimHost, text: () => string): void
 }
 
 export interface Workload {
-  /** Messages that the nodes accepted so far. */
+  /** The number of messages that the nodes have accepted. */
   readonly accepted: number
   hostStarted(now: number, host: SimHost): void
-  /** The node is about to end in order: its programs are cut off. */
+  /** Called before a node shuts down cleanly, to disconnect its clients. */
   hostLeaving(host: SimHost): void
   hostEnded(host: SimHost): void
-  /** The cluster has settled: nobody ends a membership from now on, and the replicated logs begin. */
+  /** Called once the cluster has converged. Clients stop leaving groups, and the replicated logs start. */
   settled(now: number): void
-  /** Nothing is sent from now on. */
+  /** Stops sending. */
   stop(): void
-  /** Has everything that was accepted from survivors come back to them? */
+  /** Whether the surviving clients have received all their own accepted messages. */
   isDrained(): boolean
-  /** Everything has come to rest: what can be judged only now. */
+  /** Runs the final checks, once the cluster is idle. */
   finish(): void
 }
