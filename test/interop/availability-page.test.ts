@@ -114,11 +114,11 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     world.cutOff('osaka')
     world.run(1000)
     await page.shows(/No unit does the work of orders, web\.|No unit does the work of web, orders\./)
-    await page.shows(/takes over when unit \S+ has certainly stopped/)
+    await page.shows(/takes over when unit \S+ is confirmed to have stopped/)
     world.run(9000)
     await page.shows(/web\s+active on \w+ \(web-\d\)/)
     await page.shows(
-      /is active for instance web, after \S+ m?s without one[\s\S]*has failed: process 4711 was ended by SIGSEGV/,
+      /is active for instance web, after an outage of \S+ m?s[\s\S]*has failed: process 4711 was ended by SIGSEGV/,
     )
     await page.shows(/Unavailable nodes: osaka\./)
     const listed = await page.evaluate(`[...document.querySelectorAll('#events span')].map(each => each.textContent)`)

@@ -40,7 +40,7 @@ describe('Redis with a floating address', { skip: interopSkip() }, () => {
         const moved = await site.runExample(2, 'move')
         assert.match(
           moved.stdout,
-          new RegExp(`server of redis-n${first} has ended.*address of redis-n${first} has ended`, 's'),
+          new RegExp(`server of redis-n${first} has stopped.*address of redis-n${first} has stopped`, 's'),
         )
         await logs(site, await site.serving(node => node !== 1), /This node takes over from n/)
       })

@@ -68,7 +68,10 @@ export class Availability {
     if (node !== undefined && model !== undefined) checkNode(node, model)
     const availability = new Availability(cluster, node, openService, options.socket)
     await availability.#agent?.listen().catch(({ message }: Error) => {
-      cluster.context.log('warning', `Only components find the availability manager here: ${message}.`)
+      cluster.context.log(
+        'warning',
+        `Only components that it starts can connect to the availability manager here: ${message}.`,
+      )
     })
     if (model === undefined || (await availability.#load(model))) return availability
     cluster.context.log('warning', OTHER_MODEL)
@@ -254,9 +257,9 @@ function resultOf({ isDone, refusal, reason }: AmfAnswer, call: string): boolean
 }
 
 const OTHER_MODEL =
-  'The cluster has another availability model than this program: the one that it was given first stays until ' +
-  'somebody replaces it (corosync-amf load, or replaceModel()).'
-const NO_MODEL = 'there is nothing to manage yet: no program has given the cluster a model'
+  'The cluster has a different availability model from this process. The model that was loaded first stays ' +
+  'in force until it is replaced (corosync-amf load, or replaceModel()).'
+const NO_MODEL = 'there is nothing to manage yet: no model has been loaded into the cluster'
 
 function warningsTo({ context }: ClusterHandle): (line: string) => void {
   return line => context.log('warning', `${line}.`)
@@ -297,12 +300,12 @@ function findName(catalog: Catalog, typed: string, operation: Operation): string
   if (name !== undefined && found.every(each => service.includes(each)))
     return service.find(each => found.includes(each))!
   if (name !== undefined) {
-    throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: say which one`)
+    throw new ClusterError(CsError.INVALID_PARAM, `'${typed}' may be ${listed(found)}: specify which one`)
   }
   const others = possible.length === 0 ? 'nothing' : listed([...new Set(possible.map(nameInDn))])
   throw new ClusterError(
     CsError.NOT_EXIST,
-    `there is no '${typed}' for ${operation === 'repaired' ? 'repair' : operation}, which is possible with ${others}`,
+    `there is no '${typed}' for ${operation === 'repaired' ? 'repair' : operation}, which applies to ${others}`,
   )
 }
 

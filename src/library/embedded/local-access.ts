@@ -95,7 +95,7 @@ export class LocalAccess implements ServiceAccess {
   }
 
   async connect(service: string, listener: ServiceListener): Promise<ServiceConnection> {
-    if (this.#ended) throw new ConnectionError(Errno.ENOTCONN, 'the node has ended')
+    if (this.#ended) throw new ConnectionError(Errno.ENOTCONN, 'the node has stopped')
     const id = ++this.#lastId
     const connection = new LocalConnection(id, service, listener, this.#send, () => this.#connections.delete(id))
     this.#connections.set(id, connection)
@@ -131,7 +131,7 @@ export class LocalAccess implements ServiceAccess {
   /** Fails all connections, because the node has stopped. */
   end(): void {
     this.#ended = true
-    for (const connection of this.#connections.values()) connection.lost('the node has ended')
+    for (const connection of this.#connections.values()) connection.lost('the node has stopped')
     for (const settle of this.#opening.values()) settle(false)
     this.#opening.clear()
   }

@@ -156,7 +156,7 @@ export class MailboxClient {
     }
   }
 
-  /** True once the membership has ended and the service has released it. Unread events may remain. */
+  /** True once the membership is closed and the service has released it. Unread events may remain. */
   get ended(): boolean {
     return Atomics.load(this.#control, MailboxWord.ENDED) !== 0
   }

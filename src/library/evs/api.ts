@@ -195,7 +195,10 @@ export class EvsConnection {
     this.#unread++
     this.#unreadBytes += sizeOf(event)
     if (this.#unread <= STREAM_EVENTS_MAX && this.#unreadBytes <= UNREAD_BYTES_MAX) this.#listener.event(event)
-    else this.end(new ClusterError(CsError.NO_RESOURCES, 'the open groups have ended: too much was left unread'))
+    else
+      this.end(
+        new ClusterError(CsError.NO_RESOURCES, 'the connection to the open groups was closed: too many unread events'),
+      )
   }
 
   taken(event: OpenGroupEvent): void {

@@ -78,7 +78,7 @@ export interface IpcMemberOptions extends DaemonAccessOptions {
 
 export class IpcMemberConnection implements MemberConnection {
   readonly #options: IpcMemberOptions
-  /** Called when there are new events, or the connection has ended. */
+  /** Called when there are new events, or the connection has closed. */
   readonly #rung: () => void
   readonly #events = new UnreadEvents<ConnectionEvent>(sizeOf)
   readonly #assembly = new Assembly()

@@ -65,7 +65,7 @@ export function isSupervised(): boolean {
 /** Throws if this process's supervisor exited before the connection was opened. */
 export function checkSupervisor(): void {
   if (supervisorPid === undefined || process.send === undefined || isSupervised()) return
-  throw new ConnectionLostError(`the supervisor of this program, process ${supervisorPid}, has ended`)
+  throw new ConnectionLostError(`the supervisor of this program, process ${supervisorPid}, has exited`)
 }
 
 /**
@@ -252,5 +252,5 @@ export class SupervisorConnection {
 }
 
 function supervisorLost(): Error {
-  return new ConnectionLostError('the supervisor of this program has ended')
+  return new ConnectionLostError('the supervisor of this program has exited')
 }

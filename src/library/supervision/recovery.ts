@@ -62,7 +62,7 @@ export class ProcessRecovery {
   readonly #rules: RecoveryRules
   #phase: Phase = 'waiting'
   #isQuorate = false
-  /** True once quorum tracking has ended, so the quorum state is unknown. */
+  /** True once quorum tracking has stopped, so the quorum state is unknown. */
   #isBlind = false
   #instance = 0
   /** The deadline for the next heartbeat, or the end of the grace period after a warning. */
@@ -102,7 +102,7 @@ export class ProcessRecovery {
   }
 
   /**
-   * Called when quorum tracking has ended. A watched process is terminated and not restarted; an unwatched one may exit
+   * Called when quorum tracking stops. A watched process is terminated and not restarted; an unwatched one may exit
    * freely.
    */
   loseSight(now: number): RecoveryAction[] {

@@ -56,7 +56,7 @@ export interface SupervisionEnd extends ProcessExit {
 
 export interface SuperviseOptions
   extends Pick<ForkOptions, 'cwd' | 'env' | 'execArgv' | 'execPath' | 'silent' | 'uid' | 'gid'> {
-  /** What to do after a failure: `restart` the process (the default), or `quit`. */
+  /** The response to a failure: `restart` the process (the default), or `quit`. */
   readonly policy?: RecoveryPolicy
   /** Usually `cluster.quorum`. The process runs only while the node has quorum. */
   readonly quorum?: Pick<Quorum, 'track'>

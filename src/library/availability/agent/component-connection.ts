@@ -38,7 +38,7 @@ export function usualAgentSocket(): string {
   return process.env[AGENT_VARIABLE] ?? `/run/corosync-amf${name}.sock`
 }
 
-const NO_AGENT = 'the agent of the availability manager has ended'
+const NO_AGENT = 'the agent of the availability manager has exited'
 
 export class ComponentConnection {
   readonly #socket: Socket

@@ -101,7 +101,7 @@ export class ComponentRequests {
         await this.#host.clear(request.component)
         return NOTHING
       default:
-        throw refusal(CsError.INVALID_PARAM, 'this is no request')
+        throw refusal(CsError.INVALID_PARAM, 'unknown request')
     }
   }
 
@@ -171,7 +171,7 @@ export class ComponentRequests {
   #unregister(program: ConnectedProgram, name: string): ComponentReply {
     const { registry } = this.#host
     if (registry.programOf(name) !== program) {
-      throw refusal(CsError.NOT_EXIST, `this program has not registered a component '${name}'`)
+      throw refusal(CsError.NOT_EXIST, `this client has not registered a component '${name}'`)
     }
     this.#host.failed(name, 'no_recommendation', 'has unregistered')
     registry.forget(name)
@@ -191,7 +191,7 @@ export class ComponentRequests {
     const check = this.#componentOf(component).healthchecks.find(each => each.key === key)
     if (check === undefined) throw refusal(CsError.NOT_EXIST, `'${component}' has no health check '${key}'`)
     if (this.#findHealthcheck(component, key) !== undefined) {
-      throw refusal(CsError.EXIST, `the health check '${key}' has begun already`)
+      throw refusal(CsError.EXIST, `the health check '${key}' is already running`)
     }
     this.#watchHealth(program, component, check, recovery, isAsked)
     return NOTHING
@@ -216,9 +216,9 @@ export class ComponentRequests {
 
   #confirmHealthcheck({ component, key, isHealthy }: Asked<'confirmHealthcheck'>): ComponentReply {
     const check = this.#findHealthcheck(component, key)
-    if (check === undefined) throw refusal(CsError.NOT_EXIST, `the health check '${key}' has not begun`)
+    if (check === undefined) throw refusal(CsError.NOT_EXIST, `the health check '${key}' has not been started`)
     if (check.watch.confirm === undefined)
-      throw refusal(CsError.INVALID_PARAM, 'the manager asks for this health check')
+      throw refusal(CsError.INVALID_PARAM, 'this health check is invoked by the manager, not by the component')
     check.watch.confirm(isHealthy)
     return NOTHING
   }
@@ -289,7 +289,7 @@ function isText(value: unknown): boolean {
 function checkRequest(request: ComponentRequest): void {
   for (const [name, value] of Object.entries(request ?? {})) {
     if (FIELDS[name]?.(value) === false)
-      throw refusal(CsError.INVALID_PARAM, `${name} is wrong: ${JSON.stringify(value)}`)
+      throw refusal(CsError.INVALID_PARAM, `${name} is invalid: ${JSON.stringify(value)}`)
   }
 }
 

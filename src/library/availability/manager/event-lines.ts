@@ -37,7 +37,7 @@ export function amfEventLines(state: AmfState): readonly AmfEventLine[] {
     if (what === 'interrupted') interrupted.set(name, at)
     if (what === 'active' && interrupted.has(instance!)) {
       const since = interrupted.get(instance!)
-      if (since !== undefined && at !== undefined && at >= since) text += `, after ${seconds(at - since)} without one`
+      if (since !== undefined && at !== undefined && at >= since) text += `, after an outage of ${seconds(at - since)}`
       interrupted.delete(instance!)
     }
     return { event, text: `${text[0]!.toUpperCase()}${text.slice(1)}`, isBad: BAD.includes(what) }
@@ -49,13 +49,13 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
   const why = reason === undefined ? '' : `: ${reason}`
   switch (what) {
     case 'joined':
-      return `${thing} is there`
+      return `${thing} has joined`
     case 'lost':
       return `${thing} is lost`
     case 'stopped':
-      return `${thing} runs nothing any more`
+      return `${thing} no longer runs any components`
     case 'given_up':
-      return `${thing} is given up after failures`
+      return `${thing} is disabled after failures`
     case 'unconfirmed':
       return `${thing} is not confirmed to be down, so a takeover waits for its return, a fence or confirm-down`
     case 'fenced':
@@ -63,19 +63,19 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'fence_failed':
       return `fencing of ${thing} has failed${why}`
     case 'failed_over':
-      return `${thing} does no more work`
+      return `${thing} is out of service`
     case 'repaired':
-      return `${thing} can work again`
+      return `${thing} is enabled again`
     case 'failed':
       return `${thing} has failed${why}`
     case 'refused':
       return `a command of ${thing} has failed${why}`
     case 'instantiated':
-      return `${thing} runs`
+      return `${thing} has started`
     case 'terminated':
-      return `${thing} has ended`
+      return `${thing} has stopped`
     case 'instantiation_failed':
-      return `${thing} does not start`
+      return `${thing} failed to start`
     case 'termination_failed':
       return `${thing} could not be cleaned up, and may still run`
     case 'interrupted':
@@ -83,7 +83,7 @@ function textOf({ what, name, instance, reason }: AmfEvent, wordsOf: (dn: string
     case 'active':
       return `${thing} is active for ${wordsOf(instance!)}`
     case 'standby':
-      return `${thing} is ready to take over ${wordsOf(instance!)}`
+      return `${thing} is standby for ${wordsOf(instance!)}`
     case 'administered':
       return `administrative command: ${reason === 'repaired' ? 'repair' : reason} ${thing}`
     case 'locked':

@@ -12,11 +12,11 @@ import type { AmfState, PartState } from './state.js'
 import { counted, seconds } from './words.js'
 
 const REDUNDANCY: Readonly<Record<RedundancyModel, string>> = {
-  '2n': 'one unit does all work, another one is ready to take over',
-  nplusm: 'some units work, others are ready to take over from any of them',
-  nway: 'each unit can work and be ready for the work of others',
-  nwayactive: 'several units do the same work',
-  noredundancy: 'each unit does one thing',
+  '2n': 'one unit is active and another is its standby',
+  nplusm: 'some units are active and the others are standbys for any of them',
+  nway: 'each unit can be active for some instances and standby for others',
+  nwayactive: 'several units are active for the same instance',
+  noredundancy: 'each unit serves at most one instance, without a standby',
 }
 
 /** Returns undefined if there is no entity with that name. `timeText` formats a time given in ms since 1970. */
@@ -84,7 +84,7 @@ class Explainer {
 
   #idleLine(dn: string, { cause }: UnitObstacle): string {
     const words = this.#words(dn)
-    return `${words} does not work: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
+    return `${words} is not in service: ${cause.startsWith(`${words} `) ? `it${cause.slice(words.length)}` : cause}.`
   }
 
   #component(component: CatalogComponent): readonly string[] {
@@ -95,7 +95,7 @@ class Explainer {
     if (presence === 'instantiated' && obstacle === undefined) {
       const where = `${this.#words(dn)} runs on ${this.#words(unit.nodeDn)}${this.#obstacles.since(dn)}.`
       const work = this.#scene.partsOf({ component: dn }).map(part => this.#partLine(part))
-      return [where, ...(work.length === 0 ? ['It has no work.', ...this.#unit(unit)] : work)]
+      return [where, ...(work.length === 0 ? ['It has no assignment.', ...this.#unit(unit)] : work)]
     }
     const cause = obstacle ?? this.#obstacles.ofUnit(unit)
     if (cause !== undefined) return [this.#idleLine(dn, cause), ...stepOf(cause)]
@@ -104,8 +104,9 @@ class Explainer {
 
   #partLine({ instance, part, state, order }: PartState): string {
     const what = `${part} of ${this.#words(instance)}`
-    if (order !== undefined) return `It is told to be ${order.to === 'none' ? 'done with' : `${order.to} for`} ${what}.`
-    return state === 'none' ? `It is to get ${what}.` : `It is ${state} for ${what}.`
+    if (order !== undefined)
+      return `It was ordered to ${order.to === 'none' ? 'release' : `become ${order.to} for`} ${what}.`
+    return state === 'none' ? `It will be assigned ${what}.` : `It is ${state} for ${what}.`
   }
 
   /** Explains a unit. The first line gives its node and roles, or the reason why it is out of service. */
@@ -124,7 +125,7 @@ class Explainer {
     }
     const busy = obstacle ?? this.#busyComponent(unit)
     if (busy !== undefined) return [this.#idleLine(unit.dn, busy), ...stepOf(busy)]
-    return [`${where} and has nothing to do.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
+    return [`${where} and has no assignment.`, ...(moves.length > 0 ? moves : this.#reasonsToBeIdle(unit))]
   }
 
   /** Describes a plain program in the unit that is starting or stopping, if there is one. */
@@ -142,8 +143,8 @@ class Explainer {
 
   #moveLine({ component, instance, order }: PartState): string {
     const { to } = order!
-    const role = to === 'none' ? 'to give up' : `to be ${to} for`
-    return `${this.#words(component)} is told ${role} ${this.#words(instance)}, and has not answered yet.`
+    const role = to === 'none' ? 'to release' : `to become ${to} for`
+    return `${this.#words(component)} was ordered ${role} ${this.#words(instance)}, and has not responded yet.`
   }
 
   #reasonsToBeReady(instances: readonly string[]): readonly string[] {
@@ -165,7 +166,7 @@ class Explainer {
     const planned = (this.#scene.state.plans.get(dn) ?? []).filter(each => each.unit === unit.unit.name)
     if (planned.length > 0) {
       const next = planned.map(({ instance, role }) => `${role} for instance ${instance}`).join(', ')
-      return [`It is to be ${next}, when it is certain that others have stopped.`]
+      return [`It will become ${next} once other units are confirmed to have stopped.`]
     }
     const waiting = instances.find(instance => unitsWith(this.#scene, instance.dn, 'active').length === 0)
     const spare = `It is a spare. In ${this.#words(dn)}, ${REDUNDANCY[group.redundancy]}.`
@@ -174,7 +175,7 @@ class Explainer {
 
   #startLine(): string {
     const { startupTimeoutMs } = this.#scene.state.model
-    return `Work is given out when all units run, and ${seconds(startupTimeoutMs)} after the first start at the latest.`
+    return `Work is assigned when all units are running, or at the latest ${seconds(startupTimeoutMs)} after the first start.`
   }
 
   #instance(instance: CatalogInstance): readonly string[] {
@@ -195,7 +196,8 @@ class Explainer {
     if (active.length >= wanted.active && standby.length >= wanted.standby) return lines
     const idle = units.filter(unit => !active.includes(unit) && !standby.includes(unit))
     const missing = wanted.active - active.length
-    if (active.length > 0) lines.push(missing > 0 ? `${missing} more should be active.` : 'No other one can take over.')
+    if (active.length > 0)
+      lines.push(missing > 0 ? `It needs ${counted(missing, 'more active unit')}.` : 'No other unit can take over.')
     return [...lines, ...idle.flatMap(unit => this.#obstacleLines(unit))]
   }
 
@@ -219,7 +221,7 @@ class Explainer {
     if (missing.length > 0) {
       const all = missing.map(each => each.dn)
       const step = `To see why: ${this.#obstacles.command('explain', all[0]!)}`
-      return [`It needs ${this.#instances(all)}, with no active unit.`, step]
+      return [`It is waiting for ${this.#instances(all)} to become active.`, step]
     }
     const planned = (this.#scene.state.plans.get(groupDn) ?? []).find(
       each => each.role === 'active' && each.instance === instance.instance.name,
@@ -232,11 +234,11 @@ class Explainer {
       const before = active.find(part => part.unit !== next)?.unit ?? doubtful?.dn
       const busy = this.#busyComponent(this.#scene.catalog.units.get(next)!)
       if (before === undefined) return [`${this.#words(next)} is becoming active${busy ? `: ${busy.cause}` : ''}.`]
-      return [`${this.#words(next)} takes over when ${this.#words(before)} has certainly stopped.`]
+      return [`${this.#words(next)} takes over when ${this.#words(before)} is confirmed to have stopped.`]
     }
     const free = units.filter(unit => this.#obstacles.ofUnit(unit) === undefined)
-    if (free.length === 0) return ['No unit can work:']
-    return [`${counted(free.length, 'unit')} can work, and none has room for it.`]
+    if (free.length === 0) return ['No unit is in service:']
+    return [`No unit has capacity for it (${counted(free.length, 'unit')} in service).`]
   }
 
   #group({ dn, group, units, instances }: CatalogGroup): readonly string[] {
@@ -253,7 +255,9 @@ class Explainer {
     const obstacle = this.#obstacles.ofNode(dn) ?? this.#obstacles.ofLocks([dn])
     const units = [...this.#scene.catalog.units.values()].filter(({ nodeDn }) => nodeDn === dn)
     return [
-      ...(obstacle === undefined ? [`${this.#words(dn)} works${this.#obstacles.since(dn)}.`] : linesOf(obstacle)),
+      ...(obstacle === undefined
+        ? [`${this.#words(dn)} is in service${this.#obstacles.since(dn)}.`]
+        : linesOf(obstacle)),
       ...units.map(unit => this.#unit(unit)[0]!),
     ]
   }

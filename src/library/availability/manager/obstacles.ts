@@ -63,14 +63,14 @@ export class Obstacles {
     if (owner === undefined) {
       if (isLost(this.#scene, nodeDn) && this.#awaitsConfirmation(nodeDn)) return this.#ofUnconfirmed(nodeDn)
       const timer = this.#scene.state.timers.get(lostTimer(nodeDn))
-      const step = `Start corosync on ${node}, or the program that is its agent.`
+      const step = `Start corosync on ${node}, or the process that acts as its agent.`
       const last = this.#scene.state.events.findLast(
         ({ name, what }) => name === nodeDn && (what === 'fenced' || what === 'joined'),
       )
       const fenced = last?.what === 'fenced' ? `. It was fenced ${last.reason}` : ''
       if (timer === undefined) return { cause: `${node} has no agent${this.since(nodeDn)}${fenced}`, step }
-      const within = `${seconds(timer.ms)} after that at the latest`
-      return { cause: `${node} is lost${this.since(nodeDn)}, and what it runs ends ${within}`, step }
+      const within = `within ${seconds(timer.ms)} of the loss`
+      return { cause: `${node} is lost${this.since(nodeDn)}, and its components stop ${within}`, step }
     }
     if (isLeaving) {
       const failure = this.#scene
@@ -81,8 +81,8 @@ export class Obstacles {
       return failure === undefined ? { cause } : { ...failure, cause: `${cause}: ${failure.cause}` }
     }
     if (isEnabled) return undefined
-    const cause = `${node} is given up after failures${this.since(nodeDn)}`
-    if (isRepairing) return { cause: `${cause}, until everything on it has ended` }
+    const cause = `${node} is disabled after failures${this.since(nodeDn)}`
+    if (isRepairing) return { cause: `${cause}, until all its components have stopped` }
     return { cause, step: `Once the cause is fixed: ${this.command('repair', nodeDn)}` }
   }
 
@@ -119,15 +119,15 @@ export class Obstacles {
     const words: Readonly<Record<AdminState, UnitObstacle | undefined>> = {
       unlocked: undefined,
       shutting_down: {
-        cause: `${this.words(dn)} is shutting down${this.since(`admin ${dn}`)}: it finishes what it has begun`,
-        step: `To end that at once: ${this.command('lock', dn)}`,
+        cause: `${this.words(dn)} is shutting down${this.since(`admin ${dn}`)}: it is finishing its current work`,
+        step: `To remove its work immediately: ${this.command('lock', dn)}`,
       },
       locked: {
         cause: `${this.words(dn)} is locked${this.since(`admin ${dn}`)}`,
         step: `To unlock it: ${this.command('unlock', dn)}`,
       },
       locked_instantiation: {
-        cause: `${this.words(dn)} is locked for instantiation${this.since(`admin ${dn}`)}, so nothing of it runs`,
+        cause: `${this.words(dn)} is locked for instantiation${this.since(`admin ${dn}`)}, so none of its components run`,
         step: `To start it: ${this.command('unlock-instantiation', dn)}, then ${this.command('unlock', dn)}`,
       },
     }
@@ -136,7 +136,7 @@ export class Obstacles {
 
   #ofModel({ groupDn }: CatalogUnit): UnitObstacle | undefined {
     if (!this.#scene.ending.has(groupDn)) return undefined
-    return { cause: `${this.words(groupDn)} ends, and begins again as the new model wants it` }
+    return { cause: `${this.words(groupDn)} is stopping, because the new model changes or removes it` }
   }
 
   #ofFailure(unit: CatalogUnit): UnitObstacle | undefined {
@@ -160,7 +160,7 @@ export class Obstacles {
     const retry =
       retryAfterMs === undefined
         ? 'Once the cause is fixed'
-        : `It is used again after ${seconds(retryAfterMs)}, or now with`
+        : `It is enabled again after ${seconds(retryAfterMs)}, or now with`
     const dead = having('instantiation_failed')
     if (dead !== undefined) {
       const { atOnce, delayed } = dead.component.attempts
@@ -172,7 +172,7 @@ export class Obstacles {
     if (isEnabled) return undefined
     const why = `${this.#errorOf(...unit.components)}${this.since(unit.dn)}`.replace(') (', ', ')
     const cause = `${this.words(unit.dn)} has failed${why}`
-    if (isRepairing) return { cause: `${cause}, and starts again when its components have ended` }
+    if (isRepairing) return { cause: `${cause}, and restarts when its components have stopped` }
     return { cause, step: `${retry}: ${repair}` }
   }
 
@@ -191,7 +191,7 @@ export class Obstacles {
     const wanted = new Lifecycle(this.#scene, () => {}).wantedUnits(unit.groupDn)
     if (!wanted.has(unit)) {
       const most = counted(group.inServiceUnits, 'unit')
-      return { cause: `${this.words(unit.groupDn)} runs ${most} at a time, and others run` }
+      return { cause: `${this.words(unit.groupDn)} runs ${most} at a time, and that limit is reached` }
     }
     const late = unit.components.find(each => this.ofComponent(each) !== undefined)
     return late && this.ofComponent(late)
@@ -213,7 +213,7 @@ export class Obstacles {
     if (presence === 'restarting') return { cause: `${words} is restarting${this.since(component.dn)}` }
     const nth = attempts > 1 ? `, attempt ${attempts}` : ''
     if (order?.kind === 'instantiate') return { cause: `${words} is starting${nth}${this.since(component.dn)}` }
-    if (order !== undefined) return { cause: `${words} is ending${this.since(component.dn)}` }
+    if (order !== undefined) return { cause: `${words} is stopping${this.since(component.dn)}` }
     return presence === 'uninstantiated' ? { cause: `${words} starts after components of lower levels` } : undefined
   }
 }

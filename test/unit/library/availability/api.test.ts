@@ -35,20 +35,17 @@ describe('the availability manager for programs', { timeout: 60_000 }, () => {
     const availability = await ask(cluster.availability({ model: MODEL }))
     const { applications, nodes } = await ask(availability.state())
     assert.deepEqual([nodes.length, applications[0]!.instances[0]!.assignment], [2, 'unassigned'])
-    assert.match((await ask(availability.explain('u1')))[0]!, /^Unit u1 does not work: node n1 has no agent/)
+    assert.match((await ask(availability.explain('u1')))[0]!, /^Unit u1 is not in service: node n1 has no agent/)
     await assert.rejects(ask(availability.explain('u3')), { code: 'CS_ERR_NOT_EXIST' })
   })
 
   it('says what is possible', async () => {
     const { cluster, ask } = oneNode()
     const before = await ask(cluster.availability())
-    await assert.rejects(ask(before.lock('u1')), /no program has given the cluster a model/)
+    await assert.rejects(ask(before.lock('u1')), /no model has been loaded into the cluster/)
     const availability = await ask(cluster.availability({ model: MODEL }))
-    await assert.rejects(
-      ask(availability.lock('u3')),
-      /there is no 'u3' for lock, which is possible with .* u1 or u2 or w$/,
-    )
-    await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, which is possible with w$/)
+    await assert.rejects(ask(availability.lock('u3')), /there is no 'u3' for lock, which applies to .* u1 or u2 or w$/)
+    await assert.rejects(ask(availability.swap('g')), /there is no 'g' for swap, which applies to w$/)
     await assert.rejects(ask(availability.restart('c')), /'c' may be safAmfCluster=c or safComp=c,safSu=u1/)
     await assert.rejects(ask(availability.unlockInstantiation('u1')), { code: 'CS_ERR_BAD_OPERATION' })
   })

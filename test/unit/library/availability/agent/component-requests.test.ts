@@ -82,10 +82,10 @@ describe('the agent of a node', { timeout: 60_000 }, () => {
     assert.deepEqual(
       answers.map(answer => answer.kind === 'refused' && `${answer.code} ${answer.reason}`),
       [
-        `${CsError.INVALID_PARAM} recovery is wrong: "node_explosion"`,
-        `${CsError.INVALID_PARAM} component is wrong: 7`,
-        `${CsError.INVALID_PARAM} pid is wrong: "../1"`,
-        `${CsError.INVALID_PARAM} this is no request`,
+        `${CsError.INVALID_PARAM} recovery is invalid: "node_explosion"`,
+        `${CsError.INVALID_PARAM} component is invalid: 7`,
+        `${CsError.INVALID_PARAM} pid is invalid: "../1"`,
+        `${CsError.INVALID_PARAM} unknown request`,
       ],
     )
     assert.equal(stage.agents[0]!.manager.state!.components.get(NAME)!.presence, 'instantiated')

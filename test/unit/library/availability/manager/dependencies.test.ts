@@ -67,7 +67,7 @@ describe('the components of a service', () => {
     const side = new ManagerSide(CHAIN)
     side.fails = words => words.endsWith('instantiate b')
     side.start()
-    assert.match(side.explain('safSi=s,safApp=s'), /did not start in 2 attempts .*used again after 30 s/s)
+    assert.match(side.explain('safSi=s,safApp=s'), /did not start in 2 attempts .*enabled again after 30 s/s)
     side.fails = () => false
     side.expire('retry')
     assert.deepEqual(side.obey(), steps(START))

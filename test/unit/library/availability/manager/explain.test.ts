@@ -46,8 +46,8 @@ describe('an explanation', () => {
       'It takes over when unit u1 fails, which is active (since 0).',
     ])
     assert.deepEqual(told(world, unit('u3')), [
-      'Unit u3 runs on node n3 and has nothing to do.',
-      'It is a spare. In group g, one unit does all work, another one is ready to take over.',
+      'Unit u3 runs on node n3 and has no assignment.',
+      'It is a spare. In group g, one unit is active and another is its standby.',
     ])
     assert.deepEqual(told(world, component('u2')), [
       'Component c of u2 runs on node n2 (since 0).',
@@ -60,7 +60,7 @@ describe('an explanation', () => {
   it('says which proxy is missing', () => {
     const world = started({ ...PAIR, category: 'proxied', component: 'saAmfCompProxyCsi = p' })
     assert.deepEqual(told(world, component('u1')), [
-      'Component c of u1 does not work: it waits for its proxy: a component of the same node that is active for p.',
+      'Component c of u1 is not in service: it waits for its proxy: a component of the same node that is active for p.',
     ])
   })
 
@@ -70,16 +70,16 @@ describe('an explanation', () => {
     world.run(SECOND_MS)
     assert.deepEqual(told(world, instance('w')), [
       'Instance w has no active unit (since 0).',
-      'Work is given out when all units run, and 5 s after the first start at the latest.',
+      'Work is assigned when all units are running, or at the latest 5 s after the first start.',
       'Node n2 has no agent (since 0).',
-      'Start corosync on node n2, or the program that is its agent.',
+      'Start corosync on node n2, or the process that acts as its agent.',
     ])
     world.run(5 * SECOND_MS)
     assert.deepEqual(told(world, instance('w')), [
       'Instance w is active on unit u1 on node n1 (since 5).',
-      'No other one can take over.',
+      'No other unit can take over.',
       'Node n2 has no agent (since 0).',
-      'Start corosync on node n2, or the program that is its agent.',
+      'Start corosync on node n2, or the process that acts as its agent.',
     ])
   })
 
@@ -87,23 +87,23 @@ describe('an explanation', () => {
     const world = started(PAIR)
     world.cutOff('n1')
     world.run(SECOND_MS)
-    const lost = 'is lost (since 1), and what it runs ends 5 s after that at the latest.'
+    const lost = 'is lost (since 1), and its components stop within 5 s of the loss.'
     assert.deepEqual(told(world, instance('w')).slice(0, 3), [
       'Instance w has no active unit (since 1).',
-      'Unit u2 takes over when unit u1 has certainly stopped.',
+      'Unit u2 takes over when unit u1 is confirmed to have stopped.',
       `Node n1 ${lost}`,
     ])
-    assert.equal(told(world, unit('u1'))[0], `Unit u1 does not work: node n1 ${lost}`)
-    assert.equal(told(world, component('u1'))[0], `Component c of u1 does not work: node n1 ${lost}`)
+    assert.equal(told(world, unit('u1'))[0], `Unit u1 is not in service: node n1 ${lost}`)
+    assert.equal(told(world, component('u1'))[0], `Component c of u1 is not in service: node n1 ${lost}`)
   })
 
   it('says how to unlock, from the innermost thing to the cluster', () => {
     for (const [name, words] of [
-      [unit('u1'), 'Unit u1 does not work: it is locked (since 1).'],
-      ['safSg=g,safApp=a', 'Unit u1 does not work: group g is locked (since 1).'],
-      ['safApp=a', 'Unit u1 does not work: application a is locked (since 1).'],
-      ['safAmfNode=n1', 'Unit u1 does not work: node n1 is locked (since 1).'],
-      ['safAmfCluster=c', 'Unit u1 does not work: cluster c is locked (since 1).'],
+      [unit('u1'), 'Unit u1 is not in service: it is locked (since 1).'],
+      ['safSg=g,safApp=a', 'Unit u1 is not in service: group g is locked (since 1).'],
+      ['safApp=a', 'Unit u1 is not in service: application a is locked (since 1).'],
+      ['safAmfNode=n1', 'Unit u1 is not in service: node n1 is locked (since 1).'],
+      ['safAmfCluster=c', 'Unit u1 is not in service: cluster c is locked (since 1).'],
     ] as const) {
       const world = started(PAIR)
       world.submit({ do: 'administer', operation: 'lock', name })
@@ -127,11 +127,11 @@ describe('an explanation', () => {
       kind === 'instantiate' && name.includes('u1') ? 'fails' : undefined
     const dead = started(PAIR, fails)
     assert.deepEqual(told(dead, unit('u1')), [
-      'Unit u1 does not work: component c of u1 did not start in 2 attempts.',
+      'Unit u1 is not in service: component c of u1 did not start in 2 attempts.',
       'Once the cause is fixed: corosync-amf repair u1',
     ])
     assert.deepEqual(told(dead, instance('w')).slice(1, 3), [
-      'No other one can take over.',
+      'No other unit can take over.',
       'Component c of u1 did not start in 2 attempts.',
     ])
     const stuck = started(PAIR)
@@ -139,12 +139,12 @@ describe('an explanation', () => {
     stuck.submit({ do: 'error', component: component('u1'), recovery: 'no_recommendation', reason: 'it hangs' })
     stuck.run(SECOND_MS)
     assert.deepEqual(told(stuck, unit('u1')), [
-      'Unit u1 does not work: component c of u1 could not be cleaned up (it hangs) and may still run.',
+      'Unit u1 is not in service: component c of u1 could not be cleaned up (it hangs) and may still run.',
       'The cleanup is retried, and no unit takes over until it succeeds. Or stop it on node n1, then: corosync-amf repair u1',
     ])
     assert.deepEqual(told(stuck, instance('w')).slice(0, 2), [
       'Instance w has no active unit (since 1).',
-      'Unit u2 takes over when unit u1 has certainly stopped.',
+      'Unit u2 takes over when unit u1 is confirmed to have stopped.',
     ])
   })
 
@@ -154,7 +154,7 @@ describe('an explanation', () => {
     world.submit({ do: 'error', component: component('u1'), recovery: 'component_failover', reason })
     world.run(SECOND_MS)
     assert.deepEqual(told(world, unit('u1')), [
-      'Unit u1 does not work: it has failed (exit code 3, since 1).',
+      'Unit u1 is not in service: it has failed (exit code 3, since 1).',
       'Once the cause is fixed: corosync-amf repair u1',
     ])
   })
@@ -165,7 +165,7 @@ describe('an explanation', () => {
     world.submit({ do: 'replace', model })
     assert.deepEqual(told(world, unit('u1')).slice(0, 2), [
       'Unit u1 runs on node n1 and is active for instance w (since 0).',
-      'Group g ends, and begins again as the new model wants it.',
+      'Group g is stopping, because the new model changes or removes it.',
     ])
     world.run(SECOND_MS)
     assert.match(told(world, unit('u1'))[0]!, /^Unit u1 runs on node n1 and is \w+ for instance w/)
@@ -176,7 +176,7 @@ describe('an explanation', () => {
     world.submit({ do: 'administer', operation: 'lock', name: instance('v') })
     world.run(SECOND_MS)
     assert.deepEqual(told(world, instance('w')).slice(1), [
-      'It needs instance v, with no active unit.',
+      'It is waiting for instance v to become active.',
       'To see why: corosync-amf explain v',
     ])
   })
