@@ -62,7 +62,7 @@ async function slowest(programs: readonly HostProcess[], began: number): Promise
 const COMMANDS = {
   C: (host: Host) => host.start(['corosync']),
   ours: (host: Host) => host.start([process.execPath, COROSYNC]),
-  'engine inside': (host: Host) => host.spawn(process.execPath, [THIS_FILE, '--node', host.configFile]),
+  'embedded engine': (host: Host) => host.spawn(process.execPath, [THIS_FILE, '--node', host.configFile]),
 }
 type Kind = keyof typeof COMMANDS
 
@@ -71,7 +71,7 @@ async function start(kind: Kind, timers: string): Promise<Start> {
   try {
     testbed.configure({ transport: 'udpu', totem: timers })
     // Programs wait for their daemons from the start on, so that their own start does not count.
-    const probes = kind === 'engine inside' ? [] : testbed.hosts.map(host => host.spawn(probe, [String(HOSTS)]))
+    const probes = kind === 'embedded engine' ? [] : testbed.hosts.map(host => host.spawn(probe, [String(HOSTS)]))
     const began = monotonicMs()
     const started = testbed.hosts.map(COMMANDS[kind])
     return await slowest(probes.length > 0 ? probes : started, began)
