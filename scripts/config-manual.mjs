@@ -1,15 +1,15 @@
-// man/corosync.conf.5: what a key means, which values it takes, and what a change of it does.
+// Renders man/corosync.conf.5: the meaning, values and reload behaviour of each key.
 import { sections, values } from './config-reference.mjs'
 
 const TYPES = { text: 'Text', u8: 'Number', u16: 'Number', u32: 'Number', i32: 'Number', u64: 'Number' }
 
-/** Keys that are ignored in silence are left out. */
+/** Silently ignored keys are omitted from the manual page. */
 const USE = { warn: 'Ignored, with a warning.', later: 'Stored, but without effect.' }
 
 const DOCUMENTS = '/usr/share/doc/corosync-ts/'
 
 /**
- * Markdown of the table in roff: code is bold, a link is the place of its document; no line may begin like a request.
+ * Converts Markdown to roff. Code becomes bold, links become file paths, and leading control characters are escaped.
  */
 function roff(text) {
   return text
@@ -19,7 +19,7 @@ function roff(text) {
     .replace(/^[.']/, '\\&$&')
 }
 
-/** Sentences on lines of their own, as manual pages want them. */
+/** Puts each sentence on its own line, as mdoc requires. */
 function sentences(text) {
   return roff(text).replace(/([.:]) (?=[A-Z`\\])/g, (match, end) => (end === '.' ? '.\n' : match))
 }
@@ -98,7 +98,7 @@ quorum {
 .Pp
 A comment is a line that begins with
 .Ql # .
-Behind a value it is part of the value, and so are quotes.
+After a value it is part of the value, and so are quotes.
 Numbers are decimal; times are in milliseconds unless stated otherwise.
 The last value of a repeated item wins.
 Unknown items have no effect.
@@ -109,9 +109,9 @@ checks the file,
 also prints the effective value of every key.
 After a change on all nodes,
 .Ql corosync-cfgtool -R
-on one of them makes all nodes read it.
+on one of them reloads it on all nodes.
 .Sh KEYS
-Keys are written with their sections in front, as in the output of
+Keys are written with their section names as a prefix, as in the output of
 .Xr corosync-cmapctl 8 :
 .Ic totem.token
 is the item

@@ -1,4 +1,4 @@
-// docs/reference/configuration.md: a row for each key, with what every generation of corosync makes of it.
+// Renders docs/reference/configuration.md: one row per key, with its default in each corosync generation.
 import { sections, values } from './config-reference.mjs'
 
 const USE = {
@@ -64,7 +64,7 @@ touching the network, \`-t -v\` also prints every effective value and its origin
 - The file is the one given with \`-c\`, else \`COROSYNC_MAIN_CONFIG_FILE\`, else \`/etc/corosync/corosync.conf\`; if that does not
   exist, \`/etc/ais/corosync.conf\`. The state directory is
   \`system.state_dir\`, else \`STATE_DIRECTORY\`, else \`COROSYNC_RUN_DIR\`, else \`/var/lib/corosync\`.
-- A comment needs a line of its own, and there are no quotes: behind or around a value, both become part of it. \`corosync -t\`
+- A comment needs a line of its own, and there are no quotes: after or around a value, both become part of it. \`corosync -t\`
   names such values.
 - An address has no prefix length, brackets or port: write \`fd00::1\`, not \`[fd00::1]:5405\`. \`corosync -t\` names the part to remove.
 - The file may have a byte-order mark, be in UTF-16, or have DOS or old Mac line ends. No-break spaces count as blanks, except in
@@ -74,7 +74,7 @@ touching the network, \`-t -v\` also prints every effective value and its origin
   \`network\` in place of \`totem\`. They use the wire protocol of 1.4, unless \`totem.wire\` names another one:
   [from-1x-and-2x.md](../how-to/migrate.md#from-corosync-1x-and-2x).
 - The default of \`transport\` is **knet** in files with a nodelist and udp in old files.
-- \`-t\` ends with the exit status with which the start would refuse the file, and names the key.
+- \`-t\` exits with the status that the daemon would exit with at startup, and names the key.
 
 Columns: *change at run time* says what happens when the key changes by a reload (corosync-cfgtool -R) or through cmap.
 *Read-only* keys cannot be written by clients of the configuration map; a default in parentheses is computed from

@@ -1,23 +1,23 @@
-// The table of keys (src/engine/config/schema.ts, which has to be compiled first) as a reader wants it: in sections, in
-// words. Two documents are made of it, by generate-config-doc.mjs.
+// Groups the configuration keys (src/engine/config/schema.ts, which must be compiled first) into documented sections.
+// generate-config-doc.mjs renders the result as the configuration reference and as corosync.conf(5).
 import { SCHEMA } from '../dist/src/engine/config/schema.js'
 
-/** Title, introduction, and the paths that belong there (the first match wins). Introductions are Markdown. */
+/** Each section's title, introduction and key pattern (the first match wins). Introductions are Markdown. */
 const SECTIONS = [
   ['totem.interface', 'One section per link. `<link>` in the map is the link number.', /^totem\.interface\./],
   [
     'totem: knet',
-    'For the knet transport: [knet.md](network.md). Numbers that knet does not accept are ignored, with a warning at the start.',
+    'These keys apply to the [knet transport](network.md). Values that knet does not accept are ignored, with a warning at the start.',
     /^totem\.(knet_|link_mode)/,
   ],
   [
     'totem: redundant rings of 1.x and 2.x',
-    'Only with `totem.wire` 1.4 and 2.4, which have up to two rings. Newer clusters have the links of knet.',
+    'Only with `totem.wire` 1.4 and 2.4, which have up to two rings. Newer clusters use knet links.',
     /^totem\.rrp_/,
   ],
   [
     'totem: security',
-    'Corosync 3 encrypts and authenticates packets with knet only: [knet.md](network.md). 1.x and 2.x do it with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if the file says so: set `secauth: on` on every node before you upgrade C nodes, or they form no ring with it. `corosync -t` warns if a key file exists but is not used.',
+    'Corosync 3 encrypts and authenticates packets only with [knet](network.md#encryption). 1.x and 2.x do so with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if configured to: set `secauth: on` on every node before you upgrade C nodes, or they cannot form a ring with it. `corosync -t` warns if a key file exists but is not used.',
     /^totem\.(secauth|crypto_|key)/,
   ],
   ['totem', 'The number 0 selects the default, unless the key gives 0 another meaning.', /^totem\./],
@@ -38,7 +38,7 @@ const SECTIONS = [
   ['resources, nozzle, pload, cfg', '', /^(resources|nozzle|pload|cfg)\./],
   [
     'amf',
-    'Applications that fail over: the availability manager starts them, watches them, and moves their work. They are in a file of their own, which `COROSYNC_AMF_CONFIG_FILE` or `OPENAIS_AMF_CONFIG_FILE` names; else it is `/etc/ais/amf.conf`, or `/etc/corosync/amf.conf`. `corosync -t` checks that file, too. The first node that starts gives its applications to the cluster, and they stay until `corosync-amf load FILE` puts a changed file in force. The log of a node whose file differs says so when it starts.',
+    'The availability manager starts applications, monitors them and fails them over. They are defined in a separate file, named by `COROSYNC_AMF_CONFIG_FILE` or `OPENAIS_AMF_CONFIG_FILE`; the default is `/etc/ais/amf.conf`, or `/etc/corosync/amf.conf`. `corosync -t` also checks that file. The first node that starts loads its definitions into the cluster, and they apply until `corosync-amf load FILE` replaces them. A node whose file differs logs this at startup.',
     /^amf\./,
   ],
   ['Keys of 1.x only', '', /./],
@@ -52,7 +52,7 @@ export function values(schema) {
 
 const FIRST = ['totem', 'totem.interface', 'nodelist']
 
-/** In the order of the documents: title, introduction, keys. */
+/** Returns the sections in document order, each with its title, introduction and keys. */
 export function sections() {
   const groups = SECTIONS.map(([title, introduction]) => ({ title, introduction, keys: [] }))
   for (const schema of SCHEMA) groups[SECTIONS.findIndex(([, , paths]) => paths.test(schema.path))].keys.push(schema)

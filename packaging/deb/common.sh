@@ -4,14 +4,14 @@
 # listed it is purged, and two packages have listed this one: Debian's corosync, and earlier versions of corosync-ts. A diversion without
 # renaming makes dpkg look for the file under another name. dpkg then drops it from their lists, while the file never leaves its place.
 CONFIGURATION=/etc/corosync/corosync.conf
-# Not the name of this package, because a diversion does not apply to its owner.
+# The diversion's owner must differ from this package's name, because a diversion does not apply to its owner.
 DIVERSION_OWNER=corosync-ts-configuration
 
 divert_configuration() {
 	dpkg-divert --quiet --package "$DIVERSION_OWNER" --no-rename --divert "$CONFIGURATION.unmanaged" "$1" "$CONFIGURATION"
 }
 
-# An administrator's own diversion has the same effect, and stays.
+# An administrator's own diversion has the same effect, and is kept.
 protect_configuration() {
 	[ -n "$(dpkg-divert --listpackage "$CONFIGURATION")" ] || divert_configuration --add
 }

@@ -6,39 +6,39 @@ import type { MapType } from './map.js'
 
 export type SchemaType = Extract<MapType, 'u8' | 'u16' | 'u32' | 'i32' | 'u64' | 'str'>
 
-/** The generations that know a key: 1.x, 2.x, 3.1.7, later 3.1 releases, this project alone. */
+/** The releases that support a key: 1.x, 2.x, 3.1.7, later 3.1 releases, or corosync-ts only. */
 export type KeyGeneration = '1' | '2' | '3' | 'later' | 'project'
 
 /**
- * What a changed value does at run time: `live` takes effect, `refused` is kept as it was and a notice logged, `start`
- * is stored and used by the next start, `links` takes effect for new links only, `crypto` takes effect by reload, all
- * crypto keys together, `none` never has an effect.
+ * The effect of changing a key at run time. `live`: applied immediately. `refused`: the old value is kept and a notice
+ * is logged. `start`: stored for the next start. `links`: applied to new links only. `crypto`: applied by a reload,
+ * together with all crypto keys. `none`: no effect.
  */
 export type ReloadRule = 'live' | 'refused' | 'start' | 'links' | 'crypto' | 'none'
 
 /**
- * What this project does with a key: `honour` it; `map` it to another key or place; `warn` once and ignore it; ignore
- * it in silence (`silent`); reject a value with an `error`; `later`: check and store it, but nothing uses it yet.
+ * How corosync-ts handles a key. `honour`: implemented. `map`: translated to another key. `warn`: ignored with one
+ * warning. `silent`: ignored silently. `error`: rejected. `later`: validated and stored, but not used.
  */
 export type KeyUse = 'honour' | 'map' | 'warn' | 'silent' | 'error' | 'later'
 
-/** The stage of the start that checks the allowed words of a key; `warned`: any other word means the default. */
+/** The startup stage that validates an enumerated value. With `warned`, an unknown value selects the default. */
 export type WordCheck = 'parser' | 'logging' | 'validation' | 'warned'
 
 export interface WordRule {
   readonly words: readonly string[]
-  /** Further words with `totem.wire: 2.4`. */
+  /** Additional values that are allowed with `totem.wire: 2.4`. */
   readonly oldWords?: readonly string[]
-  /** Further spellings, and the word that each stands for. */
+  /** Maps alternative spellings to their canonical value. */
   readonly aliases?: ReadonlyMap<string, string>
   readonly check: WordCheck
-  /** The C daemon's message for any other word; none where it takes the default in silence. */
+  /** The C daemon's error message for an invalid value; empty if it silently uses the default. */
   readonly reason: string
   readonly ignoreCase?: boolean
 }
 
 export interface TimerRule {
-  /** Least value in ms. */
+  /** The minimum value, in ms. */
   readonly min: number
   /** The name in `The <name> parameter (<n> ms) may not be less than (<min> ms).` */
   readonly name: string
@@ -50,12 +50,12 @@ export interface KeySchema {
    */
   readonly path: string
   /**
-   * Path in the map where it is another one; <link>, <node>, <name>, <subsys>, <number> stand for what the section
-   * says.
+   * The key's path in the configuration map, if it differs from `path`. The placeholders <link>, <node>, <name>,
+   * <subsys> and <number> are filled in from the enclosing section.
    */
   readonly cmap?: string
   readonly type: SchemaType
-  /** Defaults of 1.4, 2.4 and 3.1, as text; `-`: not known there; '': none; anything in parentheses is computed. */
+  /** The defaults in 1.4, 2.4 and 3.1. `-` is an unknown key, '' is no default, and parentheses mean computed. */
   readonly defaults: readonly [string, string, string]
   readonly generations: readonly KeyGeneration[]
   readonly reload: ReloadRule
@@ -64,7 +64,7 @@ export interface KeySchema {
   readonly doc: string
   readonly words?: WordRule
   readonly timer?: TimerRule
-  /** The number 0 stands for the default. */
+  /** True if the value 0 selects the default. */
   readonly zeroIsDefault: boolean
 }
 
@@ -76,7 +76,7 @@ interface Extra {
   ro?: true
 }
 
-/** One row. `defaults` is 'three | values | long' or one value for every generation that knows the key. */
+/** Builds one table row. `defaults` is '1.x|2.x|3.x', or one value for all generations that support the key. */
 function key(
   path: string,
   type: SchemaType,
@@ -129,7 +129,7 @@ const ZERO: Extra = { zero: 'default' }
 const LINK = 'totem.interface.<link>.'
 const NODE = 'nodelist.node.<node>.'
 
-/** The names of OpenSSL, which corosync accepts after 3.1.10. */
+/** OpenSSL's cipher names, which corosync accepts after 3.1.10. */
 const CIPHER_ALIASES = new Map([256, 192, 128].map(bits => [`aes-${bits}-cbc`, `aes${bits}`]))
 
 const FACILITIES =
@@ -152,7 +152,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.version', 'u32', '1 2 3', '', 'refused', 'honour', 'Version of the file format; must be 2.', RO),
   key('totem.cluster_name', 'str', '2 3', '', 'refused', 'honour', 'Name of the cluster. If no multicast address is set, it is generated from this name.', RO),
   key('totem.config_version', 'u64', '2 3', '0', 'live', 'honour', 'Version of this file. A node exits when it joins nodes that have a newer version.'),
-  key('totem.wire', 'str', 'project', '(1.4 in files without a nodelist)|(1.4 in files without a nodelist)|3', 'refused', 'honour', 'Generation of the wire protocol: that of the corosync release on the other nodes. It must be the same on every node. 2.4 has to be named; a warning says so if the file has settings of 1.x or 2.x and lacks this key.', { words: parserWords('Invalid totem.wire. Should be 3, 2.4 or 1.4', '3', '2.4', '1.4') }),
+  key('totem.wire', 'str', 'project', '(1.4 in files without a nodelist)|(1.4 in files without a nodelist)|3', 'refused', 'honour', 'Version of the wire protocol, which must match the corosync release on the other nodes and be the same on every node. 2.4 must be set explicitly; a warning is logged if the file has settings of 1.x or 2.x and lacks this key.', { words: parserWords('Invalid totem.wire. Should be 3, 2.4 or 1.4', '3', '2.4', '1.4') }),
   key('totem.nodeid', 'u32', '1 2 3', '(from address)|(from address)|', 'refused', 'honour', 'Node id of this node, in files without a nodelist; otherwise ignored with a warning.', { ro: true, zero: 'default' }),
   key('totem.clear_node_high_bit', 'str', '1 2 3', 'no', 'refused', 'honour', '`yes` clears the top bit of generated node ids.', { ro: true, words: YES_NO }),
   key('totem.transport', 'str', '1 2 3', 'udp|udp|knet', 'refused', 'honour', 'Transport of the packets. knet supports several links, encryption and path MTU discovery; udp and udpu use one unencrypted link, or the rings of 1.x and 2.x.', { ro: true, words: validatedWords('Invalid transport type. Should be udpu, udp or knet', 'udpu', 'udp', 'knet') }),
@@ -163,12 +163,12 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.link_mode', 'str', '3', 'passive', 'start', 'honour', 'How data is spread over several links: passive uses the working link with the highest priority, active uses all links at once, rr uses them in turn.', { words: validatedWords('The Knet link mode "<value>" specified is invalid.  It must be active, passive or rr.', 'active', 'passive', 'rr') }),
   key('totem.rrp_mode', 'str', '1 2 3', 'none|none|', 'refused', 'honour', 'How data is spread over two rings: active uses both at once, passive uses them in turn.', { ro: true, words: validatedWords('The RRP mode "<value>" specified is invalid.  It must be none, active, or passive.', 'none', 'active', 'passive') }),
   // --- totem: security
-  key('totem.secauth', 'str', '1 2 3', 'on|on|off', 'crypto', 'honour', '`on` encrypts and authenticates packets, with aes256 and sha256 unless crypto_cipher and crypto_hash are set. Any other word means off; those that seem to mean on, such as `yes`, cause a warning. With 1.x and 2.x it is on by default, any word but `off` means on, and the ciphers are others.', RO),
-  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|none', 'crypto', 'honour', 'Cipher that encrypts packets. Only with knet, and with 2.4, which also has 3des. With knet, `aes-256-cbc`, `aes-192-cbc` and `aes-128-cbc` are other names of the same ciphers; C nodes up to 3.1.10 refuse them. The counter modes (`aes256-ctr`) are not supported.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'], aliases: CIPHER_ALIASES } }),
+  key('totem.secauth', 'str', '1 2 3', 'on|on|off', 'crypto', 'honour', '`on` encrypts and authenticates packets, with aes256 and sha256 unless crypto_cipher and crypto_hash are set. Any other word means off; those that seem to mean on, such as `yes`, cause a warning. With 1.x and 2.x it is on by default, any word but `off` means on, and different ciphers are used.', RO),
+  key('totem.crypto_cipher', 'str', '2 3', '-|aes256|none', 'crypto', 'honour', 'Cipher that encrypts packets. Only with knet, and with 2.4, which also has 3des. With knet, `aes-256-cbc`, `aes-192-cbc` and `aes-128-cbc` are aliases; C nodes up to 3.1.10 refuse them. The counter modes (`aes256-ctr`) are not supported.', { ro: true, words: { ...parserWords('Invalid cipher type. Should be none, aes256, aes192 or aes128', 'none', 'aes256', 'aes192', 'aes128'), oldWords: ['3des'], aliases: CIPHER_ALIASES } }),
   key('totem.crypto_hash', 'str', '2 3', '-|sha1|none', 'crypto', 'honour', 'Hash that authenticates packets; a cipher needs one. Only with knet and 2.4. With knet, a cipher without this key and without secauth gets sha256; C nodes up to 3.1.10 refuse such a file.', { ro: true, words: parserWords('Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512', 'none', 'md5', 'sha1', 'sha256', 'sha384', 'sha512') }),
   key('totem.crypto_model', 'str', '3', 'nss', 'crypto', 'honour', '`openssl` encrypts with the OpenSSL library of the host, under its policy, including FIPS mode; `nss` with the one in Node.js. Both produce the same packets.', { ro: true, words: parserWords('Invalid crypto model. Should be nss or openssl', 'nss', 'openssl') }),
   key('totem.crypto_type', 'str', '1 2', 'sober|aes256|-', 'none', 'honour', 'Cipher of sent packets in 1.4: sober, or nss if crypto_accept is new. In 2.4, an older name of crypto_cipher. Ignored with a warning in 3.x.'),
-  key('totem.crypto_accept', 'str', '1', 'old', 'none', 'honour', 'Received packets in 1.4: old refuses those with nss, new takes all. Ignored with a warning in 3.x.'),
+  key('totem.crypto_accept', 'str', '1', 'old', 'none', 'honour', 'Received packets in 1.4: old rejects those encrypted with nss, new accepts all. Ignored with a warning in 3.x.'),
   key('totem.keyfile', 'str', '1 2 3', '/etc/corosync/authkey', 'crypto', 'honour', 'File with the shared key: at least 128 bytes, of which the first 4096 are used; the first 128 with 1.x and 2.x. If unset, the environment variable COROSYNC_TOTEM_AUTHKEY_FILE is used. If the default file does not exist, /etc/ais/authkey is used.', RO),
   key('totem.key', 'str', '1 2 3', '', 'crypto', 'honour', 'The shared key itself; used if keyfile is not set.', RO),
   // --- totem: timers and flow control
@@ -187,13 +187,13 @@ export const SCHEMA: readonly KeySchema[] = [
   key('totem.seqno_unchanged_const', 'u32', '1 2 3', '30', 'live', 'honour', 'Token rotations without traffic before the representative holds the token.', ZERO),
   key('totem.heartbeat_failures_allowed', 'u32', '1 2 3', '0', 'start', 'honour', 'Number of missed heartbeats after which the token counts as lost; 0 disables heartbeats.'),
   key('totem.max_network_delay', 'u32', '1 2 3', '50', 'start', 'honour', 'Maximum network delay, in ms; used by heartbeats only.', atLeast(30, 'max_network_delay')),
-  key('totem.window_size', 'u32', '1 2 3', '50', 'live', 'honour', 'Maximum number of messages that all nodes send during one token rotation. Where neither this nor `max_messages` is set, nodes of this engine alone agree on more over `udp` and `udpu`.', ZERO),
+  key('totem.window_size', 'u32', '1 2 3', '50', 'live', 'honour', 'Maximum number of messages that all nodes send during one token rotation. If neither this nor `max_messages` is set, a ring without C nodes negotiates a larger window over `udp` and `udpu`.', ZERO),
   key('totem.max_messages', 'u32', '1 2 3', '17', 'live', 'honour', 'Maximum number of messages that one node sends per token visit.', ZERO),
   key('totem.miss_count_const', 'u32', '1 2 3', '5', 'live', 'honour', 'Number of token visits before a missing message is requested.', ZERO),
   key('totem.cancel_token_hold_on_retransmit', 'str', '2 3', '-|no|no', 'live', 'honour', '`yes` releases a held token when a retransmission is requested.', { words: YES_NO }),
   key('totem.remove_dead_daemons', 'str', 'project', 'auto', 'live', 'honour', 'When a node whose daemon has died is removed before the timeouts. `auto`: on a death notice from its host. `yes`: on ICMP port unreachable too. A firewall can imitate that, and the removed node may keep its quorum until its own timeouts, so fencing by watchdog has to wait longer. `no`: never. Not with `totem.wire` 1.4 or 2.4.', { words: { ...YES_NO, words: ['auto', 'yes', 'no'] } }),
-  key('totem.remove_silent_hosts', 'str', 'project', 'no', 'live', 'honour', 'Whether a node whose host answers nothing is removed within 1.5 s. That node may believe in its old ring until its own timeouts, so fencing by watchdog has to wait longer. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
-  key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'silent', 'Crypto threads of 1.x. Other nodes may have them; this one encrypts in the thread of the ring.', RO),
+  key('totem.remove_silent_hosts', 'str', 'project', 'no', 'live', 'honour', 'Whether a node whose host does not respond is removed within 1.5 s. That node may keep its old membership and quorum until its own timeouts, so fencing by watchdog has to wait longer. Not with `totem.wire` 1.4 or 2.4.', { words: YES_NO }),
+  key('totem.threads', 'u32', '1 2 3', '0', 'refused', 'silent', 'Number of crypto threads in 1.x. Other nodes may set it; corosync-ts encrypts in the ring thread.', RO),
   key('totem.vsftype', 'str', '1', 'ykd', 'none', 'silent', 'Primary component filter of 1.x; unused since 1.0. Values other than ykd and none cause a warning.'),
   // --- totem: knet
   key('totem.knet_pmtud_interval', 'u32', '3', '30', 'live', 'honour', 'Seconds between measurements of the path MTU, up to 86400.', ZERO),
@@ -228,10 +228,10 @@ export const SCHEMA: readonly KeySchema[] = [
   key('nodelist.node.nodeid', 'u32', '2 3', '(IPv4 of ring0_addr; knet: required)', 'live', 'honour', 'Node id. With knet it is required and must be below 65536.', { cmap: `${NODE}nodeid`, ro: true, zero: 'default' }),
   key('nodelist.node.name', 'str', '2 3', '', 'live', 'honour', 'Name of the node. It is compared with the host name to find this node, and is required with several links.', { cmap: `${NODE}name`, ro: true }),
   key('nodelist.node.quorum_votes', 'u32', '2 3', '1', 'live', 'honour', 'Votes of the node.', { cmap: `${NODE}quorum_votes`, ro: true }),
-  key('nodelist.node.shared_state', 'str', 'project', 'yes', 'live', 'honour', 'Whether the node keeps what programs share (locks, maps, queues, ...). `no` leaves it out of the majority that such changes need; its programs can use everything all the same.', { cmap: `${NODE}shared_state`, ro: true, words: YES_NO }),
+  key('nodelist.node.shared_state', 'str', 'project', 'yes', 'live', 'honour', 'Whether the node is a voter for the coordination services (locks, maps, queues, ...). With `no`, it does not count towards the majority that commits writes, but its clients can still use all services.', { cmap: `${NODE}shared_state`, ro: true, words: YES_NO }),
   key('nodelist.node.**', 'str', '2 3', '', 'live', 'silent', 'Any other key of a node is stored for other programs.', { cmap: `${NODE}**`, ro: true }),
   // --- quorum
-  key('quorum.provider', 'str', '1 2 3', '', 'refused', 'honour', 'Quorum algorithm: corosync_votequorum counts votes; corosync_ykd gives quorum to the part that has at least half of the nodes of the last part with quorum; corosync_quorum_ykd is its name in 1.x.', { words: validatedWords('Invalid quorum provider', 'corosync_votequorum', 'corosync_ykd', 'corosync_quorum_ykd') }),
+  key('quorum.provider', 'str', '1 2 3', '', 'refused', 'honour', 'Quorum algorithm: corosync_votequorum counts votes; corosync_ykd gives quorum to the partition that has at least half of the nodes of the last quorate partition; corosync_quorum_ykd is its name in 1.x.', { words: validatedWords('Invalid quorum provider', 'corosync_votequorum', 'corosync_ykd', 'corosync_quorum_ykd') }),
   key('quorum.shared_state', 'str', 'project', 'auto', 'refused', 'honour', "When replicated services commit a write. `majority`: when a majority of the voters has it. `follow`: when the cluster has quorum, so one of two nodes can continue; if both sides of a partition are quorate, the writes of one are lost. `auto`: `majority`, except for SA Forum services on two nodes or without a nodelist. Use the same value on all nodes.", { ro: true, words: parserWords('Invalid quorum.shared_state value', 'auto', 'majority', 'follow') }),
   key('quorum.expected_votes', 'u32', '2 3', '(from nodelist)', 'live', 'honour', 'Number of votes in the whole cluster; required without a nodelist.'),
   key('quorum.votes', 'u32', '1 2 3', '1', 'live', 'honour', 'Number of votes of this node, in files without a nodelist.'),
@@ -240,7 +240,7 @@ export const SCHEMA: readonly KeySchema[] = [
   key('quorum.cancel_wait_for_all', 'str', '3', '', 'live', 'honour', 'Set it to 1 (u8) through cmap at run time to stop waiting for all nodes.'),
   key('quorum.last_man_standing', 'u8', '2 3', '0', 'start', 'honour', '1: the expected votes are recalculated as nodes leave.'),
   key('quorum.last_man_standing_window', 'u32', '2 3', '10000', 'start', 'honour', 'Delay before that recalculation, in ms.'),
-  key('quorum.auto_tie_breaker', 'u8', '2 3', '0', 'start', 'honour', '1: half of the votes are enough for the part that has the tie-breaker node.'),
+  key('quorum.auto_tie_breaker', 'u8', '2 3', '0', 'start', 'honour', '1: half of the votes are enough for the partition that has the tie-breaker node.'),
   key('quorum.auto_tie_breaker_node', 'str', '2 3', 'lowest', 'start', 'honour', 'The tie-breaker node: lowest, highest, or a list of node ids.'),
   key('quorum.allow_downscale', 'u8', '2 3', '0', 'start', 'honour', '1: the expected votes decrease when nodes leave cleanly.'),
   key('quorum.expected_votes_tracking', 'u8', '2 3', '0', 'start', 'honour', '1: the highest expected votes seen are stored on disk.'),
@@ -285,13 +285,13 @@ export const SCHEMA: readonly KeySchema[] = [
   key('logging.logger_subsys.*', 'str', '1 2 3', '(as above)', 'live', 'honour', 'Levels, log file and debug setting of one subsystem, as above. to_stderr and to_syslog have no effect here.', { cmap: 'logging.logger_subsys.<subsys>.*' }),
   key('logging.logging_daemon.name', 'str', '3', '(required)', 'live', 'later', 'Name of the program that this section configures: qdevice, or corosync for this daemon.', { cmap: 'logging.logging_daemon.<name>.name' }),
   key('logging.logging_daemon.*', 'str', '3', '(as above)', 'live', 'later', 'Logging settings of that program; with subsys, of one of its subsystems.', { cmap: 'logging.logging_daemon.<name>.*' }),
-  // --- who may connect
-  key('uidgid.uid', 'str', '1 2 3', '', 'live', 'honour', 'Name or number of a user whose programs may connect. May be repeated.', { cmap: 'uidgid.config.uid.<number>', ro: true }),
-  key('uidgid.gid', 'str', '1 2 3', '', 'live', 'honour', 'Name or number of a group whose programs may connect. May be repeated.', { cmap: 'uidgid.config.gid.<number>', ro: true }),
+  // --- access control
+  key('uidgid.uid', 'str', '1 2 3', '', 'live', 'honour', 'Name or number of a user whose processes may connect. May be repeated.', { cmap: 'uidgid.config.uid.<number>', ro: true }),
+  key('uidgid.gid', 'str', '1 2 3', '', 'live', 'honour', 'Name or number of a group whose processes may connect. May be repeated.', { cmap: 'uidgid.config.gid.<number>', ro: true }),
   // --- system
   key('system.qb_ipc_type', 'str', '3', 'native', 'refused', 'honour', 'IPC type for client programs: shared memory (shm) or sockets (socket). native means shm.', { ro: true, words: parserWords('Invalid system.qb_ipc_type', 'native', 'shm', 'socket') }),
   key('system.ipc_prefix', 'str', 'project', '', 'refused', 'honour', 'Prefix of the IPC names of the services (cmap, cpg, ...). It lets several daemons run on one host or in one network namespace. If unset, the environment variable COROSYNC_IPC_PREFIX is used.', RO),
-  key('system.sched_rr', 'str', '3', 'yes', 'refused', 'honour', 'Run the thread of the ring with realtime scheduling.', { ro: true, words: parserWords('Invalid system.sched_rr value', 'yes', 'no') }),
+  key('system.sched_rr', 'str', '3', 'yes', 'refused', 'honour', 'Run the ring thread with realtime scheduling.', { ro: true, words: parserWords('Invalid system.sched_rr value', 'yes', 'no') }),
   key('system.priority', 'str', '3', '0', 'refused', 'honour', 'Nice value if realtime scheduling is off: a number, max or min.', RO),
   key('system.move_to_root_cgroup', 'str', '3', 'auto', 'refused', 'honour', 'Move the daemon to the root control group, which may allow realtime scheduling.', { ro: true, words: parserWords('Invalid system.move_to_root_cgroup', 'yes', 'no', 'auto') }),
   key('system.allow_knet_handle_fallback', 'str', '3', 'no', 'refused', 'silent', 'The C daemon needs this to start knet without privileges. This daemon does not.', { ro: true, words: parserWords('Invalid system.allow_knet_handle_fallback', 'yes', 'no') }),
@@ -322,11 +322,11 @@ export const SCHEMA: readonly KeySchema[] = [
   key('aisexec.user', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.group', 'str', '1', '', 'none', 'silent', 'Unused since 1.0.'),
   key('aisexec.defaultservices', 'str', '1', 'yes', 'none', 'warn', '`no` disabled the built-in services in 1.x; ignored.'),
-  key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then start programs as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
+  key('amf.mode', 'str', '1 project', 'disabled', 'start', 'honour', '`enabled` starts the agent of the availability manager with the daemon. Without `totem.secauth`, any host that can reach the ring can then run commands as root, which causes a warning.', { words: { words: ['enabled', 'disabled'], check: 'warned', reason: '' } }),
   key('event.**', 'str', '1', '', 'none', 'silent', 'Event service of openais.'),
 ]
 
-/** Prefixes whose keys clients of the map may not write, beside those marked in the table (spec: config 13.3). */
+/** Key prefixes that are read-only for clients, in addition to the keys marked in the table (spec: config 13.3). */
 export const READ_ONLY_PREFIXES: readonly string[] = [
   'internal_configuration.',
   'runtime.services.',
@@ -337,5 +337,5 @@ export const READ_ONLY_PREFIXES: readonly string[] = [
   'nodelist.',
 ]
 
-/** Keys that clients may not write and that no file holds. */
+/** Read-only keys that exist only at run time, not in the configuration file. */
 export const READ_ONLY_KEYS: readonly string[] = ['config.reload_in_progress', 'config.totemconfig_reload_in_progress']
