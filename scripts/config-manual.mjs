@@ -6,7 +6,7 @@ const TYPES = { text: 'Text', u8: 'Number', u16: 'Number', u32: 'Number', i32: '
 /** Silently ignored keys are omitted from the manual page. */
 const USE = { warn: 'Ignored, with a warning.', later: 'Stored, but without effect.' }
 
-const DOCUMENTS = '/usr/share/doc/corosync-ts/'
+const DOCUMENTS = '/usr/share/doc/corosync-ts/reference/'
 
 /**
  * Converts Markdown to roff. Code becomes bold, links become file paths, and leading control characters are escaped.

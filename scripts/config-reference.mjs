@@ -7,7 +7,7 @@ const SECTIONS = [
   ['totem.interface', 'One section per link. `<link>` in the map is the link number.', /^totem\.interface\./],
   [
     'totem: knet',
-    'These keys apply to the [knet transport](network.md). Values that knet does not accept are ignored, with a warning at the start.',
+    'These keys apply to the knet transport; see [networking](network.md). Values that knet does not accept are ignored, with a warning at the start.',
     /^totem\.(knet_|link_mode)/,
   ],
   [
@@ -17,7 +17,7 @@ const SECTIONS = [
   ],
   [
     'totem: security',
-    'Corosync 3 encrypts and authenticates packets only with [knet](network.md#encryption). 1.x and 2.x do so with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if configured to: set `secauth: on` on every node before you upgrade C nodes, or they cannot form a ring with it. `corosync -t` warns if a key file exists but is not used.',
+    'Corosync 3 encrypts and authenticates packets only with knet; see [networking](network.md). 1.x and 2.x do so with udp and udpu, by default. The next release of the C daemon, after 3.1.10, encrypts by default with aes256 and sha256, and its default build refuses to run unencrypted. This daemon encrypts only if configured to: set `secauth: on` on every node before you upgrade C nodes, or they cannot form a ring with it. `corosync -t` warns if a key file exists but is not used.',
     /^totem\.(secauth|crypto_|key)/,
   ],
   ['totem', 'The number 0 selects the default, unless the key gives 0 another meaning.', /^totem\./],
