@@ -1,6 +1,7 @@
-// `corosync-amf agent`: the agent of this node, as a program that the daemon starts (daemon/availability-agent.ts). It
-// gives the applications of amf.conf to the cluster, unless that has some, and runs those of its node until it gets
-// SIGTERM or the daemon has gone. In: amf.conf. Out: log lines, to the daemon or the terminal; an exit status.
+// `corosync-amf agent`: this node's availability agent, which the daemon starts as a child process
+// (daemon/availability-agent.ts). It loads amf.conf into the cluster unless the cluster already has a model, and runs
+// this node's components until SIGTERM or until the daemon exits. In: amf.conf. Out: log lines, to the daemon or the
+// terminal; an exit status.
 
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -29,7 +30,7 @@ const WAIT_MS = 1000
 
 type Say = (level: LogLevel, message: string) => void
 
-/** Resolves with the exit status when the agent has ended everything. */
+/** Resolves with the exit status after the agent has stopped all its components. */
 export async function amfAgent(terminal: Terminal): Promise<number> {
   const say: Say = (level, message) => {
     if (process.send === undefined) terminal.err(message)
@@ -66,7 +67,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   try {
     return await Promise.race([asked, lost, run()])
   } finally {
-    // One that still waits has started nothing.
+    // An agent that is still waiting for a model has started no components.
     await availability?.close()
     await cluster.close()
     clearInterval(awake)
@@ -74,7 +75,7 @@ export async function amfAgent(terminal: Terminal): Promise<number> {
   }
 }
 
-/** Waits until the cluster has applications for this node. */
+/** Waits until the cluster's model includes this node, then starts the agent. */
 async function open(cluster: Cluster, say: Say): Promise<Availability> {
   const cleaning = cleanUpLeftovers(cluster, words => say('warning', `The agent says: ${words}.`))
   await holdAgentReplicas(cluster)
@@ -96,12 +97,12 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
     const others = nodes.map(({ clusterNode }) => clusterNode).join(', ')
     const words = `This node, ${names.join(' or ')}, runs no components: the applications name the nodes ${others}.`
     if (isFirst) say('notice', words)
-    // Another model may have it.
+    // A model loaded later may include this node.
     await wait()
   }
 }
 
-/** Keeps no program running. */
+/** The timer does not keep the process alive. */
 function wait(): Promise<void> {
   return pause(WAIT_MS, undefined, { ref: false })
 }
@@ -115,7 +116,7 @@ function readModel(file: string, say: Say): ReturnType<typeof loadAmfModel> | un
   }
 }
 
-/** In the nodelist, and of the host. */
+/** This node's name and address in the nodelist, and its host names. */
 async function ownNames(cluster: Cluster): Promise<readonly string[]> {
   const own = (await readNodeKeys(cluster.cmap)).find(keys => keys.get('nodeid') === cluster.nodeId)
   const names = [own?.get('name'), own?.get('ring0_addr'), hostname(), hostname().split('.')[0]]

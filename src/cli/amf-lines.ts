@@ -1,5 +1,5 @@
-// The tree of corosync-amf for people: applications with who does their work, then the units and what is wrong with
-// them. In: the overview. Out: lines.
+// The text output of `corosync-amf status`: each application with its assignments, then its units and their faults. In:
+// the overview. Out: lines.
 
 import type {
   AmfOverview,
@@ -12,7 +12,7 @@ interface Lockable {
   readonly administrative: string
 }
 
-/** Only what is not as usual has a word. */
+/** Normal states, such as unlocked, are omitted from the output. */
 export function* availabilityLines(overview: AmfOverview): Generator<string> {
   const { name, nodes, applications, isStarted } = overview
   yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting, and have no work yet'}`
@@ -72,7 +72,7 @@ function* unitLines(unit: ServiceUnitInfo): Generator<string> {
   }
   yield `    unit ${name} on ${node}: ${work.join(', ')}${lockOf(unit)}`.replace(': , ', ': ')
   for (const component of components) {
-    // That of a component alone says nothing new.
+    // Skip a unit's only component if it is in the same state as the unit.
     if (components.length === 1 && component.presence === presence) continue
     yield `      component ${component.name}: ${component.presence.replace('_', ' ')}${sinceText(component.since)}`
   }

@@ -18,7 +18,7 @@ const PROGRAM = 'corosync-amf'
 
 export interface LoadRequest {
   readonly file: string
-  /** Load it despite what the checks have found. */
+  /** Load the file even if the checks find problems. */
   readonly isForced: boolean
 }
 
@@ -35,7 +35,7 @@ export async function loadModelFile(
   const before = current === undefined ? [] : findingsOf(current)
   const findings = [...findingsOf(model), ...(await unknownNodes(cluster, model, current))]
   for (const finding of findings) warn(`${file}: ${finding}`)
-  // Scripts rely on the exit status for files of the long form.
+  // Only short-form files are rejected, because scripts rely on the exit status for long-form files.
   const isShort = /^\s*service\s*=/m.test(Buffer.from(HOST_FILES.read(path)).toString().replaceAll('\0', ''))
   if (isShort && !isForced && findings.some(finding => !before.includes(finding))) {
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
@@ -54,7 +54,10 @@ function findingsOf(model: AmfModel): readonly string[] {
   return checkHost(model, HOST_FILES).map(({ message, help }) => `${message} (${help})`)
 }
 
-/** A node may also be named after its host, which only that host knows. So nodes that are in use are not reported. */
+/**
+ * Warns about nodes that are missing from the nodelist. Nodes of the current model are exempt, because a node may also
+ * go by its host name, which only that host knows.
+ */
 async function unknownNodes(
   cluster: Cluster,
   model: AmfModel,

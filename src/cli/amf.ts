@@ -1,5 +1,5 @@
-// corosync-amf: applications that fail over (docs/reference/availability.md). It shows what runs where, explains it,
-// and carries out an administrator's orders. In: options. Out: text or, with --json, data for programs; an exit status.
+// corosync-amf: manages application failover (docs/reference/availability.md). It shows what runs where, explains why,
+// and runs administrative commands. In: options. Out: text or JSON; an exit status.
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { SHARED_GROUP_PREFIX } from '../engine/services/cpg/shared-groups.js'
@@ -21,7 +21,7 @@ const WAIT_FOR_ALL_ADVICE =
   'corosync-cmapctl -s quorum.cancel_wait_for_all u8 1'
 const TIMEOUT_MAX_S = 86_400
 const MS_PER_S = 1000
-/** Those that `watch` begins with, and one. */
+/** The number of past events that `watch` prints first, plus one. */
 const EARLIER_EVENTS = 11
 
 const USAGE = `usage: ${PROGRAM} [status] [--json]     what runs where
@@ -131,7 +131,10 @@ function wrongUse(message: string): Failure {
   return new Failure(`${PROGRAM}: ${message}\n${USAGE}`)
 }
 
-/** Looking at the manager would begin it, and then this program would be all there is. */
+/**
+ * Fails unless an availability manager is running. Opening the manager would otherwise create it, with this tool as its
+ * only replica.
+ */
 async function checkRunning(cluster: Cluster): Promise<void> {
   if ((await cluster.cpg.groups()).includes(`${SHARED_GROUP_PREFIX}amf`)) return
   const mode = await cluster.cmap.get('amf.mode').catch(() => undefined)
@@ -157,7 +160,7 @@ async function perform(cluster: Cluster, request: Request, terminal: Terminal): 
   }
 }
 
-/** Without a majority, what this node knows, and why that may be old. */
+/** Prints the state. Without quorum, prints this node's local copy and fails with the reason why it may be stale. */
 async function show<Data extends object>(
   ask: (local: boolean) => Promise<Data>,
   json: boolean,
@@ -198,7 +201,7 @@ async function give(availability: Availability, request: Request, terminal: Term
   throw new Failure([late, ...lines].join('\n'))
 }
 
-/** Its number. */
+/** The number of the latest event, or 0. */
 function lastEvent({ events }: AmfOverview): number {
   return events.at(-1)?.number ?? 0
 }
@@ -207,7 +210,7 @@ async function watch(availability: Availability, terminal: Terminal): Promise<vo
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => availability.close())
   let last: number | undefined
   for await (const state of availability.changes()) {
-    // The latest ones tell how it came to be as it is.
+    // Start with the most recent events, which explain the current state.
     last ??= state.events.at(-EARLIER_EVENTS)?.number ?? 0
     for (const { number, at = new Date(), text } of state.events) {
       if (number > last) terminal.out(`${localTime(at)}  ${escapeControls(text)}`)
@@ -216,7 +219,7 @@ async function watch(availability: Availability, terminal: Terminal): Promise<vo
   }
 }
 
-/** Explanations have times as in ISO 8601. */
+/** Converts the ISO 8601 timestamps in an explanation to local time. */
 function withLocalTimes(line: string): string {
   return line.replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, time => localTime(new Date(time)))
 }

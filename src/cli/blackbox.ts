@@ -20,9 +20,11 @@ import { getopt } from './getopt.js'
 import { errorOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-blackbox'
-/** A daemon that hangs, or that has never become ready, is not waited for much longer. */
+/** How long to wait for a daemon that hangs or has never become ready. */
 const ANSWER_MS = 3000
-/** How long the main thread of our daemon may take to write what the other thread has answered already. */
+/**
+ * How long our daemon's main thread may take to write the records after the other thread has acknowledged the request.
+ */
 const WRITTEN_MS = 2000
 const LOOK_MS = 20
 
@@ -65,7 +67,7 @@ export async function blackbox(args: readonly string[], terminal: Terminal): Pro
   return 1
 }
 
-/** Says what is shown in place of a daemon's own answer. */
+/** The notice that the output comes from an earlier file because the daemon did not respond. */
 export function leftBehind({ records }: FlightData): string {
   const last = records.at(-1)
   const until = last === undefined ? '' : `, until ${new Date(last.timeMs).toLocaleString('sv-SE')}`
@@ -100,8 +102,7 @@ async function askDaemon(terminal: Terminal): Promise<Answer> {
 }
 
 /**
- * Where the daemon of this host keeps its records, or kept them when it ran: without a directory, as its configuration
- * says.
+ * The path of the local daemon's flight data file. The directory defaults to the state directory in the configuration.
  */
 export function flightDataFile(directory?: string): string {
   const environment = process.env
@@ -110,9 +111,9 @@ export function flightDataFile(directory?: string): string {
 }
 
 /**
- * The C daemon has written before it answers. Ours answers at once; a moment later its main thread says in a record
- * that it writes. Its records have no line number. It also goes on writing, so that a record may be gone while it is
- * read.
+ * Reads the file once the requested dump is in it. The C daemon writes before it replies. Ours replies at once, and its
+ * main thread logs the dump a moment later; its records have line number 0. Ours also keeps writing, so a record may be
+ * overwritten during the read.
  */
 async function readWritten(file: string, asked: number): Promise<FlightData> {
   for (;;) {
@@ -126,7 +127,7 @@ async function readWritten(file: string, asked: number): Promise<FlightData> {
 }
 
 function forPeople(file: string, { words, write, read, records }: FlightData): string {
-  // One word always stays empty, so that a full ring is none that is empty.
+  // One word always stays unused, to distinguish a full ring buffer from an empty one.
   const wrapped = write < read
   const used = write - read + (wrapped ? words - 1 : 0)
   const free = write === read ? words : wrapped ? read - write - 1 : words - used - 1

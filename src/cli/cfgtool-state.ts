@@ -10,19 +10,19 @@ import { errorOf, type Terminal } from './tool.js'
 export interface StateWishes {
   readonly brief: boolean
   readonly json: boolean
-  /** With redundant rings: shows only the one that has it. */
+  /** With redundant rings: show only the ring that has this address. */
   readonly address: string | undefined
 }
 
 interface State {
   readonly localNodeId: number
   readonly transport: string
-  /** '1.4' or '2.4', whose nodes have redundant rings; undefined with 3.x. */
+  /** The wire generation '1.4' or '2.4', both of which have redundant rings; undefined for 3.x. */
   readonly wire?: string
   readonly rings?: readonly RingStatusText[]
-  /** udp or sctp by link number; '' with transports udp and udpu. */
+  /** The transport of each link (udp or sctp), by link number; '' with transports udp and udpu. */
   readonly linkTypes: readonly string[]
-  /** In the order of their ids; those that could be asked. */
+  /** The nodes whose status could be read, sorted by id. */
   readonly nodes: readonly { readonly nodeId: number; readonly status: NodeStatus }[]
 }
 
@@ -37,7 +37,7 @@ export async function readClusterState({ cfg, map }: DaemonClient, terminal: Ter
   for await (const [key, value] of map.entries('nodelist.node.')) {
     if (key.endsWith('.nodeid') && value.type === 'u32') ids.push(value.value)
   }
-  // Old files need no list.
+  // Configurations for 1.4 and 2.4 may have no nodelist.
   if (ids.length === 0 && wire !== undefined) ids.push(...(await memberIds({ map })))
   if (ids.length === 0) {
     terminal.err('No nodes found in nodelist')
@@ -94,7 +94,10 @@ export async function showState(
   return 0
 }
 
-/** As the program of that generation: 1.4 shows node ids as signed numbers, and ends with 0 whatever the state. */
+/**
+ * Prints ring status like the C tool of that generation: 1.4 shows node ids as signed numbers and exits with 0 even if
+ * a ring is faulty.
+ */
 async function showRings(
   { cfg }: DaemonClient,
   terminal: Terminal,
@@ -112,7 +115,7 @@ async function showRings(
   return wire !== '1.4' && rings.some(({ status }) => status.includes('FAULTY')) ? 1 : 0
 }
 
-/** Links are those on which this node reaches the last of the others. */
+/** Lists the links that are enabled between this node and the other node with the highest id. */
 function* linkLines({ localNodeId, linkTypes, nodes }: State, brief: boolean): Generator<string> {
   const other = nodes.findLast(node => node.nodeId !== localNodeId) ?? nodes[0]
   for (const [number, link] of (other?.status.links ?? []).entries()) {

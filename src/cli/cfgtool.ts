@@ -10,7 +10,7 @@ import { errorOf, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-cfgtool'
 const NODE_ID_MAX = 0xffffffff
-/** A daemon that still synchronises is asked again to shut down, once a second. */
+/** While the daemon is still synchronising, the shutdown request is retried once a second, up to this limit. */
 const SHUTDOWN_TRIES = 30
 const KILL_REASON = 'Killed by corosync-cfgtool'
 
@@ -66,14 +66,14 @@ export async function cfgtool(args: readonly string[], terminal: Terminal): Prom
       case 'json':
         json = true
         break
-      // The C program of 3.x takes this one, and shows all links.
+      // The C tool of 3.x accepts -i but still shows all links.
       case 'i':
         address = option.value
         break
-      // As in the C program, -h is no action, and takes none back.
+      // As in the C tool, -h neither selects an action nor cancels an earlier one.
       case 'h':
         break
-      // That program ends here as well: it does not know the option.
+      // The C tool also exits here, because it does not know --help.
       case 'help':
         terminal.out(USAGE)
         return 0
@@ -115,7 +115,7 @@ async function act(action: string, daemon: DaemonClient, terminal: Terminal, wis
   if (action === 'r') terminal.out('Re-enabling all failed rings.')
   try {
     await daemon.cfg.connect()
-    // Before the reload, which may take this user's access away.
+    // Connect before the reload, which may revoke this user's access.
     if (action === 'R') await daemon.map.connect()
   } catch (error) {
     const { number, name } = errorOf(error)
@@ -143,8 +143,8 @@ async function act(action: string, daemon: DaemonClient, terminal: Terminal, wis
 }
 
 /**
- * Up to 2.x a ring that had failed came back when it was told to. Links come back by themselves; whoever asks is told
- * which have not, of nodes that are there.
+ * Handles -r on 3.x. Up to 2.x, -r re-enabled failed rings. Links now recover automatically, so this only reports links
+ * to reachable nodes that are still down.
  */
 async function lookForFaults(daemon: DaemonClient, terminal: Terminal): Promise<number> {
   const state = await readClusterState(daemon, terminal)
@@ -226,7 +226,7 @@ async function showAddresses({ cfg }: DaemonClient, terminal: Terminal, nodeId: 
   }
 }
 
-/** Once connected it always ends with 0, as scripts expect. */
+/** Once connected, always returns 0, as scripts expect. */
 async function shutdown({ cfg }: DaemonClient, terminal: Terminal, force: boolean): Promise<number> {
   terminal.out('Shutting down corosync')
   for (let attempt = 1; ; attempt++) {
@@ -239,7 +239,7 @@ async function shutdown({ cfg }: DaemonClient, terminal: Terminal, force: boolea
         await new Promise(resolve => setTimeout(resolve, 1000))
         continue
       }
-      // A daemon that is gone has done what it was asked to.
+      // A lost connection means that the daemon has shut down as requested.
       if (name !== 'CS_ERR_LIBRARY') terminal.err(`Could not shutdown (error = ${number})`)
       return 0
     }

@@ -1,10 +1,10 @@
-// Messages of cpgverify (spec: tools 10): a text and counting bytes behind it, and before them their size and checksum.
-// The C program of this name checks ours, and ours those of the C program.
+// The message format of cpgverify (spec: tools 10): size and checksum, then a text followed by incrementing bytes. It
+// is compatible with the C cpgverify in both directions.
 
 import { crc32 } from 'node:zlib'
 import { HOST_LITTLE_ENDIAN, readU32, writeU32 } from '../base/wire/cursor.js'
 
-/** Size in the sender's byte order, checksum with its high byte first. */
+/** The header holds the size in the sender's byte order and a big-endian checksum. */
 const HEADER_BYTES = 8
 
 export function checkedMessage(number: number, bytes: number): Uint8Array {

@@ -1,5 +1,5 @@
-// Values of the map as corosync-cmapctl prints and reads them (spec: tools 4.1, 4.2). In: values and texts. Out: texts
-// and values, or what is wrong in the words of the C program.
+// Formats and parses cmap values for corosync-cmapctl (spec: tools 4.1, 4.2). In: values or text. Out: text or values,
+// or the C tool's error message.
 
 import { escapeControls, printableJson } from '../base/printable.js'
 import { findStoredKey, ignoredWord } from '../engine/config/keys.js'
@@ -13,8 +13,8 @@ export function binaryText(bytes: Uint8Array): string {
 }
 
 /**
- * Printable characters as they are, backslashes doubled, other bytes in hexadecimal; those from 128 on with the sign
- * that the C programs give them, as programs that read their output expect.
+ * Escapes bytes: printable characters stay, backslashes are doubled, and other bytes become hexadecimal. Bytes from 128
+ * up are sign-extended as in the C tools, because parsers of their output expect that.
  */
 export function escapedBytes(bytes: Uint8Array): string {
   let text = ''
@@ -27,9 +27,9 @@ export function escapedBytes(bytes: Uint8Array): string {
 }
 
 export interface PrintStyle {
-  /** Values only. */
+  /** Print values without their keys. */
   readonly quiet: boolean
-  /** Binary values, too. */
+  /** Also print the content of binary values. */
   readonly binary: boolean
 }
 
@@ -44,7 +44,7 @@ export function valueText(value: Exclude<MapValue, { type: 'bin' }>): string {
   return value.type === 'flt' || value.type === 'dbl' ? fixed(value.value) : escapeControls(String(value.value))
 }
 
-/** As %f of C: six decimals, also of numbers that toFixed would write with an exponent. */
+/** Formats a number like %f in C: six decimals, even where toFixed would use an exponent. */
 function fixed(value: number): string {
   if (Number.isNaN(value)) return 'nan'
   const sign = value < 0 || Object.is(value, -0) ? '-' : ''
@@ -52,8 +52,7 @@ function fixed(value: number): string {
   if (size === Number.POSITIVE_INFINITY) return `${sign}inf`
   if (size >= 1e21) return `${sign}${BigInt(size)}.000000`
   const digits = size.toFixed(6)
-  // Halfway between two texts lie the odd multiples of 1/128. There toFixed takes the larger one, and C that with an
-  // even end.
+  // Odd multiples of 1/128 are exact ties at six decimals. toFixed rounds them up, whereas C rounds half to even.
   const last = Number(digits.at(-1))
   const tooLarge = (size * 128) % 2 === 1 && last % 2 === 1
   return `${sign}${tooLarge ? `${digits.slice(0, -1)}${last - 1}` : digits}`
@@ -61,12 +60,12 @@ function fixed(value: number): string {
 
 export type KeyAndValue = readonly [key: string, value: MapValue]
 
-/** What `--json` prints of keys. */
+/** The `--json` output for a list of keys. */
 export function keysJson(schema: string, entries: readonly KeyAndValue[]): string {
   return printableJson({ schema, keys: Object.fromEntries(entries.map(([key, value]) => [key, typed(value)])) }, 2)
 }
 
-/** What it prints of a change, in one line. */
+/** The `--json` output for one change, on a single line. */
 export function changeJson(schema: string, { event, key, before, after }: MapChange): string {
   const shown = (value: MapValue | undefined) => (value === undefined ? null : typed(value))
   return printableJson({ schema, event, key, before: shown(before), after: shown(after) })
@@ -76,7 +75,7 @@ function typed(value: MapValue) {
   return { type: value.type, value: jsonValue(value) }
 }
 
-/** Bytes, integers beyond 2^53 and what is no finite number as text, everything else as it is. */
+/** Converts binary values, integers beyond 2^53 and non-finite numbers to strings; other values are unchanged. */
 function jsonValue(value: MapValue): string | number {
   if (value.type === 'bin') return Buffer.from(value.value).toString('base64')
   if (typeof value.value === 'number' && !Number.isFinite(value.value)) return fixed(value.value)
@@ -99,7 +98,7 @@ const INTEGERS: Readonly<Record<string, readonly [min: bigint, max: bigint]>> = 
   u64: [0n, (1n << 64n) - 1n],
 }
 
-/** The text of a value of this type; `read` fetches the file that a binary value names. */
+/** Parses text as a value of the given type. For a binary value the text is a file name, which `read` loads. */
 export function parseValue(
   type: string,
   text: string,
@@ -113,12 +112,12 @@ export function parseValue(
   }
   const range = INTEGERS[type]
   if (range === undefined) return { problem: `Unknown type ${type}` }
-  // What follows the digits is left alone, as by scanf.
+  // Like scanf, ignore anything after the digits.
   const digits = /^\s*([+-]?)(\d+)/.exec(text)
   if (digits === null) return { problem: `${text} is not valid ${type} type value` }
   const size = BigInt(digits[2]!)
   const signed = digits[1] === '-' ? -size : size
-  // Unsigned types are read as 64 bits without a sign: only there -1 is a large number.
+  // Unsigned types are parsed as unsigned 64-bit numbers, so -1 wraps around and is valid for u64 only.
   const value = type === 'u64' && signed < 0n ? BigInt.asUintN(64, signed) : signed
   if (value < range[0] || value > range[1]) return { problem: `${text} is not valid ${type} integer` }
   return (type === 'i64' || type === 'u64' ? { type, value } : { type, value: Number(value) }) as MapValue
@@ -127,8 +126,8 @@ export function parseValue(
 const FLOAT = /^[+-]?(inf(inity)?|nan|0x[\da-f]*\.?[\da-f]*(p[+-]?\d+)?|(\d+\.?\d*|\.\d+)(e[+-]?\d+)?)$/i
 
 /**
- * A warning where only the beginning of the text is the number (`0x1388` is 0, `5s` is 5, `1,5` is 1), or where the
- * daemon ignores the word.
+ * Returns a warning if only a prefix of the text was parsed as the number (`0x1388` is 0, `5s` is 5, `1,5` is 1), or if
+ * the daemon ignores this string value.
  */
 export function valueWarning(key: string, value: MapValue, text: string): string | undefined {
   if (value.type === 'bin') return undefined
@@ -150,7 +149,7 @@ function readFloat(text: string): number | undefined {
 }
 
 function readSize(text: string): number | undefined {
-  // What begins a longer word has to be all of it.
+  // A text that starts with "infi" must spell out "infinity".
   if (/^inf(inity|(?!i))/.test(text)) return Number.POSITIVE_INFINITY
   if (text.startsWith('nan')) return Number.NaN
   if (text.startsWith('0x')) {

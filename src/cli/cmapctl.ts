@@ -20,9 +20,9 @@ import { errorOf, Failure, statusOf, type Terminal, toolAccess } from './tool.js
 
 const PROGRAM = 'corosync-cmapctl'
 const SCHEMA = 'corosync-cmapctl/1'
-/** Longer lines of a file are cut there. */
+/** Longer lines in a file are truncated to this length. */
 const LINE_MAX = 1023
-/** Key, type and value. */
+/** A line has three fields: key, type and value. */
 const FIELDS = 3
 
 const USAGE = `
@@ -183,7 +183,7 @@ function print(entries: readonly KeyAndValue[], { terminal, json, style }: Job):
   } else if (entries.length > 0) terminal.out(entries.map(([key, value]) => valueLine(key, value, style)).join('\n'))
 }
 
-/** The first key that fails ends it; those before it are printed. */
+/** Prints the requested keys up to the first one that cannot be read, then fails. */
 async function showKeys(job: Job): Promise<void> {
   const entries: KeyAndValue[] = []
   let problem: string | undefined
@@ -204,7 +204,7 @@ async function showKeys(job: Job): Promise<void> {
   if (problem !== undefined) throw new Failure(problem)
 }
 
-/** Fails where no prefix had a key. */
+/** Prints all keys with the given prefixes. Fails if no key matches. */
 async function showPrefixes(job: Job): Promise<void> {
   const entries: KeyAndValue[] = []
   for (const prefix of job.operands.length === 0 ? [''] : job.operands) {
@@ -230,14 +230,16 @@ async function setText({ map, terminal }: Job, key: string, type: string, text: 
   if (warning !== undefined) terminal.err(warning)
 }
 
-/** `^key` deletes, `^^prefix` deletes all of them, `key type value` sets. */
+/**
+ * Applies a file: `^key` deletes a key, `^^prefix` deletes all keys with that prefix, and `key type value` sets a key.
+ */
 async function load(job: Job, file: string): Promise<void> {
   const { map, terminal } = job
   let text: string
   try {
     text = textFileText(readFileSync(file))
   } catch (error) {
-    // The C program ends with 0 here, and scripts may rely on it.
+    // The C tool exits with 0 here, and scripts may rely on that.
     terminal.err(`Couldn't open file.: ${errorText(error)}`)
     return
   }

@@ -1,6 +1,6 @@
-// `corosync -t`: checks a configuration without touching the network or a watchdog, says what is wrong and what would
-// be right, and with -v what every value is and where it comes from (spec: config 12.3). Like the C daemon it opens the
-// log files and changes into the state directory.
+// `corosync -t`: validates a configuration without touching the network or a watchdog, and reports errors with
+// suggested fixes. With -v it prints every effective value and its origin (spec: config 12.3). Like the C daemon, it
+// opens the log files and changes into the state directory.
 
 import { closeSync, openSync } from 'node:fs'
 import { ExitCode } from '../engine/config/exit-codes.js'
@@ -27,7 +27,7 @@ export interface TestOptions {
   /** Print the effective values as well. */
   readonly verbose: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
-  /** The host, with the names of the file already resolved. */
+  /** Host information, with the host names in the file already resolved. */
   readonly host: HostInfo
   readonly stdout: (text: string) => void
   readonly stderr: (text: string) => void
@@ -74,7 +74,7 @@ function printed(lines: readonly ReportLine[], style: LoggingConfiguration, time
   return lines.map(each => `${line(each)}\n`).join('')
 }
 
-/** The same with the real host: names are resolved first. */
+/** Resolves host names, then runs testConfiguration against the real host. */
 export async function testConfigurationHere(
   options: Pick<TestOptions, 'path' | 'verbose' | 'environment'>,
 ): Promise<number> {

@@ -1,6 +1,6 @@
-// `corosync --translate`: prints the file for corosync 3 in place of one for 1.x or 2.x, on standard output alone, so
-// that it can go into a file. What changes, what is left out and what is still to do go to standard error, and so do
-// the mistakes that `corosync -t` finds in the new file.
+// `corosync --translate`: converts a 1.x or 2.x configuration to one for corosync 3. Only the new file goes to standard
+// output, so that it can be redirected. Notes on changed, dropped and unfinished settings go to standard error, as do
+// the errors that `corosync -t` finds in the new file.
 
 import { textBytes } from '../base/wire/text.js'
 import { textFileBytes } from '../base/wire/text-file.js'
@@ -21,7 +21,7 @@ import { HOST_FILES, resolveHost } from '../runtime/executive/host.js'
 import { nameOfAddress } from '../runtime/executive/name-service.js'
 import { votesAtStart } from './effective-votes.js'
 
-/** Names are a convenience here: without them the notes ask for them. */
+/** Reverse lookups are optional: if one times out, the notes ask the user for the name. */
 const NAMES_TIMEOUT_MS = 2000
 
 interface TranslateOptions extends LoadOptions {
@@ -29,7 +29,7 @@ interface TranslateOptions extends LoadOptions {
   readonly stderr: (text: string) => void
 }
 
-/** Returns the exit status: that with which a start would end with the new file. */
+/** Returns the exit status that starting the daemon with the new file would produce. */
 export function translate({ stdout, stderr, ...options }: TranslateOptions): number {
   const say = (...lines: readonly string[]) => stderr(lines.map(line => `${line}\n`).join(''))
   const translation = translateConfiguration(options)
@@ -80,7 +80,7 @@ function votesOrRefusals({ configuration }: LoadResult & { ok: true }) {
   return [...configuration.refusals, ...votesAtStart(configuration).refusals]
 }
 
-/** The same with the real host. */
+/** Runs translate against the real host. */
 export async function translateHere(
   option: string | undefined,
   environment: Readonly<Record<string, string | undefined>>,
@@ -96,7 +96,7 @@ export async function translateHere(
   })
 }
 
-/** The host, with the names of the addresses in the file. */
+/** Host information, including reverse lookups of the addresses in the file. */
 async function hostWithNames(path: string): Promise<HostInfo> {
   const host = await resolveHost(path)
   const names = new Map<string, string>()

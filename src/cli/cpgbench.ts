@@ -1,5 +1,5 @@
-// cpgbench: how many messages a second a group gets, for sizes up to those that are sent in one piece (spec: tools 10).
-// Its output is that of the C engine's test program.
+// cpgbench: measures a group's throughput in messages per second, for sizes up to the largest unfragmented message
+// (spec: tools 10). Its output matches the C engine's test program.
 
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'

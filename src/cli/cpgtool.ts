@@ -96,7 +96,7 @@ async function showMembers(
   const addresses = new Map<number, readonly string[]>()
   for (const { nodeId } of members) {
     if (addresses.has(nodeId) || (delimiter !== '' && !json)) continue
-    // A node that has just left has none any more.
+    // A node that has just left no longer has addresses.
     addresses.set(nodeId, await cfg.addresses(nodeId).catch(() => []))
   }
   if (json) {

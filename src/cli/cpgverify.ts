@@ -1,6 +1,6 @@
-// cpgverify: sends messages of random sizes with checksums to a group, and checks what arrives from everybody in it
-// (spec: tools 10). Run on several nodes at once it checks each against the others. Its output is that of the C
-// engine's test program.
+// cpgverify: sends checksummed messages of random sizes to a group, and verifies the messages of all members (spec:
+// tools 10). Run it on several nodes at once to check them against each other. Its output matches the C engine's test
+// program.
 
 import { randomInt } from 'node:crypto'
 import type { Cluster } from '../library/cluster.js'
@@ -12,7 +12,7 @@ import { errorOf, Failure, statusOf, type Terminal } from './tool.js'
 const GROUP = 'cpg_bm'
 const BYTES_MIN = 100
 const BYTES_MAX = 100_099
-/** Messages of its own that are on their way: without a bound it would send more than it can check. */
+/** The limit on this process's messages in flight. Without it, the tool would send faster than it can verify. */
 const AHEAD = 16
 
 const USAGE = `usage: cpgverify [-i N]
@@ -42,7 +42,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     cluster = await connect()
   } catch (error) {
     terminal.out(`Couldn't initialize CPG service ${errorOf(error).number}`)
-    // So ends the C program.
+    // The C tool also exits with 0 here.
     return 0
   }
   try {

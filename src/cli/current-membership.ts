@@ -1,6 +1,6 @@
 import type { Quorum, QuorumMembership } from '../library/core/quorum.js'
 
-/** The membership as it is; undefined when the tracking ends before the daemon has told one. */
+/** Returns the current membership, or undefined if tracking ends before the daemon reports one. */
 export async function currentMembership(quorum: Quorum): Promise<QuorumMembership | undefined> {
   const events = await quorum.track()
   for await (const event of events) {

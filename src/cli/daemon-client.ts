@@ -1,11 +1,11 @@
-// Access to the daemon of this host, as most tools need it: its configuration service and its map.
+// A client for the two services of the local daemon that most tools need: cfg and cmap.
 
 import { ClusterConfiguration } from '../library/core/cfg.js'
 import { ConfigurationMap } from '../library/core/cmap.js'
 import type { ServiceAccess } from '../library/core/service-client.js'
 import { toolAccess } from './tool.js'
 
-/** Connected at the first call. */
+/** Each service connects on first use. */
 export class DaemonClient {
   readonly access: ServiceAccess = toolAccess()
   readonly cfg = new ClusterConfiguration(this.access)

@@ -14,6 +14,7 @@ export function showDaemonCommandLine(args: readonly string[]): void {
     // The absolute path does not fit if the daemon was started with a much shorter relative one.
     if (!(isUsable && replaceCommandLine([path, ...args]))) replaceCommandLine([NAME, ...args])
   } catch {
-    // No /proc, or no native binding. The daemon runs without the first, and its start reports the second.
+    // Either /proc or the native binding is missing. The daemon runs without /proc, and reports a missing binding at
+    // startup.
   }
 }

@@ -62,7 +62,7 @@ function isGone(pid: number): boolean {
   }
 }
 
-/** From the ring's address, but not from its port: the daemon may be restarting, and needs that. */
+/** Sends from the ring's address but from an ephemeral port, because a restarting daemon needs the ring's port. */
 async function send(datagram: Uint8Array, { from, port, to }: NoticeRoute): Promise<void> {
   const socket = createSocket(from.includes(':') ? 'udp6' : 'udp4')
   try {

@@ -1,12 +1,12 @@
-// What `corosync -t` says about votes. Which settings of the file go together is for the service
-// that counts the votes to say, so it is asked. In: a configuration. Out: what becomes of its votes, and why.
+// The votequorum part of `corosync -t`. It calls the votequorum service's own validation to decide which settings are
+// compatible. In: a configuration. Out: the effective vote settings and their origins.
 
 import { ExitCode } from '../engine/config/exit-codes.js'
 import type { Configuration, ConfigWarning, EffectiveValue, ValueOrigin } from '../engine/config/types.js'
 import { LiveMap } from '../engine/services/cmap/live-map.js'
 import { readFeatures, readSettings, type SettingsContext } from '../engine/services/votequorum/settings.js'
 
-/** How to correct what prevents the start, by a part of the message. */
+/** Suggested fixes for startup errors, matched by a substring of the error message. */
 const CORRECTIONS: readonly (readonly [key: string, part: string, help: string])[] = [
   ['quorum.provider', 'must be configured', 'add "expected_votes: <number of nodes>" to the quorum section'],
   ['quorum.two_node', 'two_node and', 'remove two_node: the device decides which of two nodes is quorate'],
@@ -18,7 +18,7 @@ const CORRECTIONS: readonly (readonly [key: string, part: string, help: string])
   ['quorum.device.model', 'must be specified', 'add "votes: <number>" to the device section'],
 ]
 
-/** What the vote counting says at the start: its warnings, and why it does not start. */
+/** The warnings and fatal errors that votequorum would report at startup. */
 export function votesAtStart(configuration: Configuration): Pick<Configuration, 'warnings' | 'refusals'> {
   const { map, origins, quorumProvider, file } = configuration
   const warnings: ConfigWarning[] = []
@@ -46,7 +46,7 @@ export function votesAtStart(configuration: Configuration): Pick<Configuration, 
 /** The origin of quorum keys that an old file does not set. */
 const PACEMAKER = 'service pacemaker and the member list'
 
-/** None where votes are not counted. */
+/** The effective quorum settings; empty unless the provider is votequorum. */
 export function effectiveVotes({
   map,
   origins,
@@ -57,9 +57,9 @@ export function effectiveVotes({
 }: Configuration): EffectiveValue[] {
   if (quorumProvider !== 'corosync_votequorum') return []
   const values: EffectiveValue[] = []
-  /** `why`: what decides where the file does not, or where it is overruled. */
+  /** `why` names the source of a value that the file does not set, or that overrides the file. */
   const note = (name: string, value: string | number | boolean, why?: string, key = `quorum.${name}`) => {
-    // Keys without effect have their row already.
+    // Keys that have no effect already have a row.
     if (effective.some(row => row.key === `quorum.${name}`)) return
     const text = typeof value === 'boolean' ? String(Number(value)) : String(value)
     const place = origins.get(key)

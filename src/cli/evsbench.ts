@@ -1,5 +1,5 @@
-// evsbench: the load, and the output, of the program of this name of corosync 1.x (spec: tools 10). Its evs service is
-// gone since 2.0: the messages go to closed process groups.
+// evsbench: reproduces the load and output of the corosync 1.x tool (spec: tools 10). The evs service was removed in
+// 2.0, so the messages go to closed process groups.
 
 import type { Cluster } from '../library/cluster.js'
 import { connect } from '../library/connect.js'

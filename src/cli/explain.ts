@@ -56,7 +56,7 @@ import { voteFacts } from './vote-facts.js'
 const PROGRAM = 'corosync-explain'
 const CHANGES = 3
 const NODE_ID_MAX = 0xffffffff
-/** How long a service may take. */
+/** How long to wait for a response from the quorum service. */
 const PATIENCE_MS = 5000
 /** A larger value of --watchdog is probably in milliseconds. */
 const WATCHDOG_MAX_S = 3600
@@ -83,13 +83,13 @@ interface Session {
   readonly stats: ConfigurationMap
   readonly quorum: Quorum
   readonly votes: VoteQuorum
-  /** Those that the configuration lists. */
+  /** The nodes in the nodelist. */
   readonly nodes: () => Promise<readonly ListedNode[]>
-  /** Changes of membership, newest first; none of a C daemon. */
+  /** Membership changes, newest first. Empty with a C daemon. */
   readonly records: () => Promise<readonly MembershipRecord[]>
 }
 
-/** What several answers need is read when the first one does. */
+/** Caches a read, so that data which several topics need is fetched once, on first use. */
 function once<T>(read: () => Promise<T>): () => Promise<T> {
   let result: Promise<T> | undefined
   return () => {
@@ -168,7 +168,7 @@ export async function explain(args: readonly string[], terminal: Terminal): Prom
 }
 
 interface Choices {
-  /** The number of membership changes. */
+  /** The number of membership changes to show. */
   readonly count: number
   readonly watchdogSeconds: number | undefined
 }
@@ -206,7 +206,7 @@ async function answerTo(session: Session, operands: readonly string[], choices: 
   }
 }
 
-/** One of several answers: the others are given although this one cannot be. */
+/** Turns a Failure into the text of that topic, so that the other topics are still printed. */
 async function orWhyNot(answer: Promise<Answer>): Promise<Answer> {
   try {
     return await answer
@@ -216,7 +216,7 @@ async function orWhyNot(answer: Promise<Answer>): Promise<Answer> {
   }
 }
 
-/** In place of a daemon that does not answer, the last changes in its flight recorder, where there are any. */
+/** If the daemon does not respond, falls back to the last membership changes in its flight data file. */
 async function orLeftBehind({ terminal }: Session, count: number, ask: () => Promise<Answer>): Promise<Answer> {
   try {
     return await ask()
@@ -243,7 +243,7 @@ function textOf({ summary, details }: Explanation): string {
 }
 
 interface Absences extends Answer {
-  /** `strangers`: packets of nodes that are not in the list. */
+  /** `strangers` lists the rejected packets from senders that are not in the nodelist. */
   readonly json: { readonly absent: readonly Explanation[]; readonly strangers?: readonly Refusal[] }
 }
 
@@ -254,17 +254,20 @@ async function readJson<T>(stats: ConfigurationMap, key: string): Promise<T | un
   return value?.type === 'str' ? (JSON.parse(value.value) as T) : undefined
 }
 
-/** With what has not become a change: a ring that does not come about, links that fail, nodes that cannot join. */
+/**
+ * Explains the latest membership changes and any current problems: a ring that fails to form, failing links, and nodes
+ * that cannot join.
+ */
 async function explainMembership(session: Session, count: number): Promise<Answer> {
   const stalls = [...(await explainLargePackets(session)), ...(await explainForming(session))]
   const records = await session.records()
   if (records.length === 0 && stalls.length > 0) return joined(...stalls)
   if (records.length === 0) throw new Failure(`${PROGRAM}: this daemon keeps no record of membership changes`)
-  // The quorum service would not say them while another ring forms.
+  // Take the members from the record, because the quorum service does not respond while a new ring forms.
   const { after, localNodeId } = records[0]!
   const { members } = after
   const others = members.filter(nodeId => nodeId !== localNodeId)
-  // The service that knows the rings does not answer during a stall.
+  // The cfg service, which reports ring status, does not respond during a stall.
   const rings = stalls.length === 0 ? await explainFaultyRings(session) : []
   const links = [...rings, ...(await explainTroubledLinks(session, others))]
   const absences = await explainAbsences(session, undefined, members)
@@ -279,7 +282,7 @@ async function explainLargePackets({ stats }: Session): Promise<Answer[]> {
   return explanation === undefined ? [] : [explained('mtu', explanation, report)]
 }
 
-/** Only old generations have redundant rings. */
+/** Reports faulty redundant rings, which only 1.4 and 2.4 have. */
 async function explainFaultyRings({ daemon }: Session): Promise<Answer[]> {
   if ((await wireOf(daemon)) === undefined) return []
   const rings = (await daemon.cfg.ringStatus()).map(({ name: address, status }, number) => ({
@@ -320,9 +323,9 @@ async function recordsOf(stats: ConfigurationMap): Promise<MembershipRecord[]> {
   }
 }
 
-/** What the flight recorder of a dead daemon has left, newest first; none where that has nothing. */
+/** The membership changes in the flight data file of a dead daemon, newest first. Empty if the file is unreadable. */
 async function leftChanges(terminal: Terminal, count: number): Promise<MembershipRecord[]> {
-  // Needs all that reads a configuration, which the answers of a daemon do not.
+  // Imported lazily: it loads the whole configuration parser, which queries to a running daemon do not need.
   const { flightDataFile, leftBehind } = await import('./blackbox.js')
   let data: FlightData
   try {
@@ -346,7 +349,9 @@ function explainRecords(records: readonly MembershipRecord[]): Answer {
 
 // ---- quorum ------------------------------------------------------------------------------------------------------
 
-/** Services other than the map let programs wait while a ring forms, and some never do. */
+/**
+ * Applies a timeout to a quorum request. All services except cmap block while a ring forms, and a ring may never form.
+ */
 async function promptly<T>(answer: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const said = 'Quorum is unknown while a new ring forms: corosync-explain membership says why it forms.'
@@ -386,7 +391,7 @@ async function explainVotes(session: Session): Promise<Answer> {
   ])
   const provider = given?.type === 'str' ? given.value : ''
   const info = provider === 'corosync_votequorum' ? await votes.info() : undefined
-  // Who is alive matters where somebody might lower the expected votes.
+  // Check which absent nodes are alive, because an administrator may consider lowering the expected votes.
   const absent = quorate ? [] : listed.filter(({ nodeId }) => !present.includes(nodeId))
   const alive = await aliveOf(session, absent)
   const facts: QuorumFacts = {
@@ -404,7 +409,7 @@ async function explainVotes(session: Session): Promise<Answer> {
   return explained('quorum', explainQuorum(facts), quorumData(facts))
 }
 
-/** Those of which something is heard, or whose hosts answer. */
+/** The ids of the given nodes that have sent packets recently or whose hosts respond. */
 async function aliveOf(session: Session, nodes: readonly ListedNode[]): Promise<number[]> {
   if (nodes.length === 0) return []
   const refusals = await recentRefusals(session)
@@ -479,7 +484,7 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
     effective: await numbers(daemon.map, 'runtime.config.totem.'),
     given: await numbers(daemon.map, 'totem.'),
     file,
-    // Only this project's daemon reports its file.
+    // Only corosync-ts reports the values in its configuration file; the C daemon does not.
     removesEarly: file === undefined || wire === '1.4' || wire === '2.4' ? undefined : removesEarly,
     nodes: await countedNodes(session, wire),
     wire,
@@ -489,7 +494,10 @@ async function timerFacts(session: Session): Promise<TimerFacts> {
   }
 }
 
-/** Those that make the token timeout longer: nodes on link 0 or, in a file of 2.x without a nodelist, members. */
+/**
+ * The node count that scales the token timeout: nodes on link 0 or, in a 2.x file without a nodelist, the member
+ * entries.
+ */
 async function countedNodes({ daemon, nodes }: Session, wire: string | undefined): Promise<number> {
   let members = 0
   if (wire === '2.4') for await (const _ of daemon.map.entries('totem.interface.0.member.')) members++
@@ -497,10 +505,10 @@ async function countedNodes({ daemon, nodes }: Session, wire: string | undefined
   return onLinkZero > 0 ? onLinkZero : members
 }
 
-/** What links that were never measured show. */
+/** The latency value of a link that has never been measured. */
 const NO_LATENCY = 0xffffffff
 
-/** Standstills of longer ago say nothing about the host as it is. */
+/** Scheduling stalls older than this are ignored, because they no longer reflect the host's condition. */
 const STANDSTILLS_MS = 3_600_000
 
 async function recentStandstill(stats: ConfigurationMap): Promise<number> {
@@ -514,7 +522,7 @@ async function recentStandstill(stats: ConfigurationMap): Promise<number> {
   return Math.max(0, ...Object.values(misses).map(({ timestamp, delay }) => (timestamp >= since ? delay : 0)))
 }
 
-/** Packets that are not encrypted although the configuration seems to ask for it. */
+/** Warns if traffic is unencrypted although the configuration appears to request encryption. */
 async function explainClearText({ daemon }: Session): Promise<Answer[]> {
   const texts = new Map<string, string>()
   for await (const [key, value] of daemon.map.entries('totem.')) if (value.type === 'str') texts.set(key, value.value)
@@ -522,7 +530,7 @@ async function explainClearText({ daemon }: Session): Promise<Answer[]> {
   return summary === undefined ? [] : [explained('security', { summary, details: [] })]
 }
 
-// ---- who is missing ----------------------------------------------------------------------------------------------
+// ---- absent nodes ------------------------------------------------------------------------------------------------
 
 async function explainAbsences(
   session: Session,
@@ -575,9 +583,9 @@ async function explainAbsences(
   return { json: { absent: explanations, strangers }, text: [...explanations.map(textOf), ...more].join('\n\n') }
 }
 
-/** What comes within this time counts: at least one ping of every link with the default timers. */
+/** How long to observe links: long enough for at least one ping per link with the default timers. */
 const LISTEN_MS = 1600
-/** Refusals older than this say nothing about now. */
+/** Packet rejections older than this are ignored. */
 const REFUSALS_MS = 5000
 
 async function recentRefusals({ stats }: Session): Promise<readonly Refusal[]> {
@@ -587,7 +595,7 @@ async function recentRefusals({ stats }: Session): Promise<readonly Refusal[]> {
 
 type Link = JoiningFacts['links'][number] & { readonly loss: number }
 
-/** What has come of the missing nodes lately, not since the start. */
+/** The link state of the missing nodes, with ping counts for a short observation window instead of since startup. */
 async function recentLinks(session: Session, nodeIds: readonly number[]): Promise<Map<number, JoiningFacts['links']>> {
   const read = () => Promise.all(nodeIds.map(nodeId => linksTo(session, nodeId)))
   const before = await read()

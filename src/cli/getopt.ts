@@ -1,20 +1,20 @@
-// Command lines as GNU getopt_long reads them, which the tools of corosync use: options and operands in any order, `--`
-// ends options, long names may be shortened as long as they are clear. In: the arguments and what the program knows.
-// Out: the options one by one, operands, and for what is wrong the words that getopt writes.
+// Parses command lines like GNU getopt_long, which the corosync tools use: options and operands in any order, `--` ends
+// the options, and long names may be abbreviated if unambiguous. In: the arguments and the accepted options. Out:
+// options, operands, and getopt's own error messages.
 
 export interface OptionSet {
-  /** As for getopt: letters, each followed by a colon where it takes an argument. */
+  /** Short options in getopt syntax: each letter is followed by a colon if it takes an argument. */
   readonly short: string
-  /** Long names and the short option that each stands for; a name without one stands for itself. */
+  /** Maps each long option to the name that it is reported as: a short option, or itself. */
   readonly long?: Readonly<Record<string, string>>
-  /** Long names that stand for themselves and take an argument. */
+  /** Long options that take an argument and have no short form. */
   readonly longWithArgument?: readonly string[]
 }
 
 export interface Option {
-  /** A letter, a long name that stands for itself, or '?' for what is wrong. */
+  /** The option's letter, its long name if it has no short form, or '?' for an error. */
   readonly name: string
-  /** Its argument; of '?' what getopt says. */
+  /** The option's argument; for '?', the error message. */
   readonly value: string
 }
 
@@ -73,7 +73,7 @@ function takesArgument(set: OptionSet, letter: string): boolean {
   return at >= 0 && set.short[at + 1] === ':'
 }
 
-/** The whole name, or those that it may be short for. */
+/** Expands an abbreviated long option. Returns the list of candidates if it is unknown or ambiguous. */
 function longName(typed: string, { long = {}, longWithArgument = [] }: OptionSet): string | readonly string[] {
   const names = [...new Set([...Object.keys(long), ...longWithArgument])]
   if (names.includes(typed)) return typed
@@ -83,8 +83,8 @@ function longName(typed: string, { long = {}, longWithArgument = [] }: OptionSet
 }
 
 /**
- * A whole decimal number, as strtoll reads it: blanks and a sign may stand before it. Undefined when it is none or out
- * of range.
+ * Parses a decimal integer like strtoll, allowing leading whitespace and a sign. Returns undefined if it is invalid or
+ * out of range.
  */
 export function wholeNumber(text: string, least: number, most: number): number | undefined {
   if (!/^\s*[+-]?\d+$/.test(text)) return undefined

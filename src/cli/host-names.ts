@@ -1,13 +1,13 @@
-// The names of addresses, for people who read them. A look-up inside this program would keep it from ending for as long
-// as a silent name server takes, ten seconds and more: getent asks the same sources, and can be ended.
+// Reverse lookups for tool output. They run in a getent child process, which uses the same sources and can be killed.
+// An in-process lookup would block the tool's exit for ten seconds or more if a name server does not respond.
 
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-/** Name servers that answer at all take far less. */
+/** The lookup timeout. A working name server responds much faster. */
 const ANSWER_MS = 2000
 
-/** Asks for all at once. An address without a name in time is not in the answer. */
+/** Looks up all addresses concurrently. Addresses that do not resolve in time are omitted from the result. */
 export async function hostNames(
   addresses: readonly string[],
   timeoutMs = ANSWER_MS,

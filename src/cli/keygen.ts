@@ -1,5 +1,5 @@
-// corosync-keygen: writes a key for sealed packets, which every node of a cluster needs. Its options, words and exit
-// codes are those of the C program (spec: tools 2).
+// corosync-keygen: generates the key for packet encryption and authentication, which every node of a cluster needs. Its
+// options, messages and exit codes match the C tool (spec: tools 2).
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { errorText } from '../engine/config/errors.js'
@@ -85,7 +85,7 @@ function gather(file: string, bytes: number, terminal: Terminal): Uint8Array {
   }
 }
 
-/** Readable for its owner alone from the first moment. An older key stays until the new one is complete. */
+/** Writes the key file, which only its owner can ever read. An existing key is kept until the new one is complete. */
 function write(path: string, key: Uint8Array, terminal: Terminal): void {
   const file = attempt(2, `Could not create ${path}`, () => new FileReplacement(path, 0o600))
   try {

@@ -1,16 +1,16 @@
-// The nodes that the configuration of a daemon lists, as its map has them.
+// Reads the nodelist from a running daemon's configuration map.
 
 import type { DaemonClient } from './daemon-client.js'
 
 export interface ListedNode {
   readonly nodeId: number
-  /** Undefined where the file gives none. */
+  /** Undefined if the configuration does not name the node. */
   readonly name: string | undefined
   readonly votes: number
   readonly addresses: readonly string[]
 }
 
-/** In the order of their ids. */
+/** Returns the nodes sorted by id. */
 export async function listedNodes({ map }: DaemonClient): Promise<ListedNode[]> {
   const places = new Map<string, { nodeId: number; name: string | undefined; votes: number; addresses: string[] }>()
   for await (const [key, value] of map.entries('nodelist.node.')) {

@@ -1,5 +1,5 @@
-// What the programs that measure a group's throughput share: rounds of a given time, in each of which messages of one
-// size are sent as fast as the ring takes them, and the line that says what came of it (spec: tools 10).
+// Shared code of the throughput benchmarks cpgbench and evsbench (spec: tools 10): timed rounds that send messages of
+// one size as fast as the ring accepts them, and the result line of a round.
 
 import type { Cluster } from '../library/cluster.js'
 import type { Member } from '../library/core/events.js'
@@ -7,15 +7,15 @@ import type { Group, JoinOptions } from '../library/core/group.js'
 import { getopt } from './getopt.js'
 import { Failure, type Terminal } from './tool.js'
 
-/** As the C programs have it. */
+/** The default length of a round, as in the C tools. */
 const SECONDS = 10
-/** On their way to the daemon at once: enough that it never waits for the next. */
+/** The size of one batch of sends: large enough that the daemon never waits for the next message. */
 const BATCH_BYTES = 1 << 20
 const BATCH_MESSAGES = 256
-/** On their way to this process at once. */
+/** The number of batches that may be sent but not yet delivered back to this process. */
 const BATCHES = 4
 
-/** Seconds of a round; undefined when only the usage was asked for. */
+/** Parses the command line and returns the length of a round in seconds, or undefined after printing the help. */
 export function roundSeconds(
   program: string,
   args: readonly string[],
@@ -36,24 +36,24 @@ export function roundSeconds(
 }
 
 export interface Round {
-  /** Messages that the ring has taken. */
+  /** The number of messages that the ring accepted. */
   readonly writes: number
-  /** Messages that have arrived, from whomever. */
+  /** The number of messages received from any sender. */
   readonly received: number
   readonly seconds: number
 }
 
 /**
- * Sends to groups, in turn, as fast as the ring takes it, and as what was sent comes back: more would wait in the
- * daemon without bound.
+ * Sends to several groups round-robin, paced by the delivery of its own messages. Without pacing, the daemon's queue
+ * would grow without bound.
  */
 export class GroupLoad {
   readonly #self: number
   readonly #groups: Group[] = []
   #received = 0
-  /** Sent and not back yet. */
+  /** The number of messages sent but not yet delivered back. */
   #away = 0
-  /** Why nothing more comes back. */
+  /** The error that closed a group, after which nothing more is delivered. */
   #lost: Error | undefined
   #room: { readonly most: number; resolve(): void; reject(error: Error): void } | undefined
 
@@ -103,7 +103,7 @@ export class GroupLoad {
     if (this.#room !== undefined && this.#away <= this.#room.most) this.#room.resolve()
   }
 
-  /** Until at most so many are away. */
+  /** Waits until at most `most` messages are in flight. */
   async #roomFor(most: number): Promise<void> {
     if (this.#away <= most) return
     if (this.#lost !== undefined) throw this.#lost
@@ -114,7 +114,7 @@ export class GroupLoad {
   }
 }
 
-/** `what` was counted: `messages received`, `Writes`. */
+/** Formats the result of a round. `what` labels the count: `messages received` or `Writes`. */
 export function roundLine(count: number, what: string, bytes: number, seconds: number): string {
   const [each, time] = [String(bytes).padStart(5), seconds.toFixed(3).padStart(7)]
   const rate = (count / seconds).toFixed(3).padStart(9)

@@ -13,7 +13,8 @@ export async function setKey(map: ConfigurationMap, key: string, value: MapValue
   } catch (error) {
     const { number, name } = errorOf(error)
     const { limit } = error as ClusterError
-    // C tools print the name only, and this one says enough.
+    // The C tools print only the error name. Append the exceeded limit, except for NAME_TOO_LONG, which explains
+    // itself.
     const said = limit === undefined || number === CsError.NAME_TOO_LONG ? name : `${name}: ${limit}`
     throw new Failure(`Failed to set key ${key}. Error ${said}`)
   }
@@ -27,7 +28,7 @@ export async function deleteKey(map: ConfigurationMap, key: string): Promise<voi
   }
 }
 
-/** A step that may fail: the reason is written, and the others are done all the same. */
+/** Awaits a step and prints its Failure instead of throwing it, so that later steps still run. */
 export async function told(step: Promise<void>, terminal: Terminal): Promise<void> {
   try {
     await step
@@ -37,7 +38,7 @@ export async function told(step: Promise<void>, terminal: Terminal): Promise<voi
   }
 }
 
-/** What cannot be deleted stays. Gives how many keys there were. */
+/** Deletes all keys with a prefix, reporting those that cannot be deleted. Returns the number of keys found. */
 export async function deletePrefix(map: ConfigurationMap, prefix: string, terminal: Terminal): Promise<number> {
   let found = 0
   for await (const key of map.keys(prefix)) {
@@ -47,7 +48,7 @@ export async function deletePrefix(map: ConfigurationMap, prefix: string, termin
   return found
 }
 
-/** Shows changes until a line that begins with q, the end of the input, or that of the daemon. */
+/** Prints changes until the user enters a line starting with q, standard input closes, or the daemon exits. */
 export async function watchKeys(
   map: ConfigurationMap,
   keys: readonly string[],
@@ -73,7 +74,7 @@ export async function watchKeys(
   } catch (error) {
     throw new Failure(`Dispatch error ${errorOf(error).name}`, 0)
   } finally {
-    // An input that stays open would keep the program.
+    // An open standard input would keep the process alive.
     process.stdin.destroy()
   }
 }

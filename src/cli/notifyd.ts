@@ -20,9 +20,9 @@ import { Failure, type Terminal, toolAccess } from './tool.js'
 const PROGRAM = 'corosync-notifyd'
 
 const END_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGQUIT'] as const
-/** What waits for names while the network is down is given up after this. */
+/** At shutdown, how long to wait for notifications that are blocked on name lookups. */
 const LAST_WORDS_MS = 3000
-/** A notification does not wait any longer for the name of its node, and has the address instead. */
+/** The timeout for looking up a node's name. After it, the notification uses the address. */
 const NAME_MS = 2000
 
 const USAGE = `usage:
@@ -182,7 +182,7 @@ async function follow(
   }
 }
 
-/** Names of nodes, each looked up by itself: a name server that does not answer delays no other name. */
+/** Resolves node names independently, so that one slow lookup does not delay the others. */
 class NodeNames {
   readonly #log: NotifydLog
   readonly #asked = new Map<string, Promise<string>>()
@@ -191,7 +191,10 @@ class NodeNames {
     this.#log = log
   }
 
-  /** The address itself if it has no name, or none in time. Changes that come together share a look-up. */
+  /**
+   * Returns the name, or the address if the lookup fails or times out. Concurrent requests for one address share a
+   * lookup.
+   */
   of(address: string): Promise<string> {
     let name = this.#asked.get(address)
     if (name === undefined) {

@@ -1,7 +1,7 @@
 // The names that keys had in corosync 1.x. In: keys of the configuration map and the stats map. Out: paths of objects.
 // Keys that are new since then keep their names.
 
-/** Interfaces were several objects of one name. */
+/** In 1.x, all interfaces were objects with the same name and no number. */
 const ALWAYS: readonly (readonly [RegExp, string])[] = [[/^(totem\.interface\.)\d+\./, '$1']]
 
 const ON_OLD_NODES: readonly (readonly [RegExp, string])[] = [
@@ -13,7 +13,10 @@ const ON_OLD_NODES: readonly (readonly [RegExp, string])[] = [
   [/^stats\.ipcs\.global\./, 'runtime.connections.'],
 ]
 
-/** `old`: the node uses the protocol of corosync 1.x or 2.x, so that people and scripts expect its names. */
+/**
+ * Maps a key to its 1.x path. `old` is true if the node uses the 1.x or 2.x protocol, where users and scripts expect
+ * the old names.
+ */
 export function objectPath(key: string, old: boolean): string {
   const [form, path] = [...(old ? ON_OLD_NODES : []), ...ALWAYS].find(([form]) => form.test(key)) ?? []
   return form === undefined ? key : key.replace(form, path!)

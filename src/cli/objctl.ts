@@ -1,7 +1,7 @@
-// corosync-objctl: the tool of corosync 1.x for its tree of objects, over the configuration map that took the tree's
-// place. Its options and words are those of 1.4 (spec: tools 9.1). An object is what its keys have in common: `totem`
-// is all that starts with `totem.`, so that one without keys cannot be. On a node that uses the protocol of 1.x or 2.x,
-// the counters of the ring are in the tree as well, under their names of then.
+// corosync-objctl: the corosync 1.x tool for the object database, implemented on the configuration map that replaced
+// it. Its options and messages match 1.4 (spec: tools 9.1). An object is a key prefix: `totem` is every key that starts
+// with `totem.`, so empty objects cannot exist. On a node that uses the 1.x or 2.x protocol, the ring's counters also
+// appear, under their old names.
 
 import { readFileSync } from 'node:fs'
 import { CsError } from '../base/cs-errors.js'
@@ -38,11 +38,11 @@ usage:  corosync-objctl [-b] object.key ...               Print an object
         corosync-objctl -p <filename> Load in config from the specified file.
 `
 
-/** Of no interest to users: printed when everything is asked for. */
+/** Keys with this prefix are left out of the default listing; -a includes them. */
 const INTERNAL = 'internal_configuration.'
-/** Only nodes with the protocol of 1.x or 2.x have it. */
+/** This key exists only on nodes that use the 1.x or 2.x protocol. */
 const OLD_WIRE = 'runtime.totem.wire'
-/** As 1.4 ends when there is no file. */
+/** The exit status of 1.4 when the file is missing. */
 const NO_FILE = 255
 
 export function objctl(args: readonly string[], terminal: Terminal): Promise<number> {
@@ -79,7 +79,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
       if (old) await stats.connect()
     } catch (error) {
       const { number } = errorOf(error)
-      // Nobody there was "try again" in 1.x.
+      // 1.x reported a missing daemon as "try again".
       const told = number === CsError.LIBRARY ? CsError.TRY_AGAIN : number
       throw new Failure(`Could not initialize objdb library. Error ${told}`)
     }
@@ -93,11 +93,11 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
 
 interface Job {
   readonly map: ConfigurationMap
-  /** Only on a node with an old protocol. */
+  /** The stats map; used only on nodes with the 1.x or 2.x protocol. */
   readonly stats: ConfigurationMap | undefined
   readonly operands: readonly string[]
   readonly file: string
-  /** Binary values are shown. */
+  /** Print the content of binary values. */
   readonly binary: boolean
   readonly json: boolean
   readonly terminal: Terminal
@@ -142,7 +142,7 @@ async function act(action: string, job: Job): Promise<void> {
 async function readObjects({ map, stats, operands }: Job, all: boolean): Promise<KeyAndValue[]> {
   const entries: KeyAndValue[] = []
   if (stats !== undefined) {
-    // A path may be an old name, which no prefix of the maps finds.
+    // Read all keys, because a path may be a 1.x name that matches no key prefix.
     for await (const entry of map.entries('')) entries.push(entry)
     for await (const entry of stats.entries('')) if (objectPath(entry[0], true) !== entry[0]) entries.push(entry)
     const isIn = (name: string, path: string) => name.startsWith(`${path}.`)
@@ -160,7 +160,7 @@ async function readObjects({ map, stats, operands }: Job, all: boolean): Promise
   return entries
 }
 
-/** 1.4 leaves out the name of the object that was asked for, unless it is at the top of the tree. */
+/** Like 1.4, omits the name of the requested object from the path, unless it is a top-level object. */
 function printedPath(key: string, operands: readonly string[], old: boolean): string {
   const path = objectPath(key, old)
   const asked = old ? operands.find(each => each.includes('.') && path.startsWith(`${each}.`)) : undefined
@@ -178,7 +178,7 @@ function checkObject(path: string): void {
   }
 }
 
-/** An object with all that is in it, or a single key. */
+/** Deletes an object with all its keys, or a single key. */
 async function destroy(map: ConfigurationMap, path: string, terminal: Terminal): Promise<void> {
   if ((await deletePrefix(map, `${path}.`, terminal)) > 0) return
   if ((await map.get(path)) === undefined) {
@@ -187,7 +187,10 @@ async function destroy(map: ConfigurationMap, path: string, terminal: Terminal):
   await deleteKey(map, path)
 }
 
-/** A key keeps its type; new ones have that with which the daemon reads them from its file, or are text. */
+/**
+ * Sets a key. An existing key keeps its type; a new key gets the type that it has in corosync.conf, or else is a
+ * string.
+ */
 async function write(map: ConfigurationMap, assignment: string, terminal: Terminal): Promise<void> {
   const [, key, text] = /^([^=]+\.[^=.]+)=(.*)$/s.exec(assignment) ?? []
   if (key === undefined || text === undefined) throw new Failure(`Can't find parent object of "${assignment}"`)

@@ -1,13 +1,13 @@
-// The name under which ps, top and the statistics of the daemon know a program: its own, where it would be `node`.
+// Sets the process name that ps, top and the daemon's statistics show to the tool's name instead of `node`.
 
 import { writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
-/** Linux keeps fifteen bytes of it. The arguments stay as they are; process.title would write over them. */
+/** Linux truncates the name to 15 bytes. Unlike process.title, this does not overwrite the arguments. */
 export function nameProcess(): void {
   try {
     writeFileSync('/proc/self/comm', basename(process.argv[1] ?? ''))
   } catch {
-    // Other systems know no such file, and nothing depends on the name.
+    // The file exists only on Linux, and nothing depends on the name.
   }
 }

@@ -11,12 +11,9 @@ import { listedNodes } from './listed-nodes.js'
 export interface Voter {
   readonly nodeId: number
   readonly local: boolean
-  /** That of the configuration, else that of its first address. */
+  /** The name in the nodelist, or else the name of the node's first address. */
   readonly name: string
-  /**
-   * One per address: its name, then those of its further addresses. What was not asked for, or has no name, is the
-   * address.
-   */
+  /** One name per address, starting with `name`. An address that was not looked up or did not resolve appears as is. */
   readonly names: readonly string[]
   readonly addresses: readonly string[]
   readonly votes: number
@@ -25,23 +22,23 @@ export interface Voter {
 
 export interface QuorumReport {
   readonly date: string
-  /** '' for none. */
+  /** The quorum provider, or '' if none is configured. */
   readonly provider: string
   readonly localNodeId: number
   readonly ring: { readonly nodeId: number; readonly seq: number }
   readonly quorate: boolean
-  /** Undefined where the provider counts no votes. */
+  /** Undefined unless the provider is votequorum. */
   readonly votequorum: VoteInfo | undefined
-  /** In the order of the daemon. */
+  /** The members, in the order that the daemon reports them. */
   readonly voters: readonly Voter[]
 }
 
 export type NodeNames = 'names' | 'addresses'
 
-/** What will be shown of nodes: no other names are looked up. */
+/** Selects which node names are displayed, and therefore looked up. */
 export interface NameStyle {
   readonly names: NodeNames
-  /** One per address. */
+  /** Show a name for every address of a node, not only the first. */
   readonly allNames: boolean
 }
 

@@ -7,7 +7,7 @@ import type { NameStyle, QuorumReport, Voter } from './quorum-report.js'
 export interface ReportStyle extends NameStyle {
   readonly order: 'a' | 'n' | 'i'
   readonly hexadecimal: boolean
-  /** The column of the quorum device, also where there is none. */
+  /** Show the Qdevice column even if no quorum device is registered. */
   readonly deviceColumn: boolean
 }
 
@@ -49,7 +49,7 @@ export function reportLines(report: QuorumReport, style: ReportStyle): string[] 
   ]
 }
 
-/** The list of nodes, an empty line before it. */
+/** The table of nodes, preceded by an empty line. */
 export function voterLines({ voters, votequorum }: QuorumReport, style: ReportStyle): string[] {
   const registered = voters.some(voter => voter.device.registered)
   const column = votequorum !== undefined && (style.deviceColumn || registered)
@@ -66,7 +66,7 @@ export function voterLines({ voters, votequorum }: QuorumReport, style: ReportSt
       `${nodeIdText(voter.nodeId, style)} ${String(voter.votes).padStart(10)}${state} ${escapeControls(name)}${voter.local ? ' (local)' : ''}`,
     )
   }
-  // Also when it is registered on other nodes only: this one knows its name from them.
+  // List the device even if it is registered only on other nodes, which have sent its name to this node.
   if (registered && votequorum !== undefined) {
     const { device } = votequorum
     const votes = device.castsVote ? device.votes : 0
@@ -107,7 +107,7 @@ function ordered(voters: readonly Voter[], style: ReportStyle): readonly Voter[]
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 
-/** As ctime writes it. */
+/** Formats a date like ctime(3). */
 function localTime(date: Date): string {
   const two = (number: number) => String(number).padStart(2, '0')
   const day = `${DAYS[date.getDay()]} ${MONTHS[date.getMonth()]} ${String(date.getDate()).padStart(2)}`

@@ -82,7 +82,7 @@ export async function quorumtool(args: readonly string[], terminal: Terminal): P
   }
 }
 
-/** The status with which the option ends the tool; undefined to go on. */
+/** Applies one option. Returns an exit status if the tool must exit, otherwise undefined. */
 function take(name: string, value: string, wishes: Wishes, terminal: Terminal): number | undefined {
   const number = (min: number, max: number, problem: string): number | undefined => {
     const found = wholeNumber(value, min, max)
@@ -154,7 +154,7 @@ async function act(wishes: Wishes, services: Services, terminal: Terminal): Prom
   const votes = provider === VOTEQUORUM ? services.votes : undefined
   const { action } = wishes
   if (action === 'v' || action === 'e' || action === 'f') return change(action, wishes, services, votes)
-  // Without votes to count the C program prints no status, and fails; programs that ask for JSON get what there is.
+  // Without votequorum, the C tool prints no status and fails. With --json, the available data is still printed.
   if (action === 'm' && votes === undefined) terminal.out('\nQuorum is not configured - cannot monitor')
   if (action !== 'l' && votes === undefined && !wishes.json) {
     throw new Failure('Unable to start votequorum status tracking: CS_ERR_BAD_HANDLE')
@@ -171,9 +171,11 @@ async function act(wishes: Wishes, services: Services, terminal: Terminal): Prom
   return report.quorate ? 0 : NOT_QUORATE
 }
 
-/** Fails in the order, and with the spelling, of the C program. The provider of quorum; '' for none. */
+/**
+ * Connects to the services and returns the quorum provider ('' if none). Errors have the C tool's order and spelling.
+ */
 async function connect({ daemon, quorum, votes }: Services): Promise<string> {
-  // All at once: each connection costs the daemon milliseconds, and the tool would wait for one after the other.
+  // Connect concurrently, because each connection takes the daemon several milliseconds.
   const [map, own, cfg, counted] = await Promise.all(
     [daemon.map, quorum, daemon.cfg, votes].map(service =>
       service.connect().then(
@@ -223,7 +225,7 @@ async function change(
   }
 }
 
-/** One status at first and after each change, until the daemon goes. */
+/** Prints the status at the start and after each change, until the daemon exits. */
 async function monitor(
   wishes: Wishes,
   services: Services,

@@ -1,7 +1,7 @@
-// Replaces a file as a whole: after a crash or on a full disk, the old contents or the new ones are there, never a
-// part. In: a path, bytes. A new file is written beside the old one, synchronized to disk, and renamed. Owner, group
-// and mode stay, and a symbolic link keeps pointing to the file. What a rename would break is overwritten instead: a
-// file with several hard links, one that is mounted by itself, a device, one in a folder that the user must not change.
+// Replaces a file atomically: after a crash or on a full disk, it has either the old or the new contents. In: a path,
+// bytes. A temporary file is written in the same directory, synced and renamed. Owner, group, mode and symbolic links
+// are preserved. Files that a rename cannot replace are overwritten in place: hard-linked files, mount points, devices,
+// and files in a directory that the user cannot write to.
 
 import { randomBytes } from 'node:crypto'
 import {
@@ -25,21 +25,21 @@ import {
 } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 
-/** As the kernel follows. */
+/** The maximum number of symbolic links to follow, as in the kernel. */
 const LINKS_MAX = 40
-/** The folder or the owner of the file does not let this user replace it. */
+/** Errors that mean the directory's permissions or the file's owner prevent a replacement. */
 const DENIED: ReadonlySet<string | undefined> = new Set(['EACCES', 'EPERM', 'EROFS'])
-/** The file is a mount of its own, as containers have them. */
+/** Errors that mean the file is itself a mount point, as is common in containers. */
 const MOUNTED: ReadonlySet<string | undefined> = new Set(['EBUSY', 'EXDEV'])
 
-/** Throws errors of node:fs. `close` has to be called in any case. */
+/** One replacement of a file. Throws node:fs errors. The caller must always call `close`. */
 export class FileReplacement {
   readonly #target: string
-  /** The new file; undefined when the old one is overwritten. */
+  /** The path of the temporary file; undefined when overwriting in place. */
   #beside: string | undefined
   #fd: number
 
-  /** `mode`: of a file that does not exist yet, less what the process masks. */
+  /** `mode` applies only if the file does not exist yet, and is reduced by the umask. */
   constructor(path: string, mode = 0o666) {
     this.#target = targetOf(path)
     const old = statSync(this.#target, { throwIfNoEntry: false })
@@ -76,7 +76,7 @@ export class FileReplacement {
     syncFolder(dirname(this.#target))
   }
 
-  /** Without a successful `write` before, the old file stays. */
+  /** Releases the file. The old contents remain unless `write` succeeded. */
   close(): void {
     if (this.#fd >= 0) closeSync(this.#fd)
     this.#fd = -1
@@ -98,7 +98,7 @@ function codeOf(error: unknown): string | undefined {
   return (error as NodeJS.ErrnoException).code
 }
 
-/** Behind all symbolic links, also where the last one points to nothing yet. */
+/** Resolves all symbolic links, even if the last one is dangling. */
 function targetOf(path: string): string {
   let target = path
   for (let links = 0; links < LINKS_MAX; links++) {
@@ -116,7 +116,9 @@ function targetOf(path: string): string {
   return target
 }
 
-/** Undefined if this user must not replace the old file, but may write to it. */
+/**
+ * Creates the temporary file. Returns undefined if the user may not replace the old file and must overwrite it instead.
+ */
 function openBeside(
   target: string,
   old: Stats | undefined,
@@ -125,7 +127,7 @@ function openBeside(
   const path = `${target}.new-${randomBytes(4).toString('hex')}`
   let fd: number | undefined
   try {
-    // Nobody else may read it before it has the mode of the old one.
+    // Keep the file private until it has the mode of the old one.
     fd = openSync(path, 'wx', old === undefined ? mode : 0o600)
     if (old === undefined) return { path, fd }
     const { uid, gid } = fstatSync(fd)
@@ -146,7 +148,7 @@ function openOld(target: string): number {
   return openSync(target, statSync(target).isFile() ? 'r+' : 'w')
 }
 
-/** What the file has is only cut off at the end, and comes back if there is no room for more. */
+/** Overwrites in place and truncates last, so that the old contents can be restored if the disk is full. */
 function overwrite(fd: number, bytes: Uint8Array): void {
   if (!fstatSync(fd).isFile()) {
     writeWhole(fd, bytes)
@@ -164,14 +166,14 @@ function overwrite(fd: number, bytes: Uint8Array): void {
   }
 }
 
-/** On a disk that is nearly full, a write may end early. The next one then fails, and says why. */
+/** Retries short writes, which occur on a nearly full disk. The retry then fails with the actual error. */
 function writeWhole(fd: number, bytes: Uint8Array, at: number | null = null): void {
   for (let done = 0; done < bytes.length; ) {
     done += writeSync(fd, bytes, done, bytes.length - done, at === null ? null : at + done)
   }
 }
 
-/** The new name is to outlive a crash, too. Not every file system can do this. */
+/** Syncs the directory so that the rename survives a crash. Not every file system supports this. */
 function syncFolder(path: string): void {
   try {
     const fd = openSync(path, 'r')
@@ -181,6 +183,6 @@ function syncFolder(path: string): void {
       closeSync(fd)
     }
   } catch {
-    // The rename is in order all the same.
+    // The rename itself has succeeded.
   }
 }

@@ -1,5 +1,5 @@
-// `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the arguments after that word.
-// Out: the file, or the state directory of this node; a line that says what was done.
+// `corosync-services backup FILE` and `restore FILE` (docs/how-to/operations.md). In: the subcommand's arguments. Out:
+// the backup file or this node's state directory, and a summary line.
 
 import { mainFilePath } from '../engine/config/default-files.js'
 import { connect } from '../library/connect.js'
@@ -21,7 +21,7 @@ export async function backupCommand(
   terminal: Terminal,
 ): Promise<void> {
   const wrong = (message: string): Failure => new Failure(`${PROGRAM}: ${message}\n${usage}`)
-  // The errors of a configuration name the daemon's option -c.
+  // Accept -c too, because configuration errors mention that option of the daemon.
   const known = command === 'restore' ? { short: 'hc:', longWithArgument: RESTORE_OPTIONS } : { short: 'h' }
   const { options, operands } = getopt(PROGRAM, args, { ...known, long: { help: 'h' } })
   const values = new Map<string, string>()

@@ -19,9 +19,9 @@ import { Failure, statusOf, type Terminal } from './tool.js'
 
 const PROGRAM = 'corosync-services'
 const SERVE = 'serve'
-/** Root and its group. */
+/** The default socket permissions: read and write for the owner and the group. */
 const SOCKET_MODE = '660'
-/** The next number means "no change" to chown. */
+/** The largest valid group id: chown treats 0xffffffff as "no change". */
 const GID_MAX = 0xffff_fffe
 const MS_PER_S = 1000
 const READY_S = 60
@@ -55,7 +55,7 @@ options of restore:
 
 exit status: 0; 1 after an error, or if the list may be out of date; 2 if --ready timed out`
 
-/** By name. An option without an argument has an empty value. */
+/** Option values by name. An option without an argument has an empty value. */
 type Options = ReadonlyMap<string, string>
 
 export function servicesTool(args: readonly string[], terminal: Terminal): Promise<number> {

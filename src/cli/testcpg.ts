@@ -1,5 +1,5 @@
-// testcpg: type a line here, see it on every node (spec: tools 10). Its output is that of the C engine's test program
-// of this name.
+// testcpg: sends each typed line to a group and prints it on every member (spec: tools 10). Its output matches the C
+// engine's test program.
 
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline'
@@ -11,7 +11,7 @@ import type { GroupEvent, Member, MemberChange } from '../library/core/events.js
 import { getopt } from './getopt.js'
 import { errorOf, statusOf, type Terminal } from './tool.js'
 
-/** As a C program passes it: with its NUL. */
+/** The default group name includes the trailing NUL, as in the C tool. */
 const GROUP = 'GROUP\0'
 const NUL = new Uint8Array(1)
 
@@ -58,7 +58,7 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
     await group.leave()
   })()
   const error = await Promise.race([typed.then(() => undefined), end])
-  // An input that stays open would keep the program.
+  // An open standard input would keep the process alive.
   process.stdin.destroy()
   await cluster.close()
   terminal.out(`Finalize  result is ${error === undefined ? 1 : errorOf(error).number} (should be 1)`)
@@ -118,7 +118,7 @@ class Callbacks {
   }
 }
 
-/** The bytes of an id as they lie in memory. */
+/** Formats a node id as an IPv4 address, least significant byte first. */
 function dottedId(nodeId: number): string {
   return [nodeId, nodeId >>> 8, nodeId >>> 16, nodeId >>> 24].map(byte => byte & 0xff).join('.')
 }

@@ -1,5 +1,5 @@
-// What the tools share: their output, their exit, and the access to the daemon's services. A tool is a function from
-// its arguments to an exit status.
+// Code shared by all tools: output, exit handling, and access to the daemon's services. A tool is a function from its
+// arguments to an exit status.
 
 import { basename } from 'node:path'
 import { escapeControls } from '../base/printable.js'
@@ -11,15 +11,12 @@ import { daemonAccess, daemonOptions } from '../library/remote/daemon-access.js'
 import { nameProcess } from './process-name.js'
 
 export interface Terminal {
-  /** One line, or several; the last newline is added. Bytes that are no UTF-8 stand as in base/wire/text.ts. */
+  /** Prints text and appends a newline. Bytes that are not valid UTF-8 are represented as in base/wire/text.ts. */
   out(text: string): void
   err(text: string): void
 }
 
-/**
- * Once nothing can be written any more, the status with which the program ends: 0 when nobody reads, 1 when there is no
- * room.
- */
+/** The exit status once standard output has failed: 0 for a closed pipe, 1 for other errors such as a full disk. */
 let unwritable: 0 | 1 | undefined
 
 const TERMINAL: Terminal = {
@@ -33,8 +30,8 @@ const TERMINAL: Terminal = {
 export type Tool = (args: readonly string[], terminal: Terminal) => Promise<number>
 
 /**
- * Runs a tool as a program. A reader that has seen enough (`| head`) ends it quietly, with the next line that it would
- * write: what the last one announced is still done. A full disk ends it in the same way, but not quietly.
+ * Runs a tool as a process. If the reader closes the pipe (`| head`), the tool exits quietly at its next write, so an
+ * action that it has already announced still completes. A full disk stops it in the same way, with an error message.
  */
 export async function runTool(tool: Tool, args: readonly string[]): Promise<void> {
   nameProcess()
@@ -45,13 +42,13 @@ export async function runTool(tool: Tool, args: readonly string[]): Promise<void
     TERMINAL.err(`${basename(process.argv[1] ?? '')}: cannot write the output: ${errorText(error)}`)
     process.exitCode = 1
   })
-  // There is nowhere to say so.
+  // A failure of standard error cannot be reported.
   process.stderr.on('error', () => {})
   const status = await tool(args, TERMINAL)
   process.exitCode = unwritable === 1 ? 1 : status
 }
 
-/** Ends a tool with this status; its message is written first, where there is one. */
+/** An error that makes the tool print its message, if any, and exit with `status`. */
 export class Failure extends Error {
   readonly status: number
 
@@ -61,7 +58,7 @@ export class Failure extends Error {
   }
 }
 
-/** The status of a tool that may end with a Failure, or lose its daemon. */
+/** Awaits a tool and converts a Failure or ClusterError into a message and an exit status. */
 export async function statusOf(run: Promise<number>, terminal: Terminal): Promise<number> {
   try {
     return await run
@@ -72,12 +69,14 @@ export async function statusOf(run: Promise<number>, terminal: Terminal): Promis
   }
 }
 
-/** A tool waits as long as the tools of the C engine do for a daemon that is starting. */
+/** Access to the daemon, which waits for a starting daemon as long as the C tools do. */
 export function toolAccess(): ServiceAccess {
   return daemonAccess(daemonOptions())
 }
 
-/** The number by which older messages tell an error, and the name by which newer ones do. Others are thrown on. */
+/**
+ * The number and name of a ClusterError; older C messages print the number, newer ones the name. Rethrows other errors.
+ */
 export function errorOf(error: unknown): { readonly number: number; readonly name: string } {
   if (!(error instanceof ClusterError)) throw error
   return { number: error.number, name: error.code }

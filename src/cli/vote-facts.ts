@@ -1,6 +1,5 @@
-// What explains the votes of this part of the cluster. In: the answer of the vote quorum service, and the map for what
-// that does not say: which nodes decide between halves, whether all are waited for, and a quorum device that is
-// configured but does not run.
+// Collects the facts that explain this partition's votes. In: the votequorum service's response, plus the configuration
+// map for the tie-breaker nodes, the wait_for_all status, and a quorum device that is configured but not running.
 
 import type { ConfigurationMap } from '../library/core/cmap.js'
 import type { VoteInfo } from '../library/core/votequorum.js'

@@ -1,6 +1,6 @@
-// The agent of the availability manager on this node: a program of its own that starts and stops with the daemon. When
-// it ends by itself, it is started again, after a pause that grows. In: the times at which the node is ready and at
-// which it shuts down. Out: a child process, its log lines, its reports. Must not know: applications.
+// Supervises this node's availability agent, a child process that starts and stops with the daemon. If the agent exits
+// unexpectedly, it is restarted with exponential backoff. In: the node's readiness and shutdown. Out: a child process,
+// its log lines, its reports. Must not know: applications.
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -12,31 +12,31 @@ import { PROGRAM_STOP_MS } from './service-programs.js'
 
 const PROGRAM = fileURLToPath(new URL('../../../bin/corosync-amf', import.meta.url))
 const PAUSE_MS = 500
-/** After this time, the page says that the agent does not answer. */
+/** The timeout for a report, after which the status page says that the agent does not respond. */
 const REPORT_MS = 2000
-/** The guard kills an agent that hangs. If both hang, the daemon does, this much later. */
+/** The guard process kills a hung agent. If the guard hangs too, the daemon kills the agent this much later. */
 const WATCH_MS = 500
 const PAUSE_MAX_MS = 60_000
-/** The agent ends everything in this time, and has some more for itself. */
+/** The time that the agent gets to stop all components, plus a margin to exit. */
 export const AGENT_STOP_MS = AGENT_CLOSE_MS + 10_000
 
 export const REPORT_REQUEST = 'report'
 
-/** What the agent sends to the daemon. */
+/** A message from the agent to the daemon. */
 export type AgentNotice =
   | { readonly level: LogLevel; readonly message: string }
   /** The answer to a REPORT_REQUEST. */
   | { readonly report: object }
-  /** A heartbeat, with the time until the next one is overdue, and the time that the components may take to stop. */
+  /** A heartbeat, with the timeout for the next heartbeat and the time that the components may take to stop. */
   | { readonly hangMs: number; readonly stopMs: number }
 
 export interface AvailabilityAgentOptions {
   readonly logger: Logger
-  /** Of the daemon's sockets. */
+  /** The name prefix of the daemon's IPC sockets. */
   readonly ipcPrefix: string
-  /** With the applications. */
+  /** The path of amf.conf, which defines the applications. */
   readonly file: string
-  /** Command line after that of Node.js. Left out: that of corosync-amf. */
+  /** The arguments to Node.js. Defaults to running `corosync-amf agent`. */
   readonly command?: readonly string[]
   readonly pauseMs?: number
 }
@@ -46,13 +46,16 @@ export class AvailabilityAgent {
   #child: ChildProcess | undefined
   #pauseMs: number
   #restart: NodeJS.Timeout | undefined
-  /** Until the agent counts as hung. It is counted down, so that a stall of the daemon is not blamed on the agent. */
+  /**
+   * The time left until the agent counts as hung. It is a countdown, so that a stall of the daemon does not count
+   * against the agent.
+   */
   #leftMs = Number.POSITIVE_INFINITY
   #stopMs = 0
   #isStarted = false
   #isStopping = false
   #ended: () => void = () => {}
-  /** Those who wait for the next report. */
+  /** The callbacks that wait for the next report. */
   #waiting: ((report: object) => void)[] = []
 
   constructor(options: AvailabilityAgentOptions) {
@@ -64,14 +67,14 @@ export class AvailabilityAgent {
     return this.#child !== undefined
   }
 
-  /** When the node is ready. Further calls have no effect. */
+  /** Starts the agent once the node is ready. Further calls have no effect. */
   start(): void {
     if (this.#isStarted || this.#isStopping) return
     this.#isStarted = true
     this.#start()
   }
 
-  /** Resolves when it has ended what runs here, and itself. */
+  /** Resolves when the agent has stopped this node's components and exited. */
   async stop(): Promise<void> {
     this.#isStopping = true
     clearTimeout(this.#restart)
@@ -82,13 +85,13 @@ export class AvailabilityAgent {
     })
     this.#log('notice', `Ending the applications of this node before it leaves the ring. pid=${child.pid}`)
     child.kill('SIGTERM')
-    // A stop that fails is followed by a cleanup.
+    // Allow twice the stop time, because a failed stop is followed by a cleanup.
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.min(AGENT_STOP_MS + 2 * this.#stopMs, PROGRAM_STOP_MS))
     await ended
     clearTimeout(timer)
   }
 
-  /** What the agent knows of all applications, for the page that shows them. */
+  /** Requests the agent's view of all applications, for the availability page. */
   report(): Promise<object> {
     return new Promise((resolve, reject) => {
       if (this.#child?.connected !== true) throw new Error('the agent of this node does not run; the log says why')

@@ -1,5 +1,5 @@
-// The daemon from the moment its executive runs until its end: signals, readiness, the heartbeat, and the ways out.
-// In: signals, what the executive reports. Out: log lines, exit status. The ways out (docs/reference/daemon.md):
+// The daemon's main thread, from the start of the executive until exit: signals, readiness, the heartbeat and shutdown.
+// In: signals, reports from the executive. Out: log lines, exit status. The exit paths (docs/reference/daemon.md):
 //   orderly       on a signal, the executive leaves the ring and confirms it; then the process exits with 0
 //   executive     it stops or dies unexpectedly: a log line, a flight record, its own exit status
 //   main thread   an exception, or process.exit: the `exit` handler stops the executive, with a time limit
@@ -56,7 +56,7 @@ export interface DaemonParts {
 export class Daemon {
   readonly #parts: DaemonParts
   readonly #flight: FlightFiles
-  /** Undefined after it has ended. */
+  /** Undefined after the executive has exited. */
   #executive: ExecutiveHandle | undefined
   #heartbeat: Int32Array | undefined
   #leaving = false
@@ -69,7 +69,7 @@ export class Daemon {
     this.#flight = new FlightFiles(parts.stateDirectory, parts.logger)
   }
 
-  /** Returns at once; from now on the process ends in one of the ways above. */
+  /** Starts the executive and returns at once. The process then exits through one of the paths in the file header. */
   run(): void {
     for (const signal of ENDING_SIGNALS) process.on(signal, () => this.#signalled())
     // In the C daemon, this signal dumps the state of the services. No service has such a dump.
@@ -101,8 +101,8 @@ export class Daemon {
       ended: end => this.#ended(end),
     })
     this.#executive = executive
-    // Not before the ring is on its way: what an earlier daemon has left takes time to read, and the recorder keeps
-    // what comes.
+    // Start the ring first, because reading an earlier daemon's flight data takes time. The recorder buffers new
+    // records meanwhile.
     this.#flight.begin()
     this.#status = this.#parts.createStatusServer?.({
       snapshot: () => executive.snapshot(),

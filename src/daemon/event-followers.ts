@@ -1,11 +1,11 @@
-// The browsers that follow a state over server-sent events: each gets all of it, once a second and when it has changed.
-// In: responses of an HTTP server, the state on request. Out: events. A client that reads slowly misses some of them,
-// and loses nothing by that.
+// Streams a state to browsers as server-sent events. Each client receives the full state once a second and on every
+// change. In: HTTP responses, a function that returns the state. Out: events. A slow client skips events, which is
+// harmless because each one is complete.
 
 import type { ServerResponse } from 'node:http'
 
 const TELL_MS = 1000
-/** Maximum number of clients of one state. */
+/** The maximum number of clients per event stream. */
 const FOLLOWERS_MAX = 32
 /** A client that has not read an event for this time is disconnected. */
 const STUCK_MS = 10_000
@@ -13,7 +13,7 @@ export const EVENTS_HEADERS = { 'content-type': 'text/event-stream', 'cache-cont
 
 export class EventFollowers {
   readonly #state: () => Promise<object>
-  /** With the time at which each last read an event. */
+  /** The connected clients, each with the time at which it last accepted an event. */
   readonly #followers = new Map<ServerResponse, number>()
   #timer: NodeJS.Timeout | undefined
 
@@ -38,7 +38,7 @@ export class EventFollowers {
     this.tell()
   }
 
-  /** It has changed. */
+  /** Sends the current state to all clients. */
   tell(): void {
     if (this.#followers.size === 0) return
     this.#state().then(

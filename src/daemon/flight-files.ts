@@ -12,7 +12,7 @@ const LINK = 'fdata'
 /** The last record of each copy; corosync-blackbox waits for it. */
 export const WRITING_FLIGHT_DATA = 'Writing flight data to '
 
-/** `fdata-2025-11-20T11:37:15-4711`, local time. */
+/** Builds a file name such as `fdata-2025-11-20T11:37:15-4711`, in local time. */
 export function stampedName(kind: string, timeMs: number, pid: number): string {
   const local = new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000)
   return `${kind}-${local.toISOString().slice(0, 19)}-${pid}`
@@ -59,7 +59,7 @@ export class FlightFiles {
   /** Writes a copy of the current state. */
   save(): void {
     let path = join(this.#directory, stampedName(LINK, Date.now(), process.pid))
-    // The file of this run began in the same second: a copy must not take its place.
+    // A copy made in the daemon's first second must not overwrite the live file, which has the same name.
     if (path === this.#path) path = join(this.#directory, stampedName(LINK, Date.now() + 1000, process.pid))
     const { recorder } = this.#logger
     try {
@@ -81,7 +81,7 @@ export class FlightFiles {
     rmSync(next, { force: true })
     // A relative link: a rescue system may mount the directory elsewhere.
     symlinkSync(basename(path), next)
-    // In one step: without room for another link, the old one stays.
+    // Rename atomically, so that the old link survives if the disk has no room for a new one.
     renameSync(next, link)
   }
 
@@ -91,7 +91,7 @@ export class FlightFiles {
       // The names sort by time.
       for (const name of files.sort().slice(0, -FILES_KEPT)) unlinkSync(join(this.#directory, name))
     } catch {
-      // The files stay.
+      // A failure to delete old files is harmless.
     }
   }
 

@@ -110,7 +110,7 @@ export class LiveConfiguration {
   }
 }
 
-/** Why the running votequorum service would keep its old settings, if so. */
+/** Returns the error for which the running votequorum service would reject the new settings, if any. */
 function votesProblem({ quorumProvider, map }: Configuration): string | undefined {
   if (quorumProvider !== 'corosync_votequorum') return undefined
   const live = new LiveMap(map)

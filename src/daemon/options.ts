@@ -1,6 +1,6 @@
-// The command line of the daemon (spec: config 1.3): the options of corosync 3.x, and those of 2.x and of later 3.x
-// where they have a meaning; and two of our own, --record and --translate. Options are looked at one by one from the
-// left, as getopt does: `-v` acts at once, unless `-t` stands before it. Pure: in the arguments, out what to do.
+// Parses the daemon's command line (spec: config 1.3): the options of corosync 3.x, those of 2.x and later 3.x releases
+// that still apply, and our own --record and --translate. Options are processed left to right, as getopt does, so `-v`
+// acts at once unless `-t` precedes it. Pure: arguments in, a command out.
 
 /** Longer than any path that the kernel accepts. */
 const PATH_BYTES_MAX = 4096
@@ -24,7 +24,7 @@ export interface DaemonOptions {
   readonly lockFile: string | undefined
   /** `--record`: file for the recording of the ring. */
   readonly recordFile: string | undefined
-  /** `-p` no, `-r` yes; overrides `system.sched_rr`. */
+  /** Overrides `system.sched_rr`: `-p` sets 'no' and `-r` sets 'yes'. */
   readonly schedRr: 'yes' | 'no' | undefined
   /** `-R`: overrides `system.move_to_root_cgroup`. */
   readonly moveToRootCgroup: 'no' | undefined

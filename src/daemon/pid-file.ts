@@ -40,7 +40,7 @@ export class PidFile {
         closeSync(fd)
         return { kind: 'taken' }
       }
-      // In this order the place of an old number is used again, so a full disk does not keep the daemon from starting.
+      // Write before truncating, so that the existing block is reused and a full disk does not prevent startup.
       const length = writeSync(fd, `${pid}\n`, 0)
       ftruncateSync(fd, length)
     } catch (error) {

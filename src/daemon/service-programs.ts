@@ -28,7 +28,7 @@ export interface ServiceProgramsOptions {
   readonly stopMs?: number
 }
 
-/** What starts and stops with the daemon. */
+/** Child processes that start and stop with the daemon. */
 export type DaemonPrograms = Pick<ServicePrograms, 'start' | 'stop' | 'running'>
 
 export function together(...all: readonly DaemonPrograms[]): DaemonPrograms {

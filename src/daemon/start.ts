@@ -55,7 +55,7 @@ export interface DaemonStartOptions {
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Command line of the same program in the foreground, without the Node executable. */
   readonly foregroundArguments: readonly string[]
-  /** Left out: the thread that runs the ring. Tests bring their own. */
+  /** Starts the executive. Defaults to the thread that runs the ring; tests override it. */
   readonly startExecutive?: typeof startExecutive
 }
 
@@ -125,7 +125,7 @@ export async function start({
   }).run()
 }
 
-/** What the daemon's executive adds to that of a library program: realtime scheduling, and serving local programs. */
+/** The executive's setup. Unlike an embedded node, the daemon uses realtime scheduling and serves local clients. */
 function setupOf(configuration: Configuration, filter: LogFilterState): ExecutiveSetup {
   const { stateDir, scheduling, ipcPrefix: prefix } = configuration
   const transport = configuration.ipcType === 'socket' ? 'socket' : 'shm'
@@ -212,7 +212,7 @@ interface Obstacle {
   readonly lines: readonly string[]
 }
 
-/** Why the daemon cannot start with a valid file, if so. */
+/** Returns the reason why the daemon cannot start despite a valid file, if any. */
 function findObstacle(
   configuration: Configuration,
   options: DaemonOptions,
@@ -292,7 +292,7 @@ function terminalOnly(logging: LoggingConfiguration): LoggingConfiguration {
   return { ...mapRules(logging, rule => ({ ...rule, toFile: false })), toSyslog: false }
 }
 
-/** Exits at once, like the C engine. */
+/** Starts the background process and exits at once, like the C engine. */
 function goOnInBackground(args: readonly string[], directory: string, logger: Logger): never {
   if (!startInBackground(args, directory)) {
     logger.log('error', 'MAIN', 'Cannot start a process in the background.')
@@ -301,7 +301,7 @@ function goOnInBackground(args: readonly string[], directory: string, logger: Lo
   process.exit(ExitCode.NORMAL)
 }
 
-/** The lock file in its usual place; for an ordinary user without write access there, in the state directory. */
+/** Acquires the lock file. A non-root user who cannot write to the default location gets one in the state directory. */
 function takePidFile(chosen: string | undefined, stateDirectory: string, logger: Logger): PidFile {
   const path = chosen ?? DEFAULT_LOCK_FILE
   let result = PidFile.acquire(path, process.pid, lockFile)

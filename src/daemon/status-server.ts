@@ -20,11 +20,14 @@ export const FRESH_MS = 200
 const RECORDS_MAX = 50
 /** Maximum number of connections, /events included; fewer where the process may open few files. */
 export const STATUS_CONNECTIONS_MAX = 256
-/** A connection without a complete request ends after this time, so that silent clients do not keep others out. */
+/**
+ * A connection without a complete request is closed after this time, so that idle clients cannot use up all
+ * connections.
+ */
 export const REQUEST_TIMEOUT_MS = 5000
 /** Refused connections are logged again after a pause of this length. */
 const REFUSALS_APART_MS = 60_000
-/** The start time follows corrections of the clock from this size on. Smaller changes would look like a new start. */
+/** The reported start time follows only clock steps of at least this size. Smaller changes would look like restarts. */
 const CLOCK_STEP_MS = 1000
 const STATUS_SCHEMA = 'corosync-status/1'
 const AVAILABILITY_SCHEMA = 'corosync-availability/1'
@@ -35,11 +38,11 @@ export interface StatusServerOptions {
   readonly log: LogSink
   readonly snapshot: () => Promise<NodeSnapshot>
   readonly stalls: () => number
-  /** What the availability manager tells; rejects while it does not. Undefined if it is not enabled. */
+  /** Fetches the availability manager's report, and rejects if there is none. Undefined if the manager is disabled. */
   readonly availability?: (() => Promise<object>) | undefined
 }
 
-/** Snapshots that are not older than that are used again. */
+/** Caches a value for FRESH_MS. */
 class Fresh<Value> {
   readonly #read: () => Promise<Value>
   #last: { readonly at: number; readonly value: Promise<Value> } | undefined
@@ -118,7 +121,7 @@ export class StatusServer {
     this.#delay.close()
   }
 
-  /** Told once per crowd. */
+  /** Logs one warning per burst of refused connections. */
   #refused(): void {
     const now = performance.now()
     if (now - this.#refusedAt > REFUSALS_APART_MS) {
@@ -140,7 +143,7 @@ export class StatusServer {
       return
     }
     const { pathname } = new URL(request.url ?? '/', 'http://localhost')
-    // There is nothing to see without the manager.
+    // The availability pages exist only if the availability manager is enabled.
     const isKnown = !pathname.startsWith('/availability') || this.#options.availability !== undefined
     switch (isKnown ? pathname : undefined) {
       case '/metrics': {
@@ -189,7 +192,10 @@ export class StatusServer {
     return { schema: STATUS_SCHEMA, ...(await this.#snapshot.get()), changes, availability }
   }
 
-  /** `problem`: why there is nothing else. `forming`: the manager learns of a partition only when a ring has formed. */
+  /**
+   * In the result, `problem` says why the report is missing. `forming` is included because the manager learns of a
+   * partition only after a new ring has formed.
+   */
   async #availability(): Promise<object> {
     const report = await this.#report.get().catch(error => ({ problem: (error as Error).message }))
     const { forming } = await this.#snapshot.get()
@@ -209,7 +215,7 @@ export class StatusServer {
   }
 }
 
-/** When the process started, by the clock as it is now. */
+/** The start time of the process, according to the current wall clock. */
 function startTime(): number {
   return Date.now() - process.uptime() * 1000
 }
@@ -220,7 +226,7 @@ function answerJson(response: ServerResponse, data: object): void {
 
 const texts = new Map<string, string>()
 
-/** `name`: of the file in conf/. */
+/** Serves the page conf/NAME.html. */
 function answerPage(response: ServerResponse, name: string): void {
   const text = texts.get(name) ?? readFileSync(new URL(`../../../conf/${name}.html`, import.meta.url), 'utf8')
   texts.set(name, text)

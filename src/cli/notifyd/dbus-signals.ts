@@ -1,22 +1,22 @@
-// Events as signals on the system's message bus (spec: tools 7.3). A bus that has gone is looked for again at the next
-// event.
+// Sends events as signals on the D-Bus system bus (spec: tools 7.3). After a lost connection, the next event
+// reconnects.
 
 import { loadDbus, type Signal, SystemBus } from '../../base/sys/dbus.js'
 import type { ClusterEvent, WayOut } from './events.js'
 import type { NotifydLog } from './log.js'
 
-/**
- * How often the connection is looked after: while a slow bus has not taken everything, and to see whether it is still
- * there.
- */
+/** Polling intervals for the connection: short while output is queued, long when only checking for a disconnect. */
 const BUSY_MS = 10
 const QUIET_MS = 500
 
-/** A bus that took so long to say no, or nothing, is left alone for a while: everything else waits for it. */
+/** Connecting blocks the process, so an attempt slower than SLOW_MS suspends further attempts for PAUSE_MS. */
 const SLOW_MS = 1000
 const PAUSE_MS = 60_000
 
-/** Links share a name with quorum, as they always have: receivers tell them apart by their arguments. */
+/**
+ * Link events use the same signal name as quorum events, as in the C tool. Receivers distinguish them by their
+ * arguments.
+ */
 const MEMBERS: Readonly<Record<ClusterEvent['type'], string>> = {
   member: 'NodeStateChange',
   quorum: 'QuorumStateChange',
@@ -61,7 +61,7 @@ export class DbusSignals implements WayOut {
 
   send(event: ClusterEvent): void {
     const signal = signalOf(event)
-    // One that has gone in the meantime is replaced.
+    // Detect a lost connection first, so that it is reopened below.
     this.#look()
     try {
       this.#bus ??= this.#connect()

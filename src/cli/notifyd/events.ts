@@ -6,7 +6,7 @@ export interface NamedNode {
   readonly name: string
 }
 
-/** `node` is the node that came or went; in all other events it is this one, which has noticed. */
+/** In member events, `node` is the node that joined or left. In all other events it is the local node. */
 export type ClusterEvent =
   | { readonly type: 'member'; readonly node: NamedNode; readonly address: string; readonly state: string }
   | { readonly type: 'quorum'; readonly node: NamedNode; readonly state: 'quorate' | 'not quorate' }
@@ -24,11 +24,11 @@ export type ClusterEvent =
       readonly state: 'operational' | 'disconnected'
     }
 
-/** A way for events to leave this program. */
+/** A destination for events: the log, D-Bus or SNMP. */
 export interface WayOut {
-  /** In the order of the events. What cannot be sent is logged. */
+  /** Sends events in order. Failures are logged, not thrown. */
   send(event: ClusterEvent): void
-  /** Resolves when nothing waits any more. */
+  /** Resolves when no events are pending. */
   close(): Promise<void>
 }
 

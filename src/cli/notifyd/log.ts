@@ -11,7 +11,7 @@ export class NotifydLog {
   readonly #print: ((line: string) => void) | undefined
   #syslog: Syslog | undefined
 
-  /** `print` takes lines for the terminal. */
+  /** If given, `print` receives each line for the terminal. */
   constructor(print: ((line: string) => void) | undefined) {
     this.#print = print
   }

@@ -1,5 +1,5 @@
-// Events as SNMP traps of version 2c to one manager (spec: tools 7.4), as conf/COROSYNC-MIB.txt describes them.
-// In: events. Out: datagrams, one after the other.
+// Sends events as SNMPv2c traps to one manager (spec: tools 7.4), as defined in conf/COROSYNC-MIB.txt. In: events. Out:
+// datagrams, in order.
 
 import { lookup } from 'node:dns/promises'
 import { createRequire } from 'node:module'
@@ -10,10 +10,10 @@ import type { NotifydLog } from './log.js'
 const ENTERPRISE = '1.3.6.1.4.1.35488'
 const TRAP_PORT = 162
 
-/** Numbers of types in BER. */
+/** BER type tags. */
 const SnmpType = { INTEGER: 0x02, OCTET_STRING: 0x04, GAUGE32: 0x42 } as const
 
-/** Below ENTERPRISE.1. */
+/** Object numbers under the OID ENTERPRISE.1. */
 const NODE_NAME = 1
 const NODE_ID = 2
 const NODE_STATUS = 3
@@ -34,7 +34,7 @@ export interface Trap {
   readonly bindings: readonly Binding[]
 }
 
-/** Undefined for programs that come and go: the MIB knows them, but no trap was ever sent. */
+/** Returns undefined for client connection events: the MIB defines that trap, but the C tool never sends it. */
 export function trapOf(event: ClusterEvent): Trap | undefined {
   const { id, name } = event.node
   switch (event.type) {
@@ -84,8 +84,8 @@ export interface Manager {
 }
 
 /**
- * HOST, HOST:PORT or [ADDRESS]:PORT, with or without `udp:` or `udp6:` before it, as net-snmp has them; undefined for
- * anything else.
+ * Parses HOST, HOST:PORT or [ADDRESS]:PORT with an optional `udp:` or `udp6:` prefix, as net-snmp does. Returns
+ * undefined for anything else.
  */
 export function readManager(text: string): Manager | undefined {
   if (isIPv6(text)) return { host: text, port: TRAP_PORT }
@@ -133,7 +133,7 @@ export class SnmpTraps implements WayOut {
   send(event: ClusterEvent): void {
     const trap = trapOf(event)
     if (trap === undefined) return
-    // The C program's habit: seconds since 1970, where others count hundredths since their start.
+    // Like the C tool, send seconds since 1970 instead of the standard hundredths of a second since startup.
     const upTime = Math.floor(Date.now() / 1000)
     const session = this.#connect()
     this.#last = this.#last.then(async () => {
@@ -150,7 +150,7 @@ export class SnmpTraps implements WayOut {
     await this.#session?.then(session => session.close())
   }
 
-  /** Traps that come while the manager's name is looked up wait for one answer, not for one each. */
+  /** Opens the session once, so that traps sent during the lookup of the manager's name share that lookup. */
   #connect(): Promise<Session> {
     if (this.#session === undefined) {
       const session = this.#open()
@@ -170,9 +170,9 @@ export class SnmpTraps implements WayOut {
     const snmp = createRequire(import.meta.url)('net-snmp') as NetSnmp
     const options = { version: snmp.Version2c, transport: family === 6 ? 'udp6' : 'udp4', trapPort: port } as const
     const session = snmp.createSession(address, this.#community, options)
-    // The library makes 'public' of none.
+    // The library would replace an empty community with 'public'.
     session.community = this.#community
-    // Of datagrams that others send here. What fails on the way out is told to `trap`.
+    // Ignore errors caused by incoming datagrams. Send errors go to the callback of `trap`.
     session.on('error', () => {})
     return session
   }

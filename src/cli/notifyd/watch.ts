@@ -1,5 +1,5 @@
-// Follows a daemon through its maps: the configuration map has the members, the stats map has programs and links (spec:
-// tools 7.1). Out: events, including those of all changes that the daemon reported before it stopped or before `close`.
+// Tracks a daemon's maps: members in the configuration map, clients and links in the stats map (spec: tools 7.1). Out:
+// an event for every change that the daemon reported before it stopped or before `close`.
 
 import type { ClusterConfiguration } from '../../library/core/cfg.js'
 import type { ConfigurationMap, MapChange } from '../../library/core/cmap.js'
@@ -15,13 +15,13 @@ const MEMBER_KEY = /^runtime\.members\.(\d+)\.(ip|status)$/
 const PROGRAM_KEY = /^stats\.ipcs\.service\d+\.(\d+)\.([^.]+)\.procname$/
 const LINK_KEY = /^stats\.knet\.node(\d+)\.link(\d+)\.connected$/
 
-/** A step that keeps corosync-notifyd from working, in its words. */
+/** A fatal startup error, with the message that corosync-notifyd prints. */
 export class WatchError extends Error {}
 
 export type FollowedMap = Pick<ConfigurationMap, 'connect' | 'entries' | 'keys' | 'track' | 'close'>
 
 export interface WatchOptions {
-  /** Of one daemon, for this watch alone. */
+  /** Connections to one daemon, used only by this watch. */
   readonly services: {
     readonly map: FollowedMap
     readonly stats: FollowedMap
@@ -29,19 +29,19 @@ export interface WatchOptions {
     readonly cfg: Pick<ClusterConfiguration, 'localNodeId' | 'close'>
   }
   readonly hostName: string
-  /** Of an address; gives the address where there is no name. Never rejects. */
+  /** Resolves an address to a name, falling back to the address. Never rejects. */
   readonly nameOf: (address: string) => Promise<string>
   readonly tell: (event: ClusterEvent) => void
 }
 
 export class ClusterWatch {
-  /** Rejects when the daemon has gone. */
+  /** Rejects when the connection to the daemon is lost. */
   readonly lost: Promise<never>
   readonly #options: WatchOptions
   readonly #following: Promise<void>[] = []
   readonly #addresses = new Map<number, string>()
   readonly #links = new Map<string, Tracking<MapChange>>()
-  /** By node: resolves when its latest change is told. */
+  /** For each node, a promise that resolves once its latest change has been reported. */
   readonly #members = new Map<number, Promise<void>>()
   #quorate = false
   #self: NamedNode = { id: 0, name: '' }
@@ -52,11 +52,11 @@ export class ClusterWatch {
     this.lost = new Promise((_, reject) => {
       this.#lose = reject
     })
-    // Nobody may be waiting for it yet.
+    // Avoid an unhandled rejection if no caller awaits `lost` yet.
     this.lost.catch(() => {})
   }
 
-  /** Resolves when nothing that happens is missed any more. Rejects with WatchError. */
+  /** Resolves once all tracking is in place, so that no later change is missed. Rejects with WatchError. */
   async start(): Promise<void> {
     const { map, stats, quorum, cfg } = this.#options.services
     const comeAndGo = { prefix: true, events: ['add', 'delete'] } as const
@@ -83,7 +83,7 @@ export class ClusterWatch {
     this.#follow(links, change => this.#linkChanged(change))
   }
 
-  /** Resolves when everything is told. */
+  /** Closes the connections and resolves when all pending events have been reported. */
   async close(): Promise<void> {
     for (const service of Object.values(this.#options.services)) service.close()
     await Promise.all(this.#following)
@@ -117,7 +117,7 @@ export class ClusterWatch {
     if (field === 'ip') this.#addresses.set(id, lastAddress(after.value))
     if (field !== 'status') return
     const address = this.#addresses.get(id) ?? ''
-    // The changes of one node stay in order. Those of others do not wait for its name.
+    // Keep each node's events in order, without making other nodes wait for its name lookup.
     const told = Promise.all([this.#options.nameOf(address), this.#members.get(id)]).then(([name]) =>
       this.#options.tell({ type: 'member', node: { id, name }, address, state: after.value }),
     )
@@ -135,14 +135,14 @@ export class ClusterWatch {
     })
   }
 
-  /** Links that are there already. */
+  /** Starts tracking the links that already exist. */
   async #followLinks(): Promise<void> {
     for await (const key of this.#options.services.stats.keys(LINKS)) await this.#followLink(key)
   }
 
   async #linkChanged({ key, event }: MapChange): Promise<void> {
     if (event === 'add') return this.#followLink(key)
-    // The daemon may have forgotten who tracked a key that is gone.
+    // Stopping may fail, because the daemon may already have dropped the tracker of a deleted key.
     this.#links
       .get(key)
       ?.stop()
@@ -176,7 +176,7 @@ async function attempt<T>(problem: string, step: Promise<T>): Promise<T> {
   }
 }
 
-/** `r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) `: that of the highest link. */
+/** Extracts the address of the highest link from text such as `r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) `. */
 function lastAddress(text: string): string {
   return /\(([^()]*)\)[^()]*$/.exec(text)?.[1] ?? ''
 }

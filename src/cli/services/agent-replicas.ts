@@ -11,7 +11,7 @@ import { hasDaemonAgent, nodeFolderOf } from './state-directory.js'
 const MANAGER = 'amf'
 const POLL_MS = 500
 
-/** Resolves when it is decided where the manager's state is. Call it before any service is used. */
+/** Resolves once it is decided where the availability manager's state is stored. Call it before using any service. */
 export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
   const { context } = cluster
   const socket = context.serverSocket
@@ -20,7 +20,7 @@ export async function holdAgentReplicas(cluster: ClusterHandle): Promise<void> {
     const status = socket && (await askServerStatus(socket, AbortSignal.timeout(POLL_MS)).catch(() => undefined))
     if (!status) return 'absent'
     if (status === 'older' || status.folder !== folder) return 'other'
-    // Without directories, the server must get the state from the agent first.
+    // With memory-only storage, the server must first receive the state from the agent.
     return folder === undefined && status.services.some(({ storage }) => storage === 'unknown') ? 'other' : 'successor'
   }
   const server = await askServer()

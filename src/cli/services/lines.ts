@@ -1,23 +1,23 @@
-// The list of corosync-services for people. In: what programs share. Out: lines. Of many things, it has those that
-// somebody waits for or works on, and says how many others there are.
+// The text listing of corosync-services. In: an overview of the coordination services. Out: lines. A long list is cut
+// to a limit, with busy or contended items first, followed by a count of the rest.
 
 import { linesByText, type ServiceStatus } from '../../library/coordination/backend/service-status.js'
 import type { LockHolder, LockInfo } from '../../library/coordination/locks/api.js'
 import type { SharedOverview, UncertainService } from './overview.js'
 import type { LockResourceInfo, MessageQueueInfo, SaLockInfo, SaProgram } from './sa-overview.js'
 
-/** Of a kind. */
+/** The maximum number of items listed per kind. */
 const THINGS_MAX = 20
-/** Of the programs that have one thing, or wait for it. */
+/** The maximum number of holders or waiters listed per item. */
 const PROGRAMS_MAX = 5
 
 interface Thing {
   readonly line: string
-  /** Who waits for it, or works on it. */
+  /** One line for each client that waits for the item or works on it. */
   readonly details: readonly string[]
 }
 
-/** Leaves out what is too much for a person, and knows whether it did. */
+/** Truncates long lists, and records whether anything was omitted. */
 class Excerpt {
   readonly #isWhole: boolean
   isComplete = true
@@ -26,7 +26,7 @@ class Excerpt {
     this.#isWhole = isWhole
   }
 
-  /** `more`: how many are left out. */
+  /** Returns the items to show and, as `more`, the number omitted. */
   cut<Item>(items: readonly Item[], most: number): { readonly shown: readonly Item[]; readonly more: number } {
     if (this.#isWhole || items.length <= most) return { shown: items, more: 0 }
     this.isComplete = false
@@ -39,7 +39,7 @@ class Excerpt {
   }
 }
 
-/** Only what has that name; undefined: everything. */
+/** Filters the overview by name. Without a name, returns it unchanged. */
 export function onlyNamed(overview: SharedOverview, name: string | undefined): SharedOverview {
   if (name === undefined) return overview
   const kinds = Object.entries(overview).map(([kind, things]) => {
@@ -48,13 +48,13 @@ export function onlyNamed(overview: SharedOverview, name: string | undefined): S
   return Object.fromEntries(kinds)
 }
 
-/** `name`: all things have it, and are told in full. */
+/** Formats the overview. If `name` is given, the overview is already filtered by it and nothing is truncated. */
 export function* overviewLines(overview: SharedOverview, name: string | undefined): Generator<string> {
   const excerpt = new Excerpt(name !== undefined)
   let isEmpty = overview.uncertain.length === 0
   for (const [kind, things] of kindsOf(overview, excerpt)) {
     const byInterest = things.toSorted((a, b) => Number(isQuiet(a)) - Number(isQuiet(b)))
-    // Their order changes only if some are left out.
+    // Reorder the items only if some must be omitted.
     const { shown, more } = excerpt.cut(things.length > THINGS_MAX ? byInterest : things, THINGS_MAX)
     for (const { line, details } of shown) {
       yield `${kind} ${line}`
@@ -69,7 +69,7 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
   if (isEmpty) yield name === undefined ? 'nothing is shared' : `nothing of the name '${name}' is shared`
 }
 
-/** One for each reason. */
+/** Warnings about services whose state is stale or unknown, one line per reason. */
 export function doubtLines(uncertain: readonly UncertainService[]): readonly string[] {
   return linesByText(
     uncertain.map(({ service, isKnown, reason }) => [

@@ -1,5 +1,5 @@
-// What programs of the cluster share at this moment, for a person who wants to know who holds what. Services that
-// run on no node are not started for it. Without a majority, it has what this node knows.
+// Collects the current locks, queues, maps and other objects of the coordination services, for inspection. It does not
+// start services that run on no node. Without quorum, it returns this node's local state.
 
 import { CHANNEL_GROUP_PREFIX, SHARED_GROUP_PREFIX } from '../../engine/services/cpg/shared-groups.js'
 import type { Cluster } from '../../library/cluster.js'
@@ -27,25 +27,25 @@ import {
 
 export interface SharedOverview {
   readonly locks: readonly LockInfo[]
-  /** The holder of each leads, the others wait. */
+  /** In each election, the holder is the leader and the waiters are candidates. */
   readonly elections: readonly LockInfo[]
   readonly queues: readonly (QueueInfo & { readonly name: string })[]
   readonly maps: readonly { readonly name: string; readonly entries: number }[]
-  /** `retained`: events for programs that subscribe later. */
+  /** `retained` counts the events kept for later subscribers. */
   readonly channels: readonly { readonly name: string; readonly programs: number; readonly retained: number }[]
-  // Of the SA Forum.
+  // This field and the next four describe the SA Forum services.
   readonly checkpoints: readonly CheckpointInfo[]
   readonly lockResources: readonly LockResourceInfo[]
   readonly eventChannels: readonly EventChannelInfo[]
   readonly messageQueues: readonly MessageQueueInfo[]
   readonly messageGroups: readonly MessageGroupInfo[]
-  /** Services of which this node does not know the present state. */
+  /** The services whose current state this node does not know. */
   readonly uncertain: readonly UncertainService[]
 }
 
 export interface UncertainService {
   readonly service: string
-  /** True: the list has a state that may be out of date. False: it has nothing. */
+  /** True if the overview has a possibly stale state of the service; false if it has none. */
   readonly isKnown: boolean
   readonly reason: string
 }
@@ -54,7 +54,7 @@ export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
   const groups = new Map<string, number>()
   for (const { group } of await cluster.cpg.processes()) groups.set(group, (groups.get(group) ?? 0) + 1)
   const uncertain: UncertainService[] = []
-  /** Undefined if no node runs the service, or nothing is known of it. */
+  /** Reads a service's state. Returns undefined if no node runs the service or this node has no copy. */
   async function read<Table>(service: string): Promise<Table | undefined> {
     if (!groups.has(`${SHARED_GROUP_PREFIX}${service}`)) return undefined
     const replica = (await serviceReplica(cluster, service))!
@@ -67,7 +67,7 @@ export async function overviewOf(cluster: Cluster): Promise<SharedOverview> {
       return known
     }
   }
-  // Together: without a majority, each takes some seconds.
+  // Read concurrently, because without quorum each read takes several seconds.
   const [locks, queues, maps, events, checkpoints, saLocks, saEvents, saMessages] = await Promise.all([
     read<LockTable>('locks'),
     read<QueueTable>('queues'),
@@ -103,7 +103,7 @@ function sizesOf(table: MapTable): SharedOverview['maps'] {
   return table.names.map(name => ({ name, entries: table.entries(name).size }))
 }
 
-/** `groups`: how many programs are in each. `events`: those that are retained. */
+/** `groups` has the member count of each process group, and `events` the retained event count of each channel. */
 function channelsOf(groups: ReadonlyMap<string, number>, events: SharedOverview['maps']): SharedOverview['channels'] {
   const joined = [...groups].filter(([group]) => group.startsWith(CHANNEL_GROUP_PREFIX))
   const programs = new Map(joined.map(([group, members]) => [group.slice(CHANNEL_GROUP_PREFIX.length), members]))

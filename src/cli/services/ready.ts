@@ -35,7 +35,7 @@ async function findMissing(cluster: Cluster): Promise<string | undefined> {
   return whatIsMissing(await completeStatus(cluster))
 }
 
-/** Other processes of this node, such as the availability agent, run every service that runs anywhere. */
+/** True if other processes on this node, such as the availability agent, hold a replica of every running service. */
 async function isHeldByOthers(cluster: Cluster): Promise<boolean> {
   const groups = SERVICE_NAMES.map(name => `${SHARED_GROUP_PREFIX}${name}`)
   const others = (await cluster.cpg.processes()).filter(

@@ -1,5 +1,4 @@
-// What programs share through services of the SA Forum, for a person who wants to know who holds what. In: states of
-// these services. Out: lists.
+// Summarises the objects of the SA Forum services for inspection. In: the state of these services. Out: lists.
 
 import { dateOf } from '../../library/coordination/backend/clock.js'
 import { FIRST_CONNECTION } from '../../library/coordination/state/connections.js'
@@ -11,30 +10,30 @@ import type { MsgTable } from '../../library/saforum/msg/state.js'
 
 export interface SaProgram {
   readonly nodeId: number
-  /** Undefined for a program of an earlier version that uses the host of shared services on its machine. */
+  /** Undefined for a client of an earlier version that connects through its node's coordination server. */
   readonly pid: number | undefined
 }
 
 export interface SaLockInfo extends SaProgram {
   readonly mode: 'exclusive' | 'shared'
-  /** When it asked for the lock, by the clock of its node. */
+  /** When the lock was requested, by the clock of the requesting node. */
   readonly requestedAt: Date
 }
 
 export interface LockResourceInfo {
   readonly name: string
-  /** How often it is open. */
+  /** The number of open handles to the resource. */
   readonly openings: number
   readonly holders: readonly SaLockInfo[]
   readonly waiting: readonly SaLockInfo[]
-  /** Locks that have outlived their programs, until somebody purges them. */
+  /** The number of locks whose holders have exited. They remain until a client purges them. */
   readonly orphans: { readonly exclusive: number; readonly shared: number }
 }
 
 export interface EventChannelInfo {
   readonly name: string
   readonly openings: number
-  /** Events for programs that subscribe later. */
+  /** The number of events kept for later subscribers. */
   readonly retained: number
 }
 
@@ -42,7 +41,7 @@ export interface MessageQueueInfo {
   readonly name: string
   readonly messages: number
   readonly bytes: number
-  /** The program that receives its messages. Undefined while it is closed. */
+  /** The client that receives the queue's messages. Undefined while the queue is closed. */
   readonly openedBy: SaProgram | undefined
   readonly closedAt: Date | undefined
 }
@@ -50,7 +49,7 @@ export interface MessageQueueInfo {
 export interface MessageGroupInfo {
   readonly name: string
   readonly policy: MsgPolicy
-  /** Names of its members. */
+  /** The names of the queues in the group. */
   readonly queues: readonly string[]
 }
 
@@ -93,7 +92,7 @@ function lockOf({ owner, number, open, isExclusive }: LckLock): SaLockInfo {
   return { ...program, mode: isExclusive ? 'exclusive' : 'shared', requestedAt: dateOf(number) }
 }
 
-/** `connection`: the program's own number. */
+/** Identifies the client behind an owner. `connection` is the number that the client itself gave its connection. */
 function programOf({ nodeId, pid }: Owner, connection: number): SaProgram {
   return { nodeId, pid: pid < FIRST_CONNECTION ? pid : processOf(connection) }
 }

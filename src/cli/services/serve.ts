@@ -25,7 +25,7 @@ export interface ServeOptions {
   readonly mode: number
   /** The group of the socket. */
   readonly gid: number | undefined
-  /** Empty for memory only. */
+  /** The state directory. An empty string keeps the state in memory only. */
   readonly stateDir: string | undefined
 }
 
@@ -65,7 +65,7 @@ export async function serve(cluster: Cluster, options: ServeOptions, terminal: T
     terminal.out(`serves programs at ${path}`)
     new ServiceManager(process.env, process.pid).ready()
     while (!stopped.signal.aborted) {
-      // Metrics are no reason to exit.
+      // A failure to publish metrics must not stop the server.
       await publishSharedCounts(cluster, loadedReplicas(cluster)).catch(() => {})
       await pause(PUBLISH_MS, undefined, { signal: stopped.signal }).catch(() => {})
     }

@@ -1,5 +1,5 @@
-// How much programs share, for metrics and the status page of the daemon on this machine. In: the services of a
-// cluster. Out: keys of its configuration map.
+// Publishes counts of locks, jobs and other objects for the local daemon's metrics and status page. In: the replicas of
+// the coordination services. Out: keys in the configuration map.
 
 import { SHARED_COUNTS, SHARED_TIME_KEY, type SharedCounts, sharedCountKey } from '../../base/wire/shared-counts.js'
 import type { Cluster } from '../../library/cluster.js'
@@ -18,7 +18,7 @@ const MS_PER_S = 1000
 /** The running services, by name. */
 type Replicas = ReadonlyMap<string, AnyServiceReplica>
 
-/** From the local state, which may be stale. */
+/** Counts objects in the local replicas, which may be stale. */
 function countsOf(replicas: Replicas): SharedCounts {
   const counts = Object.fromEntries(SHARED_COUNTS.map(name => [name, 0])) as Record<keyof SharedCounts, number>
   function read<Table>(service: string, count: (table: Table) => void): void {
@@ -70,7 +70,7 @@ export async function publishSharedCounts(cluster: Cluster, replicas: Replicas):
   await cluster.cmap.set(SHARED_TIME_KEY, { type: 'u32', value: Math.floor(Date.now() / MS_PER_S) })
 }
 
-/** There is no host any more. */
+/** Marks the counts as no longer valid when the coordination server exits. */
 export async function deleteSharedCounts(cluster: Cluster): Promise<void> {
   await cluster.cmap.delete(SHARED_TIME_KEY)
 }

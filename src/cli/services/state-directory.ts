@@ -9,11 +9,14 @@ import type { ClusterHandle } from '../../library/core/handle.js'
 export const STATE_DIR_VARIABLE = 'COROSYNC_SERVICES_STATE_DIR'
 const DEFAULT_DIRECTORY = '/var/lib/corosync'
 
-/** `chosen`: a state directory from the command line. Undefined if the user has chosen memory only. */
+/**
+ * Returns this node's storage directory, or undefined for memory-only storage. `chosen` is the state directory from the
+ * command line.
+ */
 export async function nodeFolderOf(cluster: ClusterHandle, chosen?: string): Promise<string | undefined> {
   const read = async (key: string): Promise<string | undefined> => (await cluster.cmap.get(key))?.value.toString()
   const { env } = process
-  // The daemon finds its own by the same rule.
+  // The daemon determines its own state directory by the same rule.
   const usual = (await read('system.state_dir')) ?? (env.STATE_DIRECTORY || env.COROSYNC_RUN_DIR || DEFAULT_DIRECTORY)
   const stateDir = chosen ?? env[STATE_DIR_VARIABLE] ?? usual
   if (stateDir === '') return undefined

@@ -1,5 +1,5 @@
-// One worker process of a campaign: is told ranges of seeds, runs them, answers with what came of each range. Ends when
-// its parent goes away.
+// A worker process of a campaign: it receives ranges of seeds, runs them, and returns the results of each range. It
+// exits when its parent disconnects.
 
 import { runSeed } from '../../sim/run.js'
 import type { ScenarioOptions } from '../../sim/scenario.js'
@@ -18,7 +18,7 @@ export interface TaskResult {
   readonly virtualMs: number
   readonly packetsDelivered: number
   readonly installations: number
-  /** How many runs had 0, 1, 2, ... configurations, on the node with most, after the end of the faults. */
+  /** A histogram: element N counts the runs whose busiest node installed N configurations after the faults stopped. */
   readonly settleChanges: readonly number[]
   readonly undecided: number
 }
@@ -45,5 +45,5 @@ process.on('message', (task: Task) => {
   process.send?.(run(task))
 })
 process.on('disconnect', () => process.exit(0))
-// An interrupt from the terminal reaches the whole group; the parent decides what it means.
+// Ctrl-C reaches the whole process group; only the parent handles it.
 process.on('SIGINT', () => {})

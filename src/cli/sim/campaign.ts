@@ -15,24 +15,24 @@ export interface CampaignOptions {
   readonly jobs: number
   /** Stop after this many minutes of real time; Infinity when never. */
   readonly minutes: number
-  /** State file; undefined: nothing is kept. */
+  /** The state file. If undefined, progress is not saved. */
   readonly resume: string | undefined
-  /** The worker's program; tests bring their own. */
+  /** The worker script. Tests override it. */
   readonly worker?: URL
 }
 
-/** What the state file holds per set of options. */
+/** The progress that the state file stores for one set of options. */
 export interface CampaignRecord {
-  /** Every seed from the first one of the campaign up to before this one has been run. */
+  /** The next seed to run. All earlier seeds of the campaign have been run. */
   next: number
   seeds: number
   failures: number[]
   virtualSeconds: number
   packetsDelivered: number
   installations: number
-  /** How many runs had 0, 1, 2, ... configurations, on the node with most, after the end of the faults. */
+  /** A histogram: element N counts the runs whose busiest node installed N configurations after the faults stopped. */
   settleChanges: number[]
-  /** Objects of replicas whose answers were too many to judge. Absent in files from before they were judged. */
+  /** The number of replicated objects whose histories were too complex to check. Absent in older state files. */
   undecided?: number
   realSeconds: number
   lastRun: string
@@ -49,21 +49,21 @@ const SEEDS_PER_TASK = 10
 const SAVE_INTERVAL_MS = 5000
 const PROGRESS_INTERVAL_MS = 1000
 const BAR_LENGTH = 20
-/** Where the output is not a terminal, a line this often is enough. */
+/** The progress interval when the output is not a terminal. */
 const QUIET_PROGRESS_INTERVAL_MS = 60_000
 
 export function readState(file: string): StateFile {
   return readStateFile<StateFile>(file, 'campaigns') ?? { version: 1, campaigns: {} }
 }
 
-/** Campaigns with equal options and first seed continue each other. */
+/** The key in the state file. A campaign resumes an earlier one with the same options and first seed. */
 export function campaignKey(options: CampaignOptions): string {
   const { nodes, faults, engine, committed, transport, wire } = options.scenario
   const size = nodes === undefined ? 'any' : typeof nodes === 'number' ? `${nodes}` : nodes.join('..')
   const names = faults ?? KNOWN_FAULTS[transport ?? 'udpu']
   const kind = committed ? 'committed' : (engine ?? 'any')
   const key = `from ${options.firstSeed} nodes ${size} faults ${names.join(',')} engine ${kind}`
-  // As it was written before there was a choice.
+  // Default values are omitted, so that keys in older state files still match.
   const spoken = wire === undefined ? key : `${key} wire ${wire}`
   return transport === undefined || transport === 'udpu' ? spoken : `${spoken} transport ${transport}`
 }
@@ -82,7 +82,7 @@ function freshRecord(next: number): CampaignRecord {
   }
 }
 
-/** Runs until the seeds or the minutes are used up, or an interrupt comes. The exit status. */
+/** Runs until the seeds or the time are exhausted, or until interrupted. Returns the exit status. */
 export async function runCampaign(options: CampaignOptions, print: (line: string) => void): Promise<number> {
   const state: StateFile = options.resume === undefined ? { version: 1, campaigns: {} } : readState(options.resume)
   const key = campaignKey(options)
@@ -115,7 +115,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
     process.stderr.write(terminal ? `\r${bar.padEnd(120)}${force ? '\n' : ''}` : `${line}\n`)
   }
 
-  // Ranges that are done, but not yet joined on to the ones before them.
+  // Completed ranges that are waiting for earlier ranges to complete.
   const done = new Map<number, TaskResult>()
   const take = (result: TaskResult) => {
     for (const failure of result.failures) print(failure.line)
@@ -153,7 +153,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   const interrupted = () => {
     stopped = true
   }
-  // A file that cannot be written is told before the work, not after it.
+  // Save now, so that an unwritable state file is reported before the run starts.
   keep(began, true)
   process.on('SIGINT', interrupted)
   process.on('SIGTERM', interrupted)
@@ -181,7 +181,7 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   return broken || record.failures.length > failedBefore ? 1 : 0
 }
 
-/** One worker process, from its start until there is no task left. */
+/** Starts one worker process and feeds it tasks until none are left. */
 function workThrough(
   program: URL,
   nextTask: () => Task | undefined,

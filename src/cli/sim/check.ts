@@ -1,5 +1,5 @@
-// `corosync-sim check`: reads recordings and prints what the judge makes of them. In: paths. Out: the report, and 0
-// when nothing is wrong, 1 when a property was violated, 2 when a file cannot be read or makes no sense.
+// `corosync-sim check`: checks recordings against the protocol's properties. In: paths. Out: a report, and exit status
+// 0 if all properties hold, 1 if one is violated, or 2 if a file is unreadable or malformed.
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { StringDecoder } from 'node:string_decoder'
@@ -31,7 +31,7 @@ function isSystemError(error: unknown): boolean {
   return error instanceof Error && 'syscall' in error
 }
 
-/** Throws FormatError, or the error of the system. */
+/** Reads a recording. Throws FormatError or a system error. */
 export function readTrace(path: string): readonly Life[] {
   const reader = new TraceReader(path)
   const decoder = new StringDecoder('utf8')

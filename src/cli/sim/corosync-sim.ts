@@ -107,7 +107,7 @@ exit status: 0 all properties hold in every scenario or recording, 1 a property 
 
 export async function main(argv: readonly string[]): Promise<void> {
   nameProcess()
-  // A reader that has seen enough, such as head.
+  // Exit quietly when the reader closes the pipe, as head does.
   process.stdout.on('error', () => process.exit(process.exitCode ?? 0))
   try {
     process.exitCode = await dispatch(argv)
@@ -231,7 +231,7 @@ function refuse(values: Readonly<Record<string, unknown>>, command: string, name
   }
 }
 
-/** The scenario that a command is about: a seed's, or that of a file. */
+/** Generates the scenario from a seed, or loads it from a file. */
 function oneScenario(
   command: string,
   seeds: readonly string[],
@@ -306,7 +306,7 @@ function scenarioOptions(values: {
   return options
 }
 
-/** Undefined for 3.x. */
+/** Parses --wire. Returns undefined for 3.x. */
 function legacyName(wire: string | undefined): LegacyName | undefined {
   if (wire === undefined || wire === '3') return undefined
   const name = LEGACY_NAMES.find(each => each === wire)
@@ -314,7 +314,7 @@ function legacyName(wire: string | undefined): LegacyName | undefined {
   return name
 }
 
-/** The options of fuzz are its own: --packets is a number here. */
+/** fuzz parses its options separately, because its --packets takes a number. */
 function fuzzOptions(args: readonly string[]): FuzzOptions {
   const values = readFuzzArguments(args)
   return {
@@ -365,7 +365,7 @@ function readVotequorumArguments(args: readonly string[]) {
   }
 }
 
-/** Or the seed of one history. */
+/** Returns the campaign options, or a seed if a single history was requested. */
 function replicasOptions(command: string, args: readonly string[]): ReplicasOptions | number {
   const { values, positionals } = readReplicasArguments(command, args)
   const { histories, minutes, resume } = values
@@ -395,7 +395,7 @@ function readReplicasArguments(command: string, args: readonly string[]) {
   }
 }
 
-/** --resume may stand alone. */
+/** Supplies the default file when --resume has no argument. */
 function withDefaultFile(args: readonly string[], file: string): string[] {
   return args.map((arg, index) => (arg === '--resume' && !isValue(args[index + 1]) ? `--resume=${file}` : arg))
 }

@@ -13,30 +13,30 @@ export interface FuzzOptions {
   readonly nodes: number | undefined
   /** Stop after this many minutes of real time; Infinity when never. */
   readonly minutes: number
-  /** Only these rounds; all when undefined. */
+  /** The kinds of attack to run. Defaults to all. */
   readonly tempers?: readonly Temper[] | undefined
-  /** 3.x when absent. */
+  /** The wire generation. Defaults to 3.x. */
   readonly generation?: LegacyName | undefined
-  /** The wire of the nodes; tests bring broken ones. */
+  /** The wire codec that the nodes use. Tests substitute faulty ones. */
   readonly wire?: SessionOptions['wire']
 }
 
-/** A session has at most this many packets: enough for growth to show, few enough to be repeated in a minute. */
+/** The packet limit per session: enough to reveal memory growth, yet few enough to reproduce in a minute. */
 const SESSION_PACKETS = 500_000
-/** The process may hold this much more than after the first session, and a ring more than after its first cycle. */
+/** The allowed memory growth: for the process since its first session, and for a ring since its first cycle. */
 const GROWTH_MAX = 32 * 1024 * 1024
 const PROGRESS_INTERVAL_MS = 10_000
 
 export interface FuzzOutcome {
   readonly summary: Summary
   readonly failures: readonly FuzzFailure[]
-  /** Held by the process after a garbage collection, in bytes: after the first session, and at the end. */
+  /** The memory in use after garbage collection, in bytes: after the first session, and at the end. */
   readonly heldFirst: number
   readonly heldLast: number
   readonly realMs: number
 }
 
-/** `print` takes a line for each failure, `tell` one now and then about how far it is. */
+/** Runs the fuzzer. `print` receives a line per failure, and `tell` receives periodic progress lines. */
 export function fuzz(options: FuzzOptions, print: (line: string) => void, tell: (line: string) => void): FuzzOutcome {
   const began = Date.now()
   const summary = new Summary()
@@ -120,7 +120,7 @@ export function describeOutcome({ summary, failures, heldFirst, heldLast, realMs
   ]
 }
 
-/** For one ring: objects when it holds more and more from cycle to cycle. */
+/** Returns a check for one ring, which reports a failure if memory grows too much between cycles. */
 function ringGrowth(): () => string | undefined {
   let first = 0
   return () => {

@@ -1,6 +1,6 @@
-// `corosync-sim record`: a member of a group through the stock library, for nodes that run the C daemon. It writes what
-// it sees, and sends when told to. In: options, signals. Out: a recording, and 0 when it ended in order, 3 when the
-// daemon cannot be used or has gone.
+// `corosync-sim record`: joins a group through the stock libcpg, for nodes that run the C daemon. It records what it
+// receives and optionally sends messages. In: options, signals. Out: a recording, and exit status 0 after a clean stop
+// or 3 if the daemon is unavailable or exits.
 
 import { EventPoll } from '../../base/sys/epoll.js'
 import { Epoll } from '../../base/sys/layout.js'
@@ -22,13 +22,13 @@ export const LEAST_LOAD_BYTES = 16
 export const MOST_LOAD_BYTES = 1_000_000
 export const MOST_LOAD_PER_SECOND = 10_000
 
-/** How long a daemon may take to answer at the start, and to confirm that the member has left. */
+/** Timeouts for connecting to the daemon, and for its confirmation that this member has left. */
 const CONNECT_MS = 20_000
 const LEAVE_MS = 5000
 const RETRY_MS = 50
-/** Node gets a turn this often, for signals. */
+/** How often to yield to the event loop, so that signals are handled. */
 const TURN_MS = 20
-/** After a stall there is no burst to make up for more than this. */
+/** If sending falls behind by more than this, the missed messages are skipped instead of sent in a burst. */
 const STALL_MS = 1000
 
 export const RECORD_FAILED = 3
@@ -78,7 +78,7 @@ class Member {
       this.#due = performance.now()
       while (!wishes.end && !failed) await this.#turn(library, poll, this.#joined && !wishes.quiet)
       await this.#retry('cpg_leave', () => library.leave())
-      // Its own leave comes behind everything that it has sent.
+      // This member's leave event is delivered after all messages that it has sent.
       const until = performance.now() + LEAVE_MS
       while (this.#joined && performance.now() < until) await this.#turn(library, poll, false)
       if (this.#joined) throw new CpgLibraryError('cpg_leave was not confirmed', CsCode.TRY_AGAIN)
@@ -126,7 +126,7 @@ class Member {
     }
   }
 
-  /** Waits a little, takes what is there, sends what is due; then Node's turn. */
+  /** Polls briefly, dispatches received events, sends a message if one is due, and yields to the event loop. */
   async #turn(library: Libcpg, poll: EventPoll, sending: boolean): Promise<void> {
     const { perSecond } = this.#options
     const isSending = sending && perSecond > 0
@@ -140,7 +140,7 @@ class Member {
     const { perSecond, maxBytes } = this.#options
     const message = createLoadMessage(this.#counter, loadMessageBytes(this.#counter, maxBytes))
     const code = library.send(message)
-    // Written before the next dispatch, in which it may come back.
+    // Record the send before the next dispatch, which may deliver the message.
     if (code === CsCode.OK) this.#recorder?.sent(this.#counter++, message)
     else if (code !== CsCode.TRY_AGAIN) throw new CpgLibraryError('cpg_mcast_joined', code)
     const now = performance.now()

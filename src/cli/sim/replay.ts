@@ -1,5 +1,5 @@
-// `corosync-sim replay`: a scenario in words, then everything that happens in it, as a story or as a timeline in a
-// file, then what came of it. Exit status 1 when a property was broken.
+// `corosync-sim replay`: describes a scenario, runs it with its events as text or as an HTML timeline, and prints the
+// result. The exit status is 1 if a property was violated.
 
 import { describeRate } from '../../sim/clock.js'
 import { describeFault } from '../../sim/faults.js'
@@ -16,7 +16,7 @@ import { timelineHead, writeTimeline } from './timeline.js'
 
 const print = (line: string) => process.stdout.write(`${line}\n`)
 
-/** `html`: the file that the timeline is drawn to, instead of a story. */
+/** If `html` names a file, a timeline is written to it instead of printing the events. */
 export function replay(scenario: Scenario, detail: StoryDetail, html: string | undefined): number {
   const plan = describeScenario(scenario)
   for (const line of plan) print(line)
@@ -89,7 +89,7 @@ function describeKnet({ priorities, mode, mtu, key }: KnetPlan): string {
   return `knet: ${links}, ${mode}, MTU ${mtu}, packets ${key === 0 ? 'in the clear' : 'sealed'}`
 }
 
-/** What runs beside the ordinary programs. */
+/** Describes the replicas and slow clients that run in addition to the ordinary clients. */
 function describeWorkload({ replicas, slow }: WorkloadPlan): string[] {
   const lines: string[] = []
   if (replicas !== undefined) {

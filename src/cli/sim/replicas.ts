@@ -1,16 +1,16 @@
-// The campaign of replicas that answer when committed: many histories on an idealised ring, or the story of one. In:
-// options. Out: a line per fault, progress, what was seen; the count is kept in a file, so that it can be stopped and
-// resumed.
+// The campaign for replicas that acknowledge on commit: runs many histories on an idealised ring, or prints a single
+// one. In: options. Out: a line per fault, progress and coverage counts. Progress is saved to a file, so that a run can
+// be resumed.
 
 import { countHistory, createReplicaCounts, type HistoryKind, type ReplicaCounts } from '../../sim/replicas/campaign.js'
 import { readStateFile, StateFileError, writeStateFile } from './state-file.js'
 
 export interface ReplicasOptions {
-  /** Seeds 1 to this. */
+  /** The last seed to run, starting from 1. */
   readonly histories: number
-  /** Stop after so many minutes; Infinity when never. */
+  /** The time limit in minutes, or Infinity. */
   readonly minutes: number
-  /** State file; undefined: nothing is kept. */
+  /** The state file. If undefined, progress is not saved. */
   readonly resume: string | undefined
 }
 
@@ -22,10 +22,10 @@ interface ReplicasState {
 }
 
 const PROGRESS_INTERVAL_MS = 10_000
-/** Faults beyond these are counted only. */
+/** The maximum number of faults stored in the state file. Further ones are only counted. */
 const FAULTS_KEPT = 100
 
-/** The exit status: 0 when nothing was found. */
+/** Runs the campaign. Returns exit status 0 if it found no new fault. */
 export function runReplicas(kind: HistoryKind, options: ReplicasOptions, print: (line: string) => void): number {
   const { histories, minutes, resume } = options
   const state = readState(kind, resume)

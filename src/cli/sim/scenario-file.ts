@@ -1,5 +1,5 @@
-// Scenarios in files: what `shrink --out` writes, `--scenario` reads. Checks nothing itself beyond that a file is there
-// and JSON; what a scenario has to be is known in sim/.
+// Reads and writes scenario files, for `--scenario` and `shrink --out`. This module only checks that a file is readable
+// JSON; sim/ validates the scenario.
 
 import { readFileSync } from 'node:fs'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
@@ -21,7 +21,7 @@ export function loadScenario(file: string): Scenario {
   }
 }
 
-/** JSON has no blanks but the plain ones; others come from editors and web pages. */
+/** Retries with plain spaces, because editors and web pages insert Unicode spaces that JSON does not allow. */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)

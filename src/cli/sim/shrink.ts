@@ -1,6 +1,6 @@
-// `corosync-sim shrink`: makes a failing scenario smaller, tells of every smaller one as it is found, and at the end
-// the schedule that is left, how its story ends, and how to see all of it. Exit status 1 when the scenario fails, as it
-// has to; 0 when it keeps every property.
+// `corosync-sim shrink`: minimises a failing scenario and reports each reduction. At the end it prints the remaining
+// fault schedule, the last events, and the command to replay it. The exit status is 1 if the scenario fails, as
+// expected, and 0 if all properties hold.
 
 import { runScenario } from '../../sim/run.js'
 import type { Scenario } from '../../sim/scenario.js'
@@ -10,7 +10,7 @@ import { formatFailure, formatStoryLine } from '../../sim/trace.js'
 import { describeScenario, printResult } from './replay.js'
 import { saveScenario } from './scenario-file.js'
 
-/** Lines of the story that are shown; the last ones, before the violation. */
+/** The number of event lines shown before the violation. */
 const STORY_LINES = 30
 /** See ShrinkOptions. */
 const OTHER_SEEDS = 5
@@ -18,9 +18,9 @@ const OTHER_SEEDS = 5
 const print = (line: string) => process.stdout.write(`${line}\n`)
 
 export interface ShrinkCommandOptions {
-  /** Of real time. */
+  /** The time limit, in minutes of real time. */
   readonly minutes: number
-  /** Where the smallest scenario goes, as soon as it is found. */
+  /** The file that receives each smaller scenario as soon as it is found. */
   readonly out: string | undefined
 }
 
@@ -54,7 +54,7 @@ export function shrinkCommand(scenario: Scenario, { minutes, out }: ShrinkComman
   return 1
 }
 
-/** What has to stay the same: the property, and of an exception also what it says first. */
+/** Identifies the failure that shrinking must preserve: the property and, for an exception, its first line. */
 function defectOf({ violations }: RunResult): string | undefined {
   const first = violations[0]
   return first?.property === 'exception' ? `exception ${first.text.split('\n', 1)[0]}` : first?.property

@@ -1,4 +1,5 @@
-// The file with the progress of a campaign. Each command has a state of its own; one file holds one of them.
+// The file that stores a campaign's progress. Each command has its own state format, and a file holds the state of one
+// command.
 
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -7,14 +8,14 @@ import { replaceFile } from '../replace-file.js'
 /** The file cannot be read or written, or has no progress of this command; the message names it and says why. */
 export class StateFileError extends Error {}
 
-/** What every state begins with. */
+/** The fields common to all state formats. */
 interface AnyState {
   readonly version: 1
 }
 
 const VERSION = 1
 
-/** Undefined when there is no such file. `field`: only states of this command have it. */
+/** Returns undefined if the file does not exist. `field` is a field that only this command's state has. */
 export function readStateFile<State extends AnyState>(file: string, field: keyof State & string): State | undefined {
   let text: string
   try {

@@ -1,5 +1,4 @@
-// Writes the timeline of a run as a file for the browser: what the laboratory's core cannot do itself, because the
-// page's script and the result are files.
+// Writes the timeline of a run as an HTML file. This lives outside the simulator's core, which does no file I/O.
 
 import { readFileSync } from 'node:fs'
 import type { RunResult } from '../../sim/simulation.js'
@@ -8,7 +7,7 @@ import type { TimelineData, TimelineHead } from '../../sim/timeline/page/data.js
 import { formatFailure } from '../../sim/trace.js'
 import { replaceFile } from '../replace-file.js'
 
-/** The page's modules, each after those it needs. */
+/** The page's modules, in dependency order. */
 const PAGE_MODULES = ['elements', 'scale', 'model', 'symbols', 'chart', 'overview', 'panel', 'main']
 
 export function timelineHead(result: RunResult, plan: readonly string[]): TimelineHead {
@@ -31,7 +30,7 @@ export function writeTimeline(file: string, data: TimelineData): number {
   return Buffer.byteLength(html)
 }
 
-/** The page's modules as one script: a file opened from a disk cannot import others. */
+/** Concatenates the page's modules into one script, because a page opened from disk cannot import modules. */
 function pageScript(): string {
   const modules = PAGE_MODULES.map(name => {
     const source = readFileSync(new URL(`../../sim/timeline/page/${name}.js`, import.meta.url), 'utf8')

@@ -1,6 +1,6 @@
-// The campaign of votequorum against its reference model: histories on an idealised ring, then whole simulated nodes.
-// In: options. Out: a line per fault, progress, what was seen; the count is kept in a file, so that it can be stopped
-// and resumed.
+// The campaign that compares votequorum with its reference model, first on an idealised ring and then on fully
+// simulated nodes. In: options. Out: a line per fault, progress and coverage counts. Progress is saved to a file, so
+// that a run can be resumed.
 
 import { type CampaignCounts, createCounts, runVotequorumSeed } from '../../sim/votequorum/campaign.js'
 import { SIGHTS } from '../../sim/votequorum/run.js'
@@ -9,13 +9,13 @@ import { runWholeSeed } from '../../sim/votequorum/whole.js'
 import { readStateFile, writeStateFile } from './state-file.js'
 
 export interface VotequorumOptions {
-  /** Seeds 1 to this, on the idealised ring. */
+  /** The last seed to run on the idealised ring, starting from 1. */
   readonly histories: number
-  /** Seeds 1 to this, on whole nodes. */
+  /** The last seed to run on fully simulated nodes, starting from 1. */
   readonly scenarios: number
-  /** Stop after so many minutes; Infinity when never. */
+  /** The time limit in minutes, or Infinity. */
   readonly minutes: number
-  /** State file; undefined: nothing is kept. */
+  /** The state file. If undefined, progress is not saved. */
   readonly resume: string | undefined
 }
 
@@ -29,12 +29,12 @@ interface VotequorumState {
 }
 
 const PROGRESS_INTERVAL_MS = 10_000
-/** Histories between two looks at the clock. */
+/** The number of histories between checks of the time limit. */
 const HISTORIES_PER_LOOK = 200
-/** Faults beyond these are counted only. */
+/** The maximum number of faults stored in the state file. Further ones are only counted. */
 const FAULTS_KEPT = 100
 
-/** The exit status: 0 when nothing was found. */
+/** Runs the campaign. Returns exit status 0 if it found no new fault. */
 export function runVotequorum(options: VotequorumOptions, print: (line: string) => void): number {
   const state = readState(options.resume)
   const began = Date.now()
