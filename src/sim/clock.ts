@@ -8,7 +8,7 @@ export class HostClock {
   readonly #offset: number
 
   constructor(offsetMs: number, rate: number) {
-    if (!(rate > 0)) throw new RangeError(`a clock does not run at a rate of ${rate}`)
+    if (!(rate > 0)) throw new RangeError(`the clock rate must be positive, got ${rate}`)
     this.#offset = offsetMs
     this.rate = rate
   }

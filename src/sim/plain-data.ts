@@ -76,7 +76,7 @@ export function distinct<T>(items: Reader<T[]>): Reader<T[]> {
   return (value, at) => {
     const entries = items(value, at)
     const twice = entries.find((entry, index) => entries.indexOf(entry) !== index)
-    if (twice !== undefined) throw new DataError(at, `${show(twice)} is there twice`)
+    if (twice !== undefined) throw new DataError(at, `${show(twice)} occurs twice`)
     return entries
   }
 }

@@ -215,9 +215,9 @@ export function readScenario(value: unknown): Scenario {
   const nodes = nodeIds(fields.get('nodeIds'), 'nodeIds').length
   const host = whole(0, nodes - 1)
   const knet = fields.has('knet') ? readKnet(fields.get('knet'), 'knet') : undefined
-  if (knet !== undefined && fields.has('wire')) throw new DataError('wire', 'has no knet')
+  if (knet !== undefined && fields.has('wire')) throw new DataError('wire', 'a legacy wire generation cannot use knet')
   const rings = fields.has('rings') ? readRings(fields.get('rings'), 'rings') : undefined
-  if (rings !== undefined && !fields.has('wire')) throw new DataError('rings', 'are those of older wires')
+  if (rings !== undefined && !fields.has('wire')) throw new DataError('rings', 'need a legacy wire generation')
   const scenario = object<Scenario>(
     {
       seed: whole(0, Number.MAX_SAFE_INTEGER),
@@ -273,7 +273,7 @@ export function readScenario(value: unknown): Scenario {
     throw new DataError('workload.replicas.committed', 'needs the majority')
   for (const field of ['diskMs', 'agreed'] as const) {
     if (replicas?.[field] !== undefined && !replicas.committed)
-      throw new DataError(`workload.replicas.${field}`, 'needs replicas that answer when committed')
+      throw new DataError(`workload.replicas.${field}`, 'needs replicas that acknowledge on commit')
   }
   return scenario
 }

@@ -199,7 +199,7 @@ export class Simulation implements FaultTarget, HostEvents {
       this.#fail('exception', 0, error.stack ?? error.message)
     }
     for (const { property, text } of this.checker.model.excused) {
-      this.tell(this.now, `${property} is not demanded after two rings shared an id: ${text}`)
+      this.tell(this.now, `${property} is not required after two rings shared an id: ${text}`)
     }
     for (const violation of this.checker.violations) {
       this.#emit(violation.time, violation.nodeId, { kind: 'violation', violation })
@@ -294,7 +294,7 @@ export class Simulation implements FaultTarget, HostEvents {
     if (this.#over) return
     // The configuration must not have changed while the last messages were delivered.
     this.#expectUnchanged()
-    if (!this.workload.isDrained()) this.#missed('L2', `messages are still under way ${DRAIN_MS} ms after the last one`)
+    if (!this.workload.isDrained()) this.#missed('L2', `messages are still in flight ${DRAIN_MS} ms after the last one`)
   }
 
   /** Checks that the idle ring sends little traffic and that no node retains frames. */
@@ -334,7 +334,7 @@ export class Simulation implements FaultTarget, HostEvents {
       return
     }
     this.#unsettled = true
-    this.tell(this.now, `${property} is not demanded here: ${text}`)
+    this.tell(this.now, `${property} is not required here: ${text}`)
   }
 
   // ---- time ------------------------------------------------------------------------------------------------------

@@ -318,7 +318,7 @@ export function declarationText(event: TotemEvent): string | undefined {
     case 'doubtsItself':
       return `waits ${event.waitMs} ms longer for consensus: ${event.cause === 'paused' ? 'it was paused' : 'its socket overflowed'}`
     case 'waysBroken':
-      return `names the broken ways: ${event.ways.map(({ from, to }) => `${from} -> ${to}`).join(', ')}`
+      return `reports the broken paths: ${event.ways.map(({ from, to }) => `${from} -> ${to}`).join(', ')}`
     case 'failedToReceive':
       return 'declares itself failed: it misses messages that the others have received'
     default:

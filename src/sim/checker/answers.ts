@@ -89,7 +89,10 @@ export class AnswerChecker {
     for (const call of this.#calls) {
       const counts = call.state !== undefined && states.has(call.state)
       if (!counts && call.output !== undefined && call.answered > this.#lastLoss) {
-        this.#judge.fail(call, 'was answered and is lost, although no node was cut off and the state had holders')
+        this.#judge.fail(
+          call,
+          'was acknowledged and is lost, although no node was partitioned and a replica held the state',
+        )
         return
       }
       // A command may have taken effect even if its result is missing or not checked.

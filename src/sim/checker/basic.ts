@@ -57,7 +57,7 @@ export function checkDelivered(
   const index = ring.indexOf(seq)
   const sender = index < 0 ? undefined : ring.senders[index]
   if (sender === undefined || sender.nodeId !== originNodeId) {
-    model.fail('B1', process, `delivered ${ring.name}/${seq} of ${originNodeId}, which nobody of that name numbered`)
+    model.fail('B1', process, `delivered ${ring.name}/${seq} of ${originNodeId}, which that node never numbered`)
     return false
   }
   const numbered = ring.hashes[index]

@@ -59,7 +59,7 @@ export class CallJudge {
       else this.judged++
       if (verdict.kind !== 'violated') continue
       const call = calls[operations.indexOf(verdict.operation)]!
-      this.fail(call, `on ${key} was answered '${call.output}', which no order of the commands explains`)
+      this.fail(call, `on ${key} returned '${call.output}', which no order of the commands explains`)
     }
   }
 

@@ -154,7 +154,8 @@ export class CommittedChecker {
   looked(copy: CommittedCopy, place: HistoryPlace, digest: number): void {
     this.#compare(copy, place, digest)
     const { origin, count } = copy.place
-    if (place.origin !== origin || place.count < count) this.#fail('R4', copy, `shows less than it has been told`)
+    if (place.origin !== origin || place.count < count)
+      this.#fail('R4', copy, `shows fewer entries than it has applied`)
   }
 
   #compare(copy: CommittedCopy, { origin, count }: HistoryPlace, digest: number): void {
@@ -176,7 +177,7 @@ export class CommittedChecker {
   answeredCommand(copy: CommittedCopy, call: CommittedCall, output: string): void {
     this.answered++
     const place = this.#places.get(call.name)
-    if (place === undefined) this.#judge.fail(call, 'was answered, and no replica has it')
+    if (place === undefined) this.#judge.fail(call, 'was acknowledged, and no replica has it')
     else this.#answered(copy, call, output, place)
   }
 
@@ -206,7 +207,7 @@ export class CommittedChecker {
 
   /** Records that the client was notified that the command was applied, but got no result. */
   wasClaimed(copy: CommittedCopy, name: string): void {
-    if (!this.#places.has(name)) this.#fail('R2', copy, `takes ${name} for applied`)
+    if (!this.#places.has(name)) this.#fail('R2', copy, `reports ${name} as applied, but it is not`)
   }
 
   /**

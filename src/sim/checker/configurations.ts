@@ -31,7 +31,8 @@ export function checkTransitional(
   }
   // An incarnation's first transitional configuration may contain no other node.
   if (from === null) {
-    if (members.some(member => member !== process.nodeId)) model.fail('C4', process, `${where} as the first of all`)
+    if (members.some(member => member !== process.nodeId))
+      model.fail('C4', process, `${where} is the first one, but has other members`)
     return true
   }
   if (!members.includes(process.nodeId)) model.fail('C1', process, `${where} without the process itself`)

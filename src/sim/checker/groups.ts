@@ -113,7 +113,7 @@ export class GroupChecker {
     const sender = this.sessions.get(pid)
     const what = `message of ${nodeId}:${pid} in ${receiver.group}`
     if (sender === undefined || sender.process.nodeId !== nodeId || sender.group !== receiver.group) {
-      this.#fail('B1', receiver, `${what} from nobody`)
+      this.#fail('B1', receiver, `${what} from an unknown sender`)
       return
     }
     if (!receiver.joined || receiver.over) this.#fail('S4', receiver, `${what} while not a member`)
@@ -152,7 +152,7 @@ export class GroupChecker {
       for (const member of change.members) known.set(member.pid, member.nodeId)
     }
     if (!receiver.joined || receiver.over) {
-      this.#fail('S4', receiver, `membership of ${receiver.group} told to a stranger`)
+      this.#fail('S4', receiver, `membership of ${receiver.group} delivered to a non-member`)
     }
     if (
       known.size !== change.members.length ||
@@ -212,7 +212,7 @@ export class GroupChecker {
     for (const session of this.sessions.values()) {
       if (session.over || !session.process.alive) continue
       if (!session.joined) {
-        this.#fail('S2', session, `joined ${session.group} and was never told so`)
+        this.#fail('S2', session, `joined ${session.group} and never received its join event`)
         continue
       }
       const group = living.get(session.group)

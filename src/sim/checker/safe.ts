@@ -40,7 +40,7 @@ export class SafeChecker {
     if (ring.senders.length === 0) return
     const index = ring.indexOf(seq)
     if (index >= ring.senders.length) {
-      this.#fail('D8', process, ring, `calls message ${seq} safe, which nobody has numbered`)
+      this.#fail('D8', process, ring, `calls message ${seq} safe, which no node has numbered`)
       return
     }
     for (const member of ring.installers) this.#checkMember(process, ring, member, seq, index)

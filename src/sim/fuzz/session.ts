@@ -321,7 +321,7 @@ export class FuzzSession {
     this.#judges.run(ring.now + QUIET_MS)
     workload.stop()
     this.#judges.waitFor(
-      'L2 messages are still under way',
+      'L2 messages are still in flight',
       DRAIN_MS,
       () => workload.isDrained() && this.#judges.epoch.isEven(ring.hosts),
     )

@@ -16,7 +16,7 @@ export const REPLICA_SIGHTS = [
   'address used again',
   'two replicas on a node',
   'memory lost',
-  'continued by order',
+  'forced recovery',
   'confirmed by message',
   'continued from disks',
   'power cut',
@@ -94,7 +94,7 @@ export class CommitJudge {
     if (known === words) return
     if (known !== undefined) throw new CommitViolation(`${name} commits '${words}' at ${index}, others '${known}'`)
     if (index !== this.#history.length + 1)
-      throw new CommitViolation(`${name} commits ${index}, and nobody what is before`)
+      throw new CommitViolation(`${name} commits ${index}, but no replica has committed the entries before it`)
     if (this.#seen.has(words)) throw new CommitViolation(`${name} commits '${words}' a second time`)
     if (this.#refused.has(words) || this.#outdated.has(words))
       throw new CommitViolation(`${name} commits '${words}', which was given up`)
@@ -138,7 +138,7 @@ export class CommitJudge {
   /** Checks a replica's report that a command was committed but its result is unknown. */
   claimed({ name }: JudgedReplica, words: string): void {
     this.sights.add('result lost')
-    if (!this.#seen.has(words)) throw new CommitViolation(`${name} takes '${words}' for committed`)
+    if (!this.#seen.has(words)) throw new CommitViolation(`${name} reports '${words}' as committed, but it is not`)
   }
 
   /** Records a forced recovery, after which the next state may start from any position. */
@@ -153,8 +153,8 @@ export class CommitJudge {
   #begin({ name, stateId, content }: JudgedReplica, index: number): void {
     if (this.#isOrdered) {
       this.#isOrdered = false
-      this.sights.add('continued by order')
-      this.#tell(`  ${name} continues by order`)
+      this.sights.add('forced recovery')
+      this.#tell(`  ${name} continues after a forced recovery`)
     } else {
       if (this.#stateId !== '') this.sights.add('another state')
       for (const other of this.#alive()) {

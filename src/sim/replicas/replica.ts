@@ -225,6 +225,6 @@ function nameOf(replica: ReplicaId): string {
 /** Describes a membership change, so that the checker can verify that all replicas see it at the same index. */
 function describe(change: AttendanceChange | undefined): string {
   if (change === undefined) return ''
-  const names = (replicas: readonly ReplicaId[]) => replicas.map(nameOf).join(' ') || 'nobody'
+  const names = (replicas: readonly ReplicaId[]) => replicas.map(nameOf).join(' ') || 'none'
   return `, left: ${names(change.left)}, joined: ${names(change.joined)}`
 }

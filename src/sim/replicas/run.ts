@@ -392,13 +392,13 @@ class ReplicaHistory {
     }
     const [{ name, core }] = behind as [CommittingProgram]
     const { kind = 'nothing', nodes = [] } = core.obstacle ?? {}
-    throw new CommitViolation(`${name} does not get on, though all nodes are there; it waits for ${kind} (${nodes})`)
+    throw new CommitViolation(`${name} makes no progress, although all nodes are up; it waits for ${kind} (${nodes})`)
   }
 
   /** Forces a recovery. It is retried if a replica joining or leaving cancels it. */
   #order(): void {
     for (let orders = 0; orders < ORDERS_MAX && this.#behind.length > 0; orders++) {
-      this.#tell('an administrator wants to continue')
+      this.#tell('an administrator forces a recovery')
       this.judge.ordered()
       for (const { core } of this.#programs) if (core.begin()) break
       for (let i = 0; i < REPAIR_SECONDS && this.#behind.length > 0; i++) this.#getOn(ROUNDS_PER_SECOND)

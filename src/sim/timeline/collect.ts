@@ -126,9 +126,7 @@ export class TimelineCollector {
         node.installed = -1
         const crashed = event.how === 'crashed'
         const damage = this.#damage === '' ? '' : `; ${this.#damage}`
-        const detail = crashed
-          ? `The process dies between two instructions${damage}.`
-          : 'The node leaves the ring cleanly.'
+        const detail = crashed ? `The process is killed abruptly${damage}.` : 'The node leaves the ring cleanly.'
         this.#mark(crashed ? 'crash' : 'leave', time, lane, crashed ? 'crashes' : 'leaves', detail)
         break
       }

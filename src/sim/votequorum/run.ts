@@ -51,7 +51,7 @@ export function runHistory(history: VoteHistory, make?: ServiceFactory): History
     })
     const refusedByModel = refuses(() => model.step(step), ModelRefusal)
     const refused = refuses(() => cluster.step(step), QuorumConfigurationError)
-    if (refused !== refusedByModel) return found(`the model ${refusedByModel ? 'refuses' : 'accepts'} to start, alone`)
+    if (refused !== refusedByModel) return found(`only the model ${refusedByModel ? 'refuses' : 'agrees'} to start`)
     if (refused) {
       sights.add('refused')
       break

@@ -135,7 +135,7 @@ class AgreedReplica implements CpgListener, SimReplica {
 
   #live(): boolean {
     if (this.open && this.host.state !== 'down') return true
-    this.#context.fail('B4', this.host, `replica ${this.pid} heard something after its end`)
+    this.#context.fail('B4', this.host, `replica ${this.pid} received an event after it exited`)
     return false
   }
 

@@ -38,7 +38,7 @@ export function sessionListener(
     ringChanged: (ring, members) => {
       if (!live()) return
       hash.add(session.pid ^ members.length)
-      context.tell(host.now, host, () => `program ${session.pid} is told of ring ${ringText(ring)}`)
+      context.tell(host.now, host, () => `program ${session.pid} is notified of ring ${ringText(ring)}`)
       groups.ringChanged(session, ring)
     },
   }

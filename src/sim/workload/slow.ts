@@ -148,7 +148,8 @@ export class SlowProgram {
     const { kind, a, b, buf, off, len } = this.#events
     const next = this.#untaken.shift()
     if (kind === EventKind.DISCONNECTED) {
-      if (this.#mostAccountedBytes <= this.#plan.maxQueuedBytes) this.#fail('was cut off although little was waiting')
+      if (this.#mostAccountedBytes <= this.#plan.maxQueuedBytes)
+        this.#fail('was disconnected although its backlog was within the limit')
       this.#context.tell(this.host.now, this.host, () => `slow program ${this.pid} was cut off`)
       this.#untaken = []
       this.over = true
@@ -162,7 +163,7 @@ export class SlowProgram {
       next.len !== len ||
       next.hash !== hashBytes(buf, off, len)
     ) {
-      this.#fail(`took an event that is not the next one it was told (kind ${kind}, ${len} bytes)`)
+      this.#fail(`read an event that is not the next one its node emitted (kind ${kind}, ${len} bytes)`)
       return
     }
     this.#untakenBytes -= len

@@ -56,10 +56,7 @@ describe('the answers of replicas', () => {
   it('are wrong where one comes from a stale copy (R3)', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.submit('b', swap('x', '0', '2'), 'found null', 'a')
-    assert.equal(
-      trace.found('ab'),
-      "R3 node 1 b on x was answered 'found null', which no order of the commands explains",
-    )
+    assert.equal(trace.found('ab'), "R3 node 1 b on x returned 'found null', which no order of the commands explains")
   })
 
   it('are wrong where one comes before its command is applied, and another command is first (R3)', () => {
@@ -84,7 +81,7 @@ describe('the answers of replicas', () => {
     const trace = new Trace().submit('a', put('x', '1'), 'put', '')
     trace.answers.mayLose()
     trace.submit('b', put('x', '2'), 'put', 'a').submit('c', put('x', '3'), 'put', 'a')
-    assert.match(trace.found('ac'), /^R3 node 1 b was answered and is lost, although no node was cut off/)
+    assert.match(trace.found('ac'), /^R3 node 1 b was acknowledged and is lost, although no node was partitioned/)
   })
 
   it('may be lost with the last replica that has the state, and no earlier', () => {
@@ -98,7 +95,7 @@ describe('the answers of replicas', () => {
       trace.answers.ended(1)
       if (last) trace.answers.ended(2)
       trace.submit('c', put('x', '3'), 'put', '')
-      assert.match(trace.found('c'), last ? /^$/ : /^R3 node 1 a was answered and is lost/)
+      assert.match(trace.found('c'), last ? /^$/ : /^R3 node 1 a was acknowledged and is lost/)
     }
   })
 
@@ -108,7 +105,7 @@ describe('the answers of replicas', () => {
       trace.answers.holds(1, () => 'ab')
       trace.answers.holds(2, () => 'a')
       trace.answers.ended(1, isCutOff ? [] : [2])
-      assert.match(trace.found('a'), isCutOff ? /^$/ : /^R3 node 1 b was answered and is lost/)
+      assert.match(trace.found('a'), isCutOff ? /^$/ : /^R3 node 1 b was acknowledged and is lost/)
     }
   })
 
@@ -125,7 +122,7 @@ describe('the answers of replicas', () => {
     const trace = new Trace()
     trace.call('lost', put('x', '9'), 3)
     trace.submit('a', swap('x', '9', '2'), 'set', '')
-    assert.match(trace.found('a'), /^R3 node 1 a on x was answered 'set'/)
+    assert.match(trace.found('a'), /^R3 node 1 a on x returned 'set'/)
   })
 
   it('are counted as undecided where too many commands are open', () => {

@@ -127,13 +127,13 @@ describe('a committed history', () => {
   it('has what was said to be applied (R2)', () => {
     const { stage, committed, one } = trace()
     committed.wasClaimed(one, 'a')
-    assert.equal(stage.found, 'R2 replica 1 takes a for applied')
+    assert.equal(stage.found, 'R2 replica 1 reports a as applied, but it is not')
   })
 
   it('has what was answered (R3)', () => {
     const { stage, committed, one } = trace()
     committed.answeredCommand(one, stage.call(one, 'a'), 'put')
-    assert.equal(stage.found, 'R3 a was answered, and no replica has it')
+    assert.equal(stage.found, 'R3 a was acknowledged, and no replica has it')
   })
 
   it('shows in a read after a sync as far as it was answered (R3)', () => {
@@ -151,7 +151,7 @@ describe('a committed history', () => {
     stage.told(one, 'begin', 'a')
     committed.answeredCommand(one, call, 'deleted')
     committed.finish(false, () => 7)
-    assert.equal(stage.found, "R3 a on x was answered 'deleted', which no order of the commands explains")
+    assert.equal(stage.found, "R3 a on x returned 'deleted', which no order of the commands explains")
   })
 })
 

@@ -95,7 +95,7 @@ describe('a scenario in a file', () => {
       s => {
         s.nodeIds = [1, 2, 3, 2]
       },
-      /^nodeIds: 2 is there twice$/,
+      /^nodeIds: 2 occurs twice$/,
     ],
     ['too few start times', s => s.startMs.pop(), /^startMs: expected 4 entries, found 3$/],
     [
@@ -134,7 +134,7 @@ describe('a scenario in a file', () => {
       },
       /^faults\[0\]\.fault\.sides: unknown field$/,
     ],
-    ['a host on both sides', s => s.faults[1].fault.sides[1].push(0), /^faults\[1\]\.fault\.sides: 0 is there twice$/],
+    ['a host on both sides', s => s.faults[1].fault.sides[1].push(0), /^faults\[1\]\.fault\.sides: 0 occurs twice$/],
     [
       'an unknown state',
       s => {
@@ -210,7 +210,7 @@ describe('a scenario in a file', () => {
       s => {
         s.workload.replicas = { machine: 'queue', majority: true, diskMs: 3, gapMs: 5, churn: 0, chunkBytes: 100 }
       },
-      /^workload\.replicas\.diskMs: needs replicas that answer when committed$/,
+      /^workload\.replicas\.diskMs: needs replicas that acknowledge on commit$/,
     ],
     [
       'programs that wait for safe packets',
@@ -254,7 +254,7 @@ describe('a scenario in a file', () => {
       s => {
         s.rings = { mode: 'active' }
       },
-      /^rings: are those of older wires$/,
+      /^rings: need a legacy wire generation$/,
     ],
     [
       'a parameter that does not exist',

@@ -137,11 +137,11 @@ describe('a slow program', () => {
     })
   }
 
-  it('notices that it was cut off although little was waiting (S6)', () => {
+  it('notices that it was disconnected although its backlog was within the limit (S6)', () => {
     const { failures, tell, takeAll } = stage(undefined, 500)
     tell(20)
     takeAll()
-    assert.match(failures[0] ?? 'none', /^S6 .* was cut off although little was waiting/)
+    assert.match(failures[0] ?? 'none', /^S6 .* was disconnected although its backlog was within the limit/)
   })
 
   it('notices that it is never cut off (S6)', () => {

@@ -333,7 +333,9 @@ export function* rollBack(operator: Operator): Turns {
   if (cluster.voters.length < 3) return
   const node = prng.pick(cluster.nodes)
   cluster.tell(`node ${node.id} goes back to the old release`)
-  yield* operator.expect('the switch', () => cluster.processes.every(({ replica }) => replica.status.featureLevel > 1))
+  yield* operator.expect('the switch is done', () =>
+    cluster.processes.every(({ replica }) => replica.status.featureLevel > 1),
+  )
   yield* operator.stop([node])
   node.isOld = true
   yield* expectRefusal(operator, node)

@@ -67,7 +67,7 @@ export class Operator {
     const states = this.cluster.processes.map(({ name, replica: { state, obstacle } }) => {
       return `${name} ${state}${obstacle === undefined ? '' : ` (${obstacle.kind} ${obstacle.nodes.join(' ')})`}`
     })
-    return new CommitViolation(`this does not happen: ${what}; ${states.join(', ')}`)
+    return new CommitViolation(`timed out waiting until ${what}; ${states.join(', ')}`)
   }
 
   *stop(nodes: readonly OperatedNode[], keepsDaemon?: boolean): Turns {
