@@ -5,7 +5,7 @@
 // - replay, outsider: all checkers run (packets, configurations, groups); the ring then converges within L1.
 // - payload: the packet and configuration checkers run; the ring then converges with equal group service state.
 // - insider: each node is checked alone (LocalReferee). The ring then converges within L1 plus FAILED TO RECEIVE, and
-// all checkers resume at the next configuration.
+//   all checkers resume at the next configuration.
 //
 // In every round, nodes must not throw, modify datagrams, loop forever or exceed their memory bounds.
 
