@@ -1,6 +1,6 @@
-// The IPC server for programs that use libqb (spec: ipc): listens for each service, accepts programs, and gives every
-// connection its turn. In: readiness of descriptors, turns with the time. Out: calls of the owner, from `work` and from
-// handlers of descriptors. It never blocks. Must not know: what requests mean.
+// The IPC server for libqb clients (spec: ipc): listens for each service, accepts clients, and serves the connections
+// in turn. In: descriptor readiness, loop turns with the time. Out: calls to the owner, from `work` and from descriptor
+// handlers. It never blocks, and does not interpret requests.
 
 import { chmodSync, rmSync } from 'node:fs'
 import { totalmem } from 'node:os'
@@ -26,34 +26,35 @@ import { clearStatistics, processName } from './statistics.js'
 import type { Credentials, IpcConnection, IpcLoop, IpcOwner, IpcRate, IpcTransport } from './types.js'
 
 /**
- * Largest size of messages that a program is granted; libraries ask for 1 MiB. Three rings of it are allocated at once.
+ * The largest message size that a client is granted; libraries request 1 MiB. Three rings of the granted size are
+ * allocated at once.
  */
 export const MAX_IPC_MESSAGE_BYTES = 16 * 2 ** 20
-/** Bytes of events that may wait for any connection whose program does not read, unless told otherwise. */
+/** The default minimum allowance of queued event bytes for each client that does not read. */
 const WAITING_EVENT_BYTES_MIN = 512 * 2 ** 20
 /**
- * Part of the host's memory that waiting events may take together, before connections with more than that end. Programs
- * may send for a long time before they look for events: the C engine keeps what it has memory for.
+ * The share of the host's memory that all queued events may use, before connections above the minimum allowance are
+ * closed. Clients may send for a long time before they read events, and the C engine queues as many as memory allows.
  */
 const WAITING_EVENTS_MEMORY = 1 / 4
 /**
- * Bytes of shared and waiting events that are written for programs per turn of the loop. They take some milliseconds: a
- * group of a thousand processes must not keep the token.
+ * Maximum bytes of shared and queued events written to clients per loop turn. That takes a few milliseconds, so a group
+ * of a thousand processes cannot hold up the token.
  */
 export const WRITTEN_BYTES_PER_TURN = 8 * 2 ** 20
 /** Descriptors that the daemon keeps for itself (spec: ipc 13.2). */
 const RESERVED_DESCRIPTORS = 50
-/** Programs let in per wake-up; more are let in at the next. */
+/** Maximum number of clients accepted per wake-up. */
 const ACCEPTS_PER_WAKE = 16
-/** Ended connections whose files and memory are released per turn: 1 to 2 ms each. */
+/** Maximum number of closed connections whose files and memory are released per turn; each takes 1 to 2 ms. */
 const RELEASES_PER_TURN = 16
 /** Without a free descriptor, accepting new connections pauses for this time. */
 const ACCEPT_PAUSE_MS = 100
-/** Programs can connect this way; modes say nothing, credentials do (spec: ipc 3.3). */
+/** Any user can connect to the socket; access is decided by credentials, not by file modes (spec: ipc 3.3). */
 const SOCKET_MODE = 0o777
-/** What `accept` says while the system lacks something; the program waits in the queue of the socket. */
+/** The errors of `accept` when the system is short of resources. The client stays in the listen backlog. */
 const RESOURCE_ERRORS: ReadonlySet<number> = new Set([Errno.EMFILE, Errno.ENFILE, Errno.ENOMEM, Errno.ENOBUFS])
-/** The process id of no program. */
+/** A pid that matches no client. */
 const NO_PROGRAM = -1
 const DEFAULT_DIRECTORY = '/dev/shm'
 
@@ -63,11 +64,14 @@ export interface IpcServerOptions {
   readonly transport: IpcTransport
   /** Prefix of the service names. */
   readonly prefix?: string
-  /** Where the files of connections are; programs of this host have to see the same. */
+  /** The directory for connection files, which clients on this host must see at the same path. */
   readonly directory?: string
-  /** Where the sockets of services are; undefined: the abstract name space. See `hostSocketDirectory`. */
+  /** The directory of the services' sockets; undefined for the abstract namespace. See `hostSocketDirectory`. */
   readonly socketDirectory?: string | undefined
-  /** Of events that may wait for any connection, and for all together if that is more. */
+  /**
+   * Limits on queued event bytes: `each` is guaranteed to every connection, which may use more while the total is below
+   * `all`.
+   */
   readonly waitingEventBytes?: { readonly each: number; readonly all: number }
   readonly writtenBytesPerTurn?: number
   readonly log: (level: LogLevel, message: string) => void
@@ -87,13 +91,13 @@ export class IpcServer implements ConnectionOwner {
   /** Emptied lists, to be used again. */
   #spareReady: Connection[] = []
   #spareOwing: Connection[] = []
-  /** Those with events that wait for room. */
+  /** The connections with events that wait for room. */
   readonly #waiting = new Set<Connection>()
-  /** Those with a request that the owner could not take. */
+  /** The connections with a request that the owner could not accept. */
   readonly #held = new Set<Connection>()
   #ended: Connection[] = []
   #working = false
-  /** What may still be written in this turn. */
+  /** The write budget left in this turn, in bytes. */
   #mayWriteBytes: number
   #lastSerial = 0
   #closedCount = 0
@@ -107,7 +111,7 @@ export class IpcServer implements ConnectionOwner {
     this.work(now)
   }
   readonly #log: LogBudget
-  /** Of the last call that told the time. */
+  /** The time passed to the most recent call. */
   #now = 0
 
   constructor(options: IpcServerOptions) {
@@ -147,7 +151,7 @@ export class IpcServer implements ConnectionOwner {
     this.#listen(state)
   }
 
-  /** Ends every connection of a service; what was written for programs can still be read by them. */
+  /** Closes every connection of a service. Clients can still read what was already written for them. */
   close(service: string): void {
     const state = this.#services.get(service)
     if (state === undefined) return
@@ -197,19 +201,21 @@ export class IpcServer implements ConnectionOwner {
   }
 
   /**
-   * Before the loop sleeps: waits some microseconds for the next requests of programs that have just got an answer, and
-   * serves them. Returns true if there were any.
+   * Before the loop sleeps: waits a few microseconds for the next requests of clients that have just received a
+   * response, and serves them. Returns true if there were any.
    */
   linger(clock: () => number): boolean {
     return this.#next.await(clock, this.#serve)
   }
 
-  /** Tells programs of the events that they have, as the end of `work` would. */
+  /** Notifies clients of their pending events, as the end of `work` would. */
   announceEvents(): void {
     this.announce(NO_PROGRAM)
   }
 
-  /** Programs wait: for events to be announced, or with a request that the loop may not have reported yet. */
+  /**
+   * True if clients are waiting: for events to be announced, or with a request that the loop may not have reported yet.
+   */
   get isWanted(): boolean {
     return this.#owing.length > 0 || this.#next.areThere
   }
@@ -226,7 +232,9 @@ export class IpcServer implements ConnectionOwner {
     for (const state of this.#services.values()) yield* state.connections
   }
 
-  /** Open connections, and those ended since the start or the last `clearStatistics`. */
+  /**
+   * The number of open connections. `closedCount` counts those closed since the start or the last `clearStatistics`.
+   */
   get activeCount(): number {
     let count = 0
     for (const state of this.#services.values()) count += state.connections.size
@@ -242,52 +250,46 @@ export class IpcServer implements ConnectionOwner {
     for (const { statistics } of this.connections()) clearStatistics(statistics)
   }
 
-  /** For connections. */
+  /**
+   * ---- ConnectionOwner: called by connections --------------------------------------------------------------------
+   */
   ready(connection: Connection): void {
     if (connection.isReady) return
     connection.isReady = true
     this.#ready.push(connection)
   }
 
-  /** For connections. */
   answered(connection: Connection): void {
     this.#next.expectAfterAnswer(connection)
   }
 
-  /** For connections. */
   announced(connection: Connection): void {
     this.#next.expect(connection)
   }
 
-  /** For connections. */
   owing(connection: Connection): void {
     if (connection.isOwing) return
     connection.isOwing = true
     this.#owing.push(connection)
   }
 
-  /** For connections. */
   get mayWrite(): boolean {
     return this.#mayWriteBytes > 0
   }
 
-  /** For connections. */
   written(bytes: number): void {
     this.#mayWriteBytes -= bytes
   }
 
-  /** For connections. */
   eventAllowance(waitingBytes: number): number {
     const { each, all } = this.#waitingEventBytes
     return Math.max(each, all - (this.#waitingBytes - waitingBytes))
   }
 
-  /** For connections. */
   countWaiting(bytes: number): void {
     this.#waitingBytes += bytes
   }
 
-  /** For connections. */
   refusing({ pid, service, statistics }: Connection, bytes: number): void {
     const message =
       `Process ${pid} (${statistics.processName}) has left ${Math.round(bytes / 2 ** 20)} MiB of events of ${service} unread: ` +
@@ -295,12 +297,14 @@ export class IpcServer implements ConnectionOwner {
     this.#log.write(this.#now, 'warning', message)
   }
 
-  /** For connections. */
   waiting(connection: Connection): void {
     this.#waiting.add(connection)
   }
 
-  /** For connections. `pid`: the program that is about to get an answer. It may have made room for events. */
+  /**
+   * Announces all pending events. `pid` is the client about to receive a response, which may have made room for queued
+   * events.
+   */
   announce(pid: number): void {
     for (const connection of this.#waiting) if (connection.pid === pid) connection.sendWaiting(this.#now)
     const turn = this.#owing
@@ -315,12 +319,10 @@ export class IpcServer implements ConnectionOwner {
     turn.length = 0
   }
 
-  /** For connections. */
   refusedFile({ pid, service }: Connection, reason: string): void {
     this.#log.write(this.#now, 'warning', `Cannot share memory with process ${pid} (${service}): ${reason}`)
   }
 
-  /** For connections. */
   ended(connection: Connection, reason: string | undefined): void {
     connection.state.connections.delete(connection)
     this.#waiting.delete(connection)
@@ -373,7 +375,7 @@ export class IpcServer implements ConnectionOwner {
     for (let i = 0; i < ACCEPTS_PER_WAKE; i++) {
       const fd = acceptUnix(state.listener)
       if (fd < 0) {
-        // Without a descriptor to give, the listener would stay readable and the loop would spin.
+        // Without a free descriptor, the listener would stay readable and the loop would spin.
         if (RESOURCE_ERRORS.has(-fd)) this.#pauseAccepting(now, -fd)
         return
       }
@@ -481,7 +483,7 @@ export class IpcServer implements ConnectionOwner {
   }
 }
 
-/** Of the host, or of the container that this runs in. */
+/** The memory of the host, or the container's limit if that is lower. */
 function availableMemory(): number {
   // 0 or a huge number where there is no limit.
   const limit = process.constrainedMemory()

@@ -4,7 +4,7 @@ import type { Connection } from './connection.js'
 import type { IpcRate } from './types.js'
 
 interface RateEffect {
-  /** What programs see before they send. */
+  /** The flow control level that clients check before they send. */
   readonly level: number
   /** Requests of one connection per turn. */
   readonly quota: number
@@ -21,13 +21,13 @@ const RATES: Readonly<Record<IpcRate, RateEffect>> = {
 export class ServiceState {
   readonly name: string
   readonly id: number
-  /** Descriptor that programs arrive on. */
+  /** The listening socket on which clients connect. */
   readonly listener: number
-  /** To be removed when the service closes; undefined for an abstract name. */
+  /** The socket file to remove when the service closes; undefined for an abstract name. */
   readonly socketPath: string | undefined
   readonly connections = new Set<Connection>()
   #rate: IpcRate = 'normal'
-  /** Of the rate; read for each request. */
+  /** The level and quota of the current rate, cached because every request reads them. */
   level = RATES.normal.level
   quota = RATES.normal.quota
 

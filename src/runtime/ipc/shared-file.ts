@@ -1,6 +1,7 @@
-// A file that a program made to share memory with the daemon (cpg's zero copy; spec: services 2.11). In: a path, who
-// the program is. Out: the memory, while the file itself is gone. The daemon has more rights than the program, so it
-// opens nothing but what such a file can be. A file that is cut off later reads as zeros (base/sys/bus-guard.ts).
+// Maps a file that a client created to share memory with the daemon (cpg's zero copy; spec: services 2.11). In: a path,
+// the client's credentials. Out: the memory; the file itself is removed. The daemon has more privileges than the
+// client, so it opens only paths that such a file can have. A file that is truncated later reads as zeros
+// (base/sys/bus-guard.ts).
 
 import { closeSync, constants, fstatSync, openSync, unlinkSync } from 'node:fs'
 import { pageSize, roundToPages, sharedArena } from '../../base/sys/arena.js'
@@ -9,19 +10,23 @@ import type { Credentials } from './types.js'
 /** The names that libcpg chooses. */
 const PATH = /^(?:\/dev\/shm|(?:\/var)?\/run)\/corosync_zerocopy-[A-Za-z0-9]{6}$/
 /**
- * Buffers of all programs. The kernel limits the mappings of a process to 65530 by default, and connections need some.
+ * Maximum number of buffers across all clients. The kernel limits a process to 65530 mappings by default, and
+ * connections need some.
  */
 const BUFFERS_MAX = 16_384
 let buffers = 0
 
 export interface SharedFile {
   readonly bytes: Uint8Array
-  /** Whole pages: programs of the C engine may write up to the end of the last one. */
+  /** The length, rounded up to whole pages: C clients may write up to the end of the last page. */
   readonly length: number
   release(): void
 }
 
-/** Removes the file and shows its first `length` bytes. Throws SysError, or an error of node:fs or of the arguments. */
+/**
+ * Unlinks the file and maps its first `length` bytes. Throws SysError, a node:fs error, or RangeError for invalid
+ * arguments.
+ */
 export function openSharedFile(path: string, length: number, program: Credentials): SharedFile {
   if (!PATH.test(path)) throw new RangeError(`'${path}' is not a file of zero copy`)
   const fd = openSync(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK)

@@ -18,7 +18,7 @@ const WORD_SIZE_WORD = RingHeader.wordSize >> 2
 const REF_COUNT_WORD = RingHeader.refCount >> 2
 const NOTHING = new Uint8Array(0)
 
-/** Data sizes for which slots are made, so that few sizes serve every wish: powers of two, and a page. */
+/** Rounds a data size up to a power of two plus one page, so that a few slot sizes serve all requests. */
 function dataCapacity(dataBytes: number): number {
   const page = pageSize()
   let capacity = 2 * page
@@ -39,10 +39,13 @@ export class ShmEndpoint implements IpcEndpoint {
   readonly #event: ShmRingWriter
   readonly #levelWord: number
   #fault: string | undefined
-  /** Faults on the memory before the request that is being handled; those of other connections meanwhile apart. */
+  /**
+   * The arena's count of unclaimed faults before the current request. Faults of other connections since then are
+   * claimed by them.
+   */
   #faultsBefore = 0
 
-  /** Throws SysError or an error of node:fs; whatever was made is gone then, except for the directory. */
+  /** Creates the rings. Throws SysError or a node:fs error, after releasing everything except the directory. */
   constructor(options: IpcEndpointOptions) {
     const { directory, service, maxMessage, serial } = options
     this.#directory = directory
@@ -167,7 +170,7 @@ export class ShmEndpoint implements IpcEndpoint {
     return result === 'full' ? 'full' : 'sent'
   }
 
-  /** Faults since `before` were on this connection's files. */
+  /** Attributes the faults since `before` to this connection's files. */
   #claimFaults(before: number): void {
     const found = this.#arena.unclaimedFaults - before
     if (found === 0) return

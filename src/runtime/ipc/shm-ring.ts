@@ -1,7 +1,7 @@
-// One ring of libqb in shared memory, from either end (spec: ipc 7.5 to 7.8). One process writes, the other reads, and
-// the other side may be hostile: it can change every byte at any moment. So sizes and this side's own position are kept
-// here and never read back, and what is read from the memory is looked at once and checked.
-// The data is mapped twice in a row: a chunk that runs over the end goes on in the second mapping.
+// Both ends of a libqb ring buffer in shared memory (spec: ipc 7.5 to 7.8). One process writes and the other reads. The
+// peer is untrusted and can change any byte at any time, so sizes and this side's position are kept locally, and values
+// from shared memory are read once and validated. The data is mapped twice in a row, so a chunk that wraps around
+// continues in the second mapping.
 
 import type { ArenaSlot } from '../../base/sys/arena.js'
 import { SharedSemaphore } from '../../base/sys/semaphore.js'
@@ -27,7 +27,7 @@ function chunkWords(length: number): number {
   return CHUNK_HEADER_WORDS + ((length + 3) >>> 2)
 }
 
-/** The side that writes. */
+/** The writing end of a libqb ring buffer. */
 export class ShmRingWriter {
   readonly semaphore: SharedSemaphore
   readonly #bytes: Uint8Array
@@ -49,8 +49,8 @@ export class ShmRingWriter {
   }
 
   /**
-   * A message of two parts. 'full' when there is no room, 'long' when it is longer than was agreed, 'invalid' when the
-   * reader has written a position that does not exist; nothing has changed then.
+   * Writes a message of two parts. Writes nothing and returns 'full' if there is no room, 'long' if it exceeds the
+   * agreed size, or 'invalid' if the reader's position is out of range.
    */
   write(
     head: Uint8Array,
@@ -80,7 +80,7 @@ export class ShmRingWriter {
     return 'written'
   }
 
-  /** Below zero: the reader's position is not in the ring. */
+  /** The number of free words; negative if the reader's position is out of range. */
   #freeWords(): number {
     const read = Atomics.load(this.#words, this.#headerWord + (RingHeader.readPosition >> 2))
     if (read < 0 || read >= this.#wordSize) return -1
@@ -91,10 +91,10 @@ export class ShmRingWriter {
   }
 }
 
-/** The side that reads, in place. */
+/** The reading end of a libqb ring buffer. Messages are read in place. */
 export class ShmRingReader {
   readonly semaphore: SharedSemaphore
-  /** Of the message shown by `next`: its place in `bytes` and its length, as its header says. */
+  /** The offset in `bytes`, and the length according to its header, of the message that `next` returned. */
   off = 0
   len = 0
   readonly bytes: Uint8Array
@@ -121,24 +121,24 @@ export class ShmRingReader {
   }
 
   /**
-   * The next message, to be given back by `reclaim` or `unread`. 'none': there is none. Any other text says what is
-   * wrong with the ring, of which nothing more can be read.
+   * Exposes the next message, which must be released with `reclaim` or `unread`. Returns 'none' if the ring is empty;
+   * any other text describes corruption, after which nothing more can be read.
    */
   next(): 'message' | 'none' | RingFault {
     return this.semaphore.tryTake() ? this.#show() : 'none'
   }
 
-  /** As `next`; blocks the thread for at most so many microseconds while there is none. */
+  /** Like `next`, but blocks for at most `microseconds` while the ring is empty. */
   nextWithin(microseconds: number): 'message' | 'none' | RingFault {
     return this.semaphore.take(microseconds) ? this.#show() : 'none'
   }
 
-  /** The message has not been read after all. */
+  /** Puts the current message back, so that `next` returns it again. */
   unread(): void {
     this.semaphore.post()
   }
 
-  /** Gives the message's room back to the writer. */
+  /** Releases the current message's space to the writer. */
   reclaim(): void {
     const words = this.#words
     const at = this.#dataWord + this.#read

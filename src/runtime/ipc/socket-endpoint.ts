@@ -1,6 +1,6 @@
-// A connection over datagram sockets, the server's end (spec: ipc 8): one socket for requests and answers, one for
-// events, a file of six words with the flow-control level. In: credentials, sizes. Out: an endpoint. One datagram is
-// one message. Abstract names have no owner: who sends a request is looked at for each.
+// The server side of a connection over datagram sockets (spec: ipc 8): one socket for requests and responses, one for
+// events, and a file of six words with the flow-control level. In: credentials, sizes. Out: an endpoint. One datagram
+// is one message. Abstract names have no owner, so the sender of every request is checked.
 
 import { closeSync } from 'node:fs'
 import { type Arena, type ArenaSlot, pageSize, sharedArena } from '../../base/sys/arena.js'
@@ -55,10 +55,10 @@ export class SocketEndpoint implements IpcEndpoint {
   readonly #maxMessage: number
   #requestConnected = false
   #eventConnected = false
-  /** `bytes` is a copy of a request that is to be shown again. */
+  /** True if `bytes` is a copy of a request that `next` must return again. */
   #kept = false
 
-  /** Throws SysError or an error of node:fs; whatever was made is gone then, except for the directory. */
+  /** Creates the sockets. Throws SysError or a node:fs error, after releasing everything except the directory. */
   constructor(options: IpcEndpointOptions) {
     const { directory, service, program, maxMessage, serial } = options
     growBuffers(maxMessage)
@@ -129,7 +129,7 @@ export class SocketEndpoint implements IpcEndpoint {
 
   unread(): void {
     if (this.#kept) return
-    // The buffer is everybody's.
+    // Copy the request, because all connections share the receive buffer.
     this.bytes = this.bytes.slice(this.off, this.off + this.len)
     this.off = 0
     this.#kept = true

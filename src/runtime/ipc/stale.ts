@@ -20,17 +20,17 @@ import { native } from '../../base/sys/native.js'
 import { DAEMON_MARK_BYTES, RingHeader } from '../../base/wire/ipc-transport.js'
 import { isRunning } from './running.js'
 
-/** `qb-<server>-<program>-<descriptor>-<random>`. */
+/** The name of a connection directory: `qb-<server pid>-<client pid>-<descriptor>-<random>`. */
 const DIRECTORY = /^qb-([0-9]+)-[0-9]+-[0-9]+-[A-Za-z0-9]{6}$/
 const REQUEST_HEADER = /^qb-request-.+-header$/
 const RING_FILE = /^qb-(?:request|response|event)-.+-(?:header|data)$/
-/** A server fills a directory as soon as it has made it, in milliseconds; one that is empty for so long stays empty. */
+/** A server fills a new directory within milliseconds, so one that has been empty for this long is abandoned. */
 const EMPTY_MS = 1000
 const MARK = /^corosync-ts ([^ ]+) ([0-9]+) ([0-9]+)$/
 
 let mark: string | undefined
 
-/** Names this process among all that ever ran since the host was started; empty where the kernel does not tell. */
+/** Identifies this process uniquely since boot; empty if the kernel does not provide the information. */
 export function daemonMark(): string {
   if (mark === undefined) {
     const namespace = pidNamespace()
@@ -86,7 +86,7 @@ function isOfDead(found: string, server: number): boolean {
 /** The mark in the header of a ring; empty when there is none. */
 function readMark(path: string): string {
   try {
-    // The directory belongs to a program: what is in it may be anything.
+    // The directory belongs to a client, so its contents are untrusted.
     const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
     try {
       if (!fstatSync(fd).isFile()) return ''
@@ -117,7 +117,10 @@ function pidNamespace(): string | undefined {
   }
 }
 
-/** In ticks since the host was started: field 22, and the name in field 2 may hold anything. */
+/**
+ * The start time of a process, in ticks since boot: field 22 of /proc/PID/stat. The name in field 2 may contain any
+ * character.
+ */
 function startTime(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')

@@ -21,7 +21,7 @@ export function newStatistics(processName: string): IpcStatistics {
   }
 }
 
-/** As the kernel knows it: at most 15 characters. Empty when the process has gone or lives in another name space. */
+/** The kernel's name for a process, at most 15 characters. Empty if it has exited or is in another namespace. */
 export function processName(pid: number): string {
   try {
     return readFileSync(`/proc/${pid}/comm`, 'utf8').replace(/\n$/, '')
@@ -30,7 +30,7 @@ export function processName(pid: number): string {
   }
 }
 
-/** As `stats.clear.ipc` wants it: what describes the present stays. */
+/** Resets the counters for `stats.clear.ipc`. Values that describe the current state are kept. */
 export function clearStatistics(statistics: IpcStatistics): void {
   statistics.invalidRequest = 0
   statistics.overload = 0

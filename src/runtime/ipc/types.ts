@@ -3,9 +3,11 @@
 
 import type { SharedFile } from './shared-file.js'
 
-/** Process and user of a program, as it was when it connected. */
+/** The process and user of a client, at the time when it connected. */
 export interface Credentials {
-  /** 0 if the program is not visible from here, as in another container. Only uid and gid say what it may do. */
+  /**
+   * The client's pid; 0 if it is not visible from here, as in another container. Only uid and gid decide its access.
+   */
   readonly pid: number
   readonly uid: number
   readonly gid: number
@@ -13,18 +15,19 @@ export interface Credentials {
 
 /** One program's connection to one service. */
 export interface IpcConnection extends Credentials {
-  /** Unique in the life of the server, ascending. */
+  /** An ascending number that is unique for the lifetime of the server. */
   readonly serial: number
   readonly service: string
   readonly serviceId: number
-  /** Copied. Nothing happens when the program has gone. */
+  /** Sends a copy of the response. Does nothing if the client has disconnected. */
   respond(buf: Uint8Array, off: number, len: number): void
-  /** An event of two parts, copied; kept in order while the program does not read. */
+  /** Sends a copy of an event of two parts. Events are queued in order while the client does not read. */
   notify(head: Uint8Array, headOff: number, headLen: number, body: Uint8Array, bodyOff: number, bodyLen: number): void
   /** An event whose bytes never change again. Connections that have to wait share it instead of copying it. */
   notifyShared(event: Uint8Array): void
   /**
-   * Shows the first bytes of a file that the program made for this, and removes the file. Undefined after a failure.
+   * Maps the first `length` bytes of a file that the client created for sharing, and unlinks it. Returns undefined on
+   * failure.
    */
   share(path: string, length: number): SharedFile | undefined
   drop(reason: string): void
@@ -38,7 +41,7 @@ export interface IpcStatistics {
   /** 1 while events wait in memory. */
   queueing: number
   queued: number
-  /** Of the owner: requests that were malformed or unknown, and those refused. */
+  /** Counted by the owner: requests that were malformed or unknown, and requests refused because of overload. */
   invalidRequest: number
   overload: number
   sent: number
@@ -66,7 +69,7 @@ export interface IpcOwner {
    * `IpcServer.resume()`. So no accepted request is lost, and a program notices the delay when its own ring is full.
    */
   request(connection: IpcConnection, buf: Uint8Array, off: number, len: number): boolean
-  /** Once per connected one. */
+  /** Called once for each connection that was reported to `connected`. */
   disconnected(connection: IpcConnection): void
 }
 

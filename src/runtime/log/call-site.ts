@@ -13,7 +13,7 @@ const FRAMES_MAX = 5
 /** The modules whose functions pass lines on. */
 const FORWARDERS: readonly string[] = ['log-rate-limit.js', 'log-budget.js']
 
-/** By the name of a program in dist/programs/; undefined where it has no readable map. */
+/** Source maps by the name of a program in dist/programs/; undefined if it has no readable map. */
 const sourceMaps = new Map<string, SourceMap | undefined>()
 
 /** The stack below `sink`, innermost first. */

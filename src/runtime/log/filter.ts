@@ -6,7 +6,10 @@ import type { LogLevel } from '../../base/log-types.js'
 import type { LoggingConfiguration, SubsystemLogging } from '../../engine/config/types.js'
 import { levelRank } from './settings.js'
 
-/** The filter as a plain value, for the way to a worker thread. Ranks are places in LOG_LEVELS; -1 passes nothing. */
+/**
+ * The filter as a plain value that can be sent to a worker thread. Ranks are indexes into LOG_LEVELS; -1 passes
+ * nothing.
+ */
 export interface LogFilterState {
   readonly otherwise: number
   readonly ranks: Readonly<Record<string, number>>
@@ -43,7 +46,7 @@ export class LogFilter {
     return this.state.showsOrigin === true && this.enabled(level, subsystem)
   }
 
-  /** Whether a destination takes it. */
+  /** Whether any destination accepts a line of this level and subsystem. */
   enabled(level: LogLevel, subsystem: string): boolean {
     return levelRank(level) <= (this.state.ranks[subsystem] ?? this.state.otherwise)
   }

@@ -1,6 +1,6 @@
-// The flight recorder: the latest records of the log, whether or not a destination takes them, in a ring of fixed size
-// that has the layout of libqb's flight data. In: records. Out: the same bytes in a file, brought up to date with every
-// record, so that they outlive the process however it ends. Knows nothing of what files are called and which are kept.
+// The flight recorder: keeps the latest log records, even those that no destination accepts, in a fixed-size ring
+// buffer with the layout of libqb's flight data. In: records. Out: the same bytes in a file, updated with every record,
+// so that they survive any kind of exit. Does not name or rotate files.
 
 import { closeSync, ftruncateSync, openSync, renameSync, rmSync, writeSync } from 'node:fs'
 import type { Subsystem } from '../../base/log-types.js'
@@ -22,25 +22,28 @@ import { subsystemTag } from './subsystem-tags.js'
 
 /** Some 30 000 records, several hundred changes of membership. Memory is taken up as it fills, and so is the file. */
 export const FLIGHT_RING_BYTES = 4 << 20
-/** Old records make room together, because each time the file has to learn first where it begins. */
+/** Old records are evicted in batches, because each eviction must first update the read position in the file. */
 const ROOM_WORDS_MIN = 4096
 const FILE_MODE = 0o600
-/** A disk that was full may have room again. */
+/** The retry interval after a failed write, because a full disk may have room again. */
 const RETRY_MS = 60_000
 const TRACE = levelRank('trace')
 const NOTHING = new Uint8Array(4)
 
-/** What happens to the file of a recorder. */
+/** The path of a flight recorder's file, and callbacks for its state. */
 export interface FlightFileOwner {
   readonly path: string
-  /** The file is there, with all records; after a failure, again. An error that this throws counts as a failure. */
+  /**
+   * Called when the file holds all records, and again after recovery from a failure. An error thrown here counts as a
+   * failure.
+   */
   readonly written: () => void
-  /** It cannot be written. Called once; the recorder tries again until it can. */
+  /** Called once when the file cannot be written. The recorder keeps retrying. */
   readonly failed: (error: Error) => void
 }
 
 export class FlightRecorder {
-  /** As in the file: the header, then the ring. */
+  /** The header followed by the ring, exactly as in the file. */
   readonly #bytes: Uint8Array
   readonly #ring: Int32Array
   readonly #scratch = new Uint8Array(FLIGHT_RECORD_BYTES_MAX + 4)
@@ -64,11 +67,11 @@ export class FlightRecorder {
   }
 
   /**
-   * Something for programs, in as many records as it takes: `schema` names each, and their line numbers count them from
-   * 1.
+   * Stores an object as JSON in as many records as needed. Each has `schema` as its source, and its part number, from
+   * 1, as its line.
    */
   recordObject(timeMs: number, subsystem: Subsystem, schema: string, value: object): void {
-    // In ASCII, so that it may be cut anywhere.
+    // Escape to ASCII, so that the text can be split anywhere.
     const text = JSON.stringify(value).replace(
       /[^ -~]/g,
       unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
@@ -83,7 +86,7 @@ export class FlightRecorder {
     return readFlightData(this.#bytes)
   }
 
-  /** From now on a file has what is here, and all that comes, as soon as it can be written. */
+  /** Starts mirroring all current and future records to a file, as soon as it can be written. */
   open(owner: FlightFileOwner): void {
     this.close()
     this.#owner = owner
@@ -108,11 +111,11 @@ export class FlightRecorder {
     try {
       if (fd !== undefined) closeSync(fd)
     } catch {
-      // There is nothing that could still be done about it.
+      // A failed close cannot be remedied.
     }
   }
 
-  /** A file that stays as it is now. Throws a system error. */
+  /** Writes a snapshot of the records to a file. Throws a system error. */
   save(path: string): void {
     closeSync(this.#create(path))
   }
@@ -122,7 +125,7 @@ export class FlightRecorder {
     const length = encodeFlightRecord(this.#scratch, record)
     const payload = Math.ceil(length / 4)
     const chunk = CHUNK_HEADER_WORDS + payload
-    // Behind the newest record there is always an empty header: readers of libqb go by that.
+    // The newest record is always followed by an empty chunk header, which libqb's readers rely on.
     const written = chunk + CHUNK_HEADER_WORDS
     if (this.#free() <= written) this.#makeRoom(written)
     const begin = this.#write
@@ -179,7 +182,7 @@ export class FlightRecorder {
     }
   }
 
-  /** A new file with everything. The old one stays until there is room for it. */
+  /** Rewrites the whole file. The old one is kept until the new one is complete. */
   #renew(): void {
     const owner = this.#owner
     if (owner === undefined) return
@@ -211,7 +214,7 @@ export class FlightRecorder {
     if (first < words) writeWhole(fd, this.#bytes, FlightHeader.bytes, (words - first) * 4, FlightHeader.bytes)
   }
 
-  /** Puts the empty header back that was behind the newest record before half of another one took its place. */
+  /** Restores the empty chunk header after the newest record, which a partial write overwrote. */
   #endAt(fd: number, begin: number): void {
     try {
       for (let i = 0; i < CHUNK_HEADER_WORDS; i++) {
@@ -224,8 +227,8 @@ export class FlightRecorder {
   }
 
   /**
-   * A file with everything that is here, open. It is as long as a reader expects, with holes where there has been
-   * nothing yet. An older file of this name is replaced only by a whole one.
+   * Creates a file with all current records, and returns it open. It is sparse, with the full length that readers
+   * expect. An older file of this name is replaced only by a complete one.
    */
   #create(path: string): number {
     const unfinished = `${path}.new`

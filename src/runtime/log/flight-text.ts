@@ -1,5 +1,5 @@
-// Flight data for people and programs. In: records. Out: lines as qb-blackbox prints them or as the log has them, and
-// the objects that were recorded for programs.
+// Formats flight data. In: records. Out: lines in the format of qb-blackbox or of the log, and the recorded JSON
+// objects.
 
 import { LOG_LEVELS, type LogLevel } from '../../base/log-types.js'
 import type { FlightRecord } from '../../base/wire/flight-data.js'
@@ -20,7 +20,7 @@ export function flightLine(record: FlightRecord): string {
   return `${levelOf(record).padEnd(LEVEL_WIDTH)} ${timestamp(timeMs, 'hires')} ${printable(text)}`
 }
 
-/** The last of those that were said, as lines of the log. */
+/** The last `count` log messages among the records, formatted as log lines. */
 export function logLines(records: readonly FlightRecord[], count: number): string[] {
   const said = records.filter(record => record.line === 0).slice(-count)
   return said.map(record => {
@@ -31,8 +31,8 @@ export function logLines(records: readonly FlightRecord[], count: number): strin
 }
 
 /**
- * What FlightRecorder.recordObject has kept under a schema, oldest first. One whose beginning has been forgotten is
- * left out.
+ * The objects that FlightRecorder.recordObject stored under a schema, oldest first. An object whose first part was
+ * evicted is omitted.
  */
 export function recordedObjects(records: readonly FlightRecord[], schema: string): unknown[] {
   const texts: string[] = []

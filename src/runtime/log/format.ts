@@ -21,7 +21,7 @@ export const PROGRAM_NAME = 'corosync'
 /** How lines look; `fileLine` and `functionName` say where they come from. */
 export type LineStyle = Pick<LoggingConfiguration, 'timestamp' | 'fileLine' | 'functionName'>
 
-/** The process that speaks. */
+/** The process that writes the log. */
 export interface Speaker {
   readonly pid: number
   readonly host: string
@@ -65,8 +65,8 @@ export function timestamp(timeMs: number, mode: LineStyle['timestamp']): string 
 }
 
 /**
- * Texts of programs and other nodes are in some lines: names, reasons. None of them begins a line of its own, or tells
- * a terminal what to do.
+ * Escapes control characters. Some lines contain names or reasons from clients and other nodes, which must not start a
+ * new line or control a terminal.
  */
 export function printable(message: string): string {
   return escapeControls(message.endsWith('\n') ? message.slice(0, -1) : message)
@@ -120,7 +120,7 @@ function syslogSeverity(level: LogLevel): number {
   return level === 'debug' ? levelRank('info') : level === 'trace' ? levelRank('debug') : levelRank(level)
 }
 
-/** A datagram for /dev/log around any text. The day is padded with a blank there. */
+/** Wraps any text in a datagram for /dev/log. In that format, the day is padded with a space. */
 export function syslogEnvelope(
   timeMs: number,
   level: LogLevel,

@@ -17,7 +17,7 @@ export interface LoggerEnvironment {
   /** Wall clock in milliseconds. */
   readonly now: () => number
   readonly writeTerminal?: (line: string) => void
-  /** Opens the way to the system's log; undefined where there is none. Called when the first line goes there. */
+  /** Connects to syslog; returns undefined if there is none. Called when the first line is sent there. */
   readonly openSyslog?: () => SyslogPort | undefined
 }
 
@@ -60,14 +60,14 @@ export class Logger {
     this.#filter = LogFilter.of(settings)
   }
 
-  /** Says something now. */
+  /** Logs a message with the current time. */
   readonly log: LogSink = (level, subsystem, message) => {
     if (!this.#filter.recorded && !this.#filter.enabled(level, subsystem)) return
     const record = { timeMs: this.#env.now(), level, subsystem, message }
     this.record(this.#filter.needsCallers(level, subsystem) ? { ...record, callers: captureCallers(this.log) } : record)
   }
 
-  /** Writes down something that was said, here or in another thread. */
+  /** Writes a record, from this or another thread, to its destinations. */
   record(record: LogRecord): void {
     this.recorder.record(record)
     const settings = this.#settings
@@ -84,7 +84,7 @@ export class Logger {
     }
   }
 
-  /** Before the settings are known, and when they cannot be read: bare text on the terminal and to the system's log. */
+  /** Writes bare text to the terminal and syslog. Used before the settings are known, and when they cannot be read. */
   plain(level: LogLevel, text: string): void {
     this.#terminal(text)
     this.#send(syslogEnvelope(this.#env.now(), level, 'daemon', this.#env.speaker.pid, text))
@@ -105,7 +105,7 @@ export class Logger {
     if (failure !== undefined) throw failure
   }
 
-  /** Gives the log daemon a moment for what waits for it. */
+  /** Closes all destinations, after waiting briefly for syslog to accept queued lines. */
   close(): void {
     for (const file of this.#files.values()) file.close()
     this.#files.clear()

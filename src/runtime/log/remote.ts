@@ -9,7 +9,9 @@ import type { LogRecord } from './record.js'
 
 /** About two megabytes of the longest lines. */
 export const LINES_WAITING_MAX = 4096
-/** Beyond this, lines that only the flight recorder wants make room for others. */
+/**
+ * With more records queued than this, those needed only by the flight recorder are dropped, to leave room for others.
+ */
 export const RECORDS_WAITING_MAX = LINES_WAITING_MAX / 4
 
 export class RemoteLog {
@@ -27,7 +29,7 @@ export class RemoteLog {
     this.#post = post
   }
 
-  /** What destinations take from now on. */
+  /** Replaces the filter that says which lines the destinations accept. */
   setFilter(filter: LogFilter): void {
     this.#filter = filter
   }

@@ -28,7 +28,7 @@ export function facilityNumber(facility: string): number {
   return place < 0 ? SYSLOG_FACILITIES.indexOf('daemon') : place
 }
 
-/** What holds before a file has been read. */
+/** The logging settings used until a configuration file has been read. */
 export const DEFAULT_LOGGING: LoggingConfiguration = {
   timestamp: 'hires',
   fileLine: false,
@@ -46,7 +46,7 @@ export function levelRank(level: LogLevel): number {
   return LOG_LEVELS.indexOf(level)
 }
 
-/** What holds for the lines of one subsystem. Names are matched exactly. */
+/** The logging settings of one subsystem. Names are matched exactly. */
 export function ruleOf(settings: LoggingConfiguration, subsystem: string): SubsystemLogging {
   return settings.subsystems.get(subsystem) ?? settings.global
 }

@@ -28,7 +28,7 @@ export function subsystemTag(subsystem: Subsystem): number {
   return TAGS[subsystem]
 }
 
-/** Undefined for a number that is not known. */
+/** The subsystem with this flight data tag; undefined if the tag is unknown. */
 export function taggedSubsystem(tag: number): Subsystem | undefined {
   if (tag === LIBQB) return 'QB'
   return (Object.keys(TAGS) as Subsystem[]).find(name => TAGS[name] === tag)

@@ -17,11 +17,11 @@ export class LogFileError extends Error {
   }
 }
 
-/** A file that lines are appended to. Written at once: the process may end without another turn of its loop. */
+/** A log file. Lines are appended synchronously, because the process may exit without another event loop turn. */
 export class LogFile {
   readonly path: string
   #fd: number
-  /** The last line ended early, on a full disk. */
+  /** True if the last line was written only partly, on a full disk. */
   #cutOff = false
   lostLines = 0
 
@@ -35,7 +35,7 @@ export class LogFile {
     try {
       const bytes = Buffer.from(`${this.#cutOff ? '\n' : ''}${line}\n`)
       const written = writeSync(this.#fd, bytes)
-      // Nothing at all leaves the file as it was.
+      // A write of zero bytes leaves the file unchanged.
       if (written > 0) this.#cutOff = written < bytes.length
       if (written < bytes.length) this.lostLines++
     } catch {
@@ -68,24 +68,22 @@ export function writeTerminal(line: string): void {
   try {
     writeSync(STDERR, `${line}\n`)
   } catch {
-    // Closed, or full and set non-blocking by another program: nothing sensible can be said, and no place to say it.
+    // Stderr is closed, or is full and was set non-blocking by another process. There is nowhere to report that.
   }
 }
 
 export const SYSLOG_SOCKET = '/dev/log'
 
-/** A way to the system's log: takes whole datagrams, or says whether another attempt makes sense. */
+/** A connection to syslog. `send` accepts a whole datagram, or reports whether a retry makes sense. */
 export interface SyslogPort {
   send(datagram: string): 'sent' | 'full' | 'failed'
   close(): void
 }
 
-/**
- * Lines that may wait for a log daemon that has fallen behind; kernels queue ten by themselves, so bursts need a place.
- */
+/** Maximum lines queued for a slow syslog daemon. The kernel queues only ten, which is too few for bursts. */
 export const SYSLOG_LINES_WAITING_MAX = 4096
 const SYSLOG_RETRY_MS = 20
-/** How long the end of the process waits for the log daemon, blocking. */
+/** How long an exiting process blocks while it waits for the syslog daemon. */
 const SYSLOG_LAST_WORDS_MS = 200
 
 /** The system's log: keeps the order of lines, and never blocks. */
@@ -105,7 +103,7 @@ export class Syslog {
       this.#waiting.shift()
       this.lostLines++
     }
-    // While a line waits, those behind it do, too.
+    // While a retry is pending, later lines queue behind it.
     if (this.#timer === undefined) this.#send()
   }
 
@@ -122,7 +120,7 @@ export class Syslog {
     this.#timer = this.#flush() ? undefined : setTimeout(() => this.#send(), SYSLOG_RETRY_MS).unref()
   }
 
-  /** True when nothing waits any more. */
+  /** Sends queued lines. Returns true if none are left. */
   #flush(): boolean {
     let done = 0
     for (; done < this.#waiting.length; done++) {

@@ -26,7 +26,7 @@ export interface DriverOptions {
   readonly transport: TransportConfig
   readonly ringId: RingIdStore
   readonly log: LogSink
-  /** The node wants to end. */
+  /** Called when the node asks to shut down. */
   readonly shutdownRequested: (reason: string) => void
   /** Milliseconds, monotonic; performance.now by default. */
   readonly clock?: () => number

@@ -1,5 +1,5 @@
-// The addresses of this host, for everyone who needs the list once. The kernel gives it, because node:os leaves out
-// interfaces without a cable. Where the native binding does not work, the list of node:os has to do.
+// A one-time list of this host's addresses. It comes from the kernel, because node:os omits interfaces without a
+// carrier. If the native binding is unavailable, node:os is the fallback.
 
 import { networkInterfaces } from 'node:os'
 import { type InterfaceAddress, listAddresses } from '../../base/sys/netlink.js'

@@ -13,13 +13,13 @@ export const KNET_PATHS_MAX = PROCESSOR_COUNT_MAX * KNET_LINKS_MAX
 /** An address of this node. */
 export interface LocalLink {
   readonly address: string
-  /** Of both ends of new paths; a path that there is keeps its own. */
+  /** The port at both ends of new paths. Existing paths keep their port. */
   readonly port: number
   /** Interface index for link-local addresses, or 0. */
   readonly scope: number
 }
 
-/** What a socket is bound to, and the paths that lead from there. */
+/** A local address that a socket is bound to, and the paths that start there. */
 export interface LocalEnd extends LocalLink {
   readonly link: number
   readonly paths: readonly number[]
@@ -32,7 +32,7 @@ export class KnetPaths {
   /** The link that each path belongs to. */
   readonly links: Uint8Array = new Uint8Array(KNET_PATHS_MAX)
   readonly #ports = new Uint16Array(KNET_PATHS_MAX)
-  /** Numbers in use, by everything that makes a path what it is. */
+  /** The path numbers in use, keyed by node id, link and both addresses. */
   #numbers: ReadonlyMap<string, number> = new Map()
   readonly #free: number[] = []
   #used = 0
@@ -42,9 +42,9 @@ export class KnetPaths {
   }
 
   /**
-   * The peers as an endpoint wants them. A peer's links are those that both ends have in one family. `local`: by link
-   * number. Numbers of paths that are gone are given out again only by the next call: the endpoint has forgotten them
-   * by then.
+   * Assigns path numbers and returns the peers in the endpoint's format. A peer has the links for which both ends have
+   * an address of the same family. `local` is indexed by link number. Numbers of removed paths are reused only by the
+   * next call, when the endpoint has dropped them.
    */
   arrange(members: readonly TransportMember[], local: readonly (LocalLink | undefined)[]): KnetPeer[] {
     const numbers = new Map<string, number>()
@@ -90,7 +90,7 @@ export class KnetPaths {
     return undefined
   }
 
-  /** Port and address; what else the kernel puts into a socket address does not matter. */
+  /** Compares only the port and address, and ignores other fields of the socket address. */
   #leadsTo(path: number, sockaddr: Uint8Array): boolean {
     const at = path * SOCKADDR_SIZE
     const length = this.lengths[path] === SOCKADDR_SIZE ? SOCKADDR_SIZE - 4 : 8
@@ -101,7 +101,7 @@ export class KnetPaths {
     return true
   }
 
-  /** Undefined beyond the largest number of nodes. */
+  /** Allocates a path number; undefined if all are in use. */
   #take(): number | undefined {
     const freed = this.#free.pop()
     if (freed !== undefined) return freed

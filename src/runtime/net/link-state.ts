@@ -7,7 +7,7 @@ import type { LogLevel } from '../../base/log-types.js'
 import type { InterfaceAddress } from '../../base/sys/netlink.js'
 import { type IpAddress, ipFromBytes, sameIp, sameNetwork } from '../../engine/config/ip.js'
 
-/** Sockets that cannot be bound are tried this often, with growing pauses: an address may still be settling. */
+/** Maximum attempts to bind the sockets, with growing pauses, because an address may not be ready yet. */
 export const OPEN_ATTEMPTS_MAX = 10
 /** The pause after attempt k is k times this. */
 export const OPEN_PAUSE_MS = 100
@@ -15,10 +15,10 @@ export const OPEN_PAUSE_MS = 100
 const LOOPBACK_NET = 127
 
 export interface LinkActions {
-  /** Makes the sockets on this address; why it could not, or undefined. What it half made it takes away again. */
+  /** Opens the sockets on this address. On failure, cleans up and returns the reason. */
   open(at: InterfaceAddress): string | undefined
   close(): void
-  /** The node may start (once). */
+  /** Called once, when the node may start. */
   started(now: number): void
   /** The interface went down, came up or changed its address after the start. */
   changed(now: number): void
@@ -87,17 +87,17 @@ export class LinkState {
     return this.#current
   }
 
-  /** When `update` is wanted without anything having been heard of the interfaces. */
+  /** When `update` must be called even if no interface change was reported. */
   nextCheck(): number {
     return this.#nextCheck
   }
 
-  /** Another pace of looking again from the next look on. */
+  /** Changes the recheck interval, from the next check on. */
   setDowncheck(downcheckMs: number): void {
     this.#downcheckMs = downcheckMs
   }
 
-  /** The host's addresses as they are now. */
+  /** Updates the state from the host's current addresses. */
   update(now: number, list: readonly InterfaceAddress[]): void {
     if (this.#state === 'failed') return
     const { bind, bindExact, mayStartDown } = this.#options
@@ -157,7 +157,7 @@ export class LinkState {
   }
 
   #tryLater(now: number, problem: string): void {
-    // News of the interfaces between two attempts is welcome but does not use one up.
+    // An interface change between two scheduled attempts triggers a retry, but does not count as an attempt.
     if (this.#attempts > 0 && now < this.#nextCheck) return
     this.#attempts++
     if (this.#attempts >= OPEN_ATTEMPTS_MAX) {

@@ -1,5 +1,5 @@
-// Who is where: node ids to socket addresses for sending, source addresses to members for receiving. With open
-// membership (no nodelist) addresses are learned from join messages. Pure.
+// The address book: maps node ids to socket addresses for sending, and source addresses to members for receiving. With
+// open membership (no nodelist), addresses are learned from join messages. Pure.
 
 import { encodeSockaddr, SOCKADDR_SIZE, sockaddrAddressOffset } from '../../base/sys/sockaddr.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
@@ -8,21 +8,21 @@ import { type IpAddress, ipFromBytes, isLinkLocal, sameIp } from '../../engine/c
 export interface MemberAddress {
   readonly nodeId: number
   readonly address: IpAddress
-  /** Where its socket address is in `AddressBook.sockaddrs`, counted in places. */
+  /** The index of the member's socket address in `AddressBook.sockaddrs`. */
   readonly place: number
 }
 
-/** Source addresses outside the book whose text is kept for the log. */
+/** Maximum number of non-member source addresses whose text is cached for the log. */
 const STRANGERS_MAX = 64
-/** The place of the group or broadcast address. */
+/** The index of the multicast group or broadcast address. */
 export const GROUP_PLACE = PROCESSOR_COUNT_MAX
-/** The place of an address outside the book that tokens go to. */
+/** The index reserved for a token destination that is not in the address book. */
 const TARGET_PLACE = GROUP_PLACE + 1
 export const ADDRESS_PLACES = TARGET_PLACE + 1
 
 export class AddressBook {
   readonly port: number
-  /** Socket addresses, SOCKADDR_SIZE bytes a place; a driver may hand in memory of its own. */
+  /** The socket addresses, SOCKADDR_SIZE bytes each. A driver may supply its own memory. */
   readonly sockaddrs: Uint8Array
   readonly lengths: Uint8Array = new Uint8Array(ADDRESS_PLACES)
   readonly #byNode = new Map<number, MemberAddress>()
@@ -96,8 +96,8 @@ export class AddressBook {
   }
 
   /**
-   * The place for a token to this address. Where no member has it, the place holds until the next such address: the
-   * successor on a ring changes seldom.
+   * The index for sending a token to this address. A non-member address uses one shared slot until another replaces it,
+   * since a ring successor rarely changes.
    */
   placeOf(address: Uint8Array): number {
     const member = this.#find(address, 0, address.length)

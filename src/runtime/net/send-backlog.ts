@@ -39,7 +39,7 @@ export class SendBacklog<Run extends WaitingRun> {
   readonly #ordered: Run[] = []
   #urgent: { readonly run: Run; readonly expiresAt: number }[] = []
   readonly #waitingBytes = new Map<number, number>()
-  /** By path: the smallest datagram that has stalled there. */
+  /** For each path, the size of the smallest datagram that has stalled on it. */
   readonly #blockedSizes = new Map<number, number>()
   #progressAt = 0
 
@@ -52,7 +52,10 @@ export class SendBacklog<Run extends WaitingRun> {
     return this.#ordered.length > 0
   }
 
-  /** Such a datagram must not wait: it would delay the other paths, again and again. */
+  /**
+   * Whether datagrams of this size are known to stall on the path. They must not be queued, because they would keep
+   * delaying other paths.
+   */
   isBlocked(path: number, size: number): boolean {
     return size >= (this.#blockedSizes.get(path) ?? Number.POSITIVE_INFINITY)
   }
@@ -62,7 +65,7 @@ export class SendBacklog<Run extends WaitingRun> {
     if (this.#blockedSizes.size > 0 && this.isBlocked(path, size)) this.#blockedSizes.delete(path)
   }
 
-  /** Keeps a run that must leave behind all that were added before. */
+  /** Queues a run that must be sent after all runs added before it. */
   addOrdered(now: number, run: Run): void {
     const waiting = (this.#waitingBytes.get(run.path) ?? 0) + run.bytes.length
     if (waiting > PATH_BYTES_MAX) {

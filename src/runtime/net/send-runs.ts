@@ -1,7 +1,8 @@
-// Frames on their way out, laid out back to back so that one system call can carry many: runs of equal-sized frames to
-// the same receivers, only the last of a run shorter. Pure bookkeeping over memory that the driver brings.
+// Outgoing frames, stored back to back so that one system call can send many. A run is a series of equal-sized frames
+// to the same destinations, of which only the last may be shorter. Pure bookkeeping over memory that the driver
+// supplies.
 
-/** What the kernel takes in one segmented send. */
+/** The kernel's limits for one segmented send. */
 export const RUN_SEGMENTS_MAX = 64
 export const RUN_BYTES_MAX = 65507
 
@@ -14,7 +15,7 @@ export class SendRuns {
   readonly frames: Uint32Array
   count = 0
   #used = 0
-  /** The last run takes further frames. */
+  /** True while more frames can be appended to the last run. */
   #open = false
 
   /** `bytes` holds the frames; at most `runsMax` runs are kept before the caller has to send. */
@@ -51,19 +52,19 @@ export class SendRuns {
     return this.#used
   }
 
-  /** Puts a frame behind the others without making it one of them: for one destination alone. Where it is. */
+  /** Copies a unicast frame after the others, without adding it to a run. Returns its offset. */
   putBehind(buf: Uint8Array, off: number, len: number): number {
     this.bytes.set(buf.subarray(off, off + len), this.#used)
     return this.#used
   }
 
-  /** Copies a frame in behind the others. The caller has asked `fits`. */
+  /** Copies a frame after the others. The caller must have checked `fits`. */
   add(buf: Uint8Array, off: number, len: number): void {
     this.bytes.set(off === 0 && len === buf.length ? buf : buf.subarray(off, off + len), this.#used)
     this.append(len, false)
   }
 
-  /** The frame that was put at `end` is one of them. `apart`: it begins a run, whatever its length. */
+  /** Adds the frame that was written at `end` to the runs. `apart` starts a new run, whatever the frame's length. */
   append(len: number, apart: boolean): void {
     if (!apart && this.extendsLast(len)) {
       const last = this.count - 1
@@ -102,7 +103,7 @@ export class SendRuns {
   }
 }
 
-/** Sizes remembered per destination; beyond that its runs are sent frame by frame altogether. */
+/** Maximum number of refused sizes remembered per destination; beyond that, all its runs are sent frame by frame. */
 const REFUSALS_MAX = 64
 
 /** Destinations and segment sizes for which the kernel refused a segmented send. */

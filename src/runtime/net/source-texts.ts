@@ -1,10 +1,10 @@
-// Source addresses as text, without making the same text for every datagram. Remembers a bounded number of them,
-// whoever they belong to: strangers cannot make it grow. Pure.
+// Converts source addresses to text, with a cache so that the same string is not built for every datagram. The cache
+// has a fixed size, so unknown senders cannot make it grow. Pure.
 
 import { sockaddrAddressOffset } from '../../base/sys/sockaddr.js'
 import { ipFromBytes } from '../../engine/config/ip.js'
 
-/** Places for texts; a power of two, several times the usual number of addresses in a cluster. */
+/** The number of cache slots: a power of two, several times the usual number of addresses in a cluster. */
 const PLACES = 1024
 
 interface Known {
@@ -23,14 +23,14 @@ export class SourceTexts {
     const place = placeOf(sockaddr, at, length)
     const known = this.#known[place]
     if (known !== undefined && isAt(known.bytes, sockaddr, at, length)) return known.text
-    // Two addresses that share a place take turns in it.
+    // On a hash collision, the new address replaces the old one.
     const { bytes, text } = ipFromBytes(sockaddr.subarray(at, at + length))
     this.#known[place] = { bytes, text }
     return text
   }
 }
 
-/** FNV-1a: neighbours in a network get places of their own. */
+/** Hashes with FNV-1a, so that adjacent addresses get different slots. */
 function placeOf(bytes: Uint8Array, at: number, length: number): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < length; i++) hash = Math.imul(hash ^ bytes[at + i]!, 0x01000193)

@@ -11,16 +11,16 @@ export class TransportStats {
   sendFailures = 0
   /** Failed sends since the last that worked. */
   continuousSendFailures = 0
-  /** Not sent because the link was down. */
+  /** Datagrams not sent because the link was down. */
   unsentLinkDown = 0
   /** Segmented sends that had to be repeated frame by frame. */
   segmentationRefused = 0
-  /** From addresses that no member has. */
+  /** Datagrams rejected because their source address is not a member's. */
   rejectedSource = 0
-  /** Our own, come back. */
+  /** This node's own datagrams that were looped back. */
   rejectedOwn = 0
   empty = 0
   truncated = 0
-  /** Thrown away on the node's request after a pause. */
+  /** Datagrams discarded at the node's request after a pause. */
   discarded = 0
 }

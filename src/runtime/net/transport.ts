@@ -1,5 +1,5 @@
-// What a driver needs to know to put a node on a network with each of the transports, and the numbers of these
-// transports (spec: totem 7). Addresses are numeric text: names are resolved before.
+// The settings that a driver needs for each transport, and the transports' constants (spec: totem 7). Addresses are
+// numeric strings: names are resolved beforehand.
 
 import type {
   CryptoConfiguration,
@@ -25,7 +25,7 @@ export interface PlainTransportConfig {
    * the netmask of each interface.
    */
   readonly bindAddress: string
-  /** Only the very address will do. True with a nodelist: the peers send to what it says. */
+  /** Whether only the exact address may be bound. True with a nodelist, because peers send to the listed address. */
   readonly bindExact: boolean
   /** Every configured node, this one included or not; empty when membership is open (udp without a nodelist). */
   readonly members: readonly TransportMember[]
@@ -33,15 +33,15 @@ export interface PlainTransportConfig {
   readonly port: number
   /** udp: the multicast group; '255.255.255.255' is broadcast. */
   readonly group?: string
-  /** udp: how far multicasts go. */
+  /** udp: the TTL of multicasts. */
   readonly ttl: number
   /** udpu: datagrams from addresses that no member has are dropped. */
   readonly blockUnlistedIps: boolean
-  /** totem.ip_dscp times four. */
+  /** The IP type-of-service byte: totem.ip_dscp times four. */
   readonly typeOfService: number
   /** Segmented sends and coalesced receives (system.udp_offload). */
   readonly offload: boolean
-  /** How often an interface that is down is looked at again. */
+  /** How often an interface that is down is checked again. */
   readonly downcheckMs: number
 }
 
@@ -55,11 +55,11 @@ export interface KnetTransportConfig {
   readonly ports: readonly number[]
   readonly linkMode: LinkMode
   readonly settings: KnetSettings
-  /** Left out: packets are sent as they are. */
+  /** If omitted, packets are not compressed. */
   readonly compression?: KnetConfiguration['compression']
-  /** Left out: packets travel in the clear. */
+  /** If omitted, packets are not encrypted. */
   readonly crypto?: CryptoConfiguration
-  /** As for udp; 0: low delay, as the C engine. */
+  /** The IP type-of-service byte; 0 selects low delay, as in the C engine. */
   readonly typeOfService: number
   readonly offload: boolean
 }
@@ -72,8 +72,8 @@ export interface RingsTransportConfig {
   /** Every configured node with its addresses by ring; empty when membership is open. */
   readonly members: readonly TransportMember[]
   /**
-   * What each ring would need if it were the only one. `bindAddress` is the own address, without which a ring is down;
-   * `members` are the other nodes, whose ids here only tell them apart.
+   * The settings of each ring, as if it were the only one. `bindAddress` is the local address, without which the ring
+   * is down; `members` are the other nodes, whose ids here only distinguish them.
    */
   readonly rings: readonly PlainTransportConfig[]
   readonly redundancy: LegacyRings
@@ -81,7 +81,7 @@ export interface RingsTransportConfig {
 
 export type TransportConfig = PlainTransportConfig | KnetTransportConfig | RingsTransportConfig
 
-/** What the configuration says, as an endpoint wants it. `links`: by link number. */
+/** Converts the configuration to the knet endpoint's settings. `links` is indexed by link number. */
 export function knetSettings(
   links: readonly (KnetLinkConfiguration | undefined)[],
   { pmtudIntervalMs, mtu }: KnetConfiguration,
@@ -90,9 +90,9 @@ export function knetSettings(
   return { links, pmtudIntervalMs, manualMtu: mtu, blockUnlistedIps }
 }
 
-/** What a receiver of the C engine takes in one datagram; ours takes what UDP can carry. */
+/** The requested size of a socket's receive buffer. */
 export const RECEIVE_BUFFER_BYTES = 8 * 1024 * 1024
-/** As the C engine: room for sixteen datagrams of its largest size. */
+/** The requested size of a socket's send buffer: as in the C engine, room for sixteen datagrams of its largest size. */
 export const SEND_BUFFER_BYTES = 16 * 136192
 /** SO_PRIORITY of the socket that carries tokens. */
 export const TOKEN_PRIORITY = 6

@@ -93,7 +93,7 @@ export function departureOf(record: MembershipRecord, nodeId: number): Departure
   return doubleOf(record, nodeId) === undefined ? 'gone' : 'doubled'
 }
 
-/** Whether the node is at one end of a broken way. */
+/** Whether the node is at either end of a one-way connectivity failure. */
 function isCut({ brokenWays = [] }: MembershipRecord, nodeId: number): boolean {
   return brokenWays.some(({ from, to }) => from === nodeId || to === nodeId)
 }

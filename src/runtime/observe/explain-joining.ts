@@ -31,7 +31,7 @@ export interface JoiningFacts {
   /** If it was a member: why it left, and which node declared it failed. */
   readonly departure?: Departure
   readonly refusedBy?: number | undefined
-  /** The pairs of nodes that were cut then, in words. */
+  /** The pairs of nodes that could not reach each other when it left, as text. */
   readonly cuts?: readonly string[]
   /** Undefined if the daemon does not report it. */
   readonly mtu?: MtuReport | undefined
@@ -85,7 +85,7 @@ function reason(facts: JoiningFacts, own: readonly Refusal[]): string {
   return 'sends nothing, and its host does not answer: the host is down, or the network is cut'
 }
 
-/** A path that knet has adapted to keeps no node out, and the MTU does not explain a daemon that has stopped. */
+/** Explains an absence by the path MTU, unless knet has adapted to the path or the daemon is known to have stopped. */
 function mtuReason({ nodeId, departure }: JoiningFacts, report: MtuReport): string | undefined {
   const sizes = report.paths.filter(path => path.nodeId === nodeId).map(({ mtu }) => mtu)
   const mtu = Math.min(...sizes)

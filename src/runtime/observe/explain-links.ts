@@ -16,7 +16,7 @@ export interface MemberLinks {
   }[]
 }
 
-/** `others`: the members except this node. */
+/** Explains links that are down or lossy. `others` are the members except this node. */
 export function explainLinks(others: readonly MemberLinks[]): Explanation | undefined {
   const down: string[] = []
   const lossy: string[] = []

@@ -17,12 +17,12 @@ import { refusalLine, refusalReason, refusalsOf } from './refused-packets.js'
 
 /** From this share of lost pings, in thousandths, a link is reported. */
 export const LOSS_WORTH_TELLING = 50
-/** The sentence names this many pairs of nodes that are cut; the evidence has all. */
+/** The summary names at most this many disconnected pairs of nodes; the evidence lists all. */
 const CUTS_NAMED = 3
 
 /**
- * What follows the name of one node, and the names of several. `departed` has the sentences about this node itself, and
- * those that name another node.
+ * The text that follows the node name for each reason, in singular and plural. `departed` handles reasons that concern
+ * this node or name another node.
  */
 const WORDS: Readonly<
   Record<
@@ -63,7 +63,7 @@ const WORDS: Readonly<
   ],
 }
 
-/** One sentence, without a full stop; for the log. */
+/** Summarizes a membership change for the log, in one sentence without a full stop. */
 export function membershipSentence(record: MembershipRecord): string {
   const { joined, left, before, after, localNodeId } = record
   if (before === undefined) {
@@ -98,7 +98,7 @@ export function membershipSentence(record: MembershipRecord): string {
   return parts.join('; ')
 }
 
-/** One for each pair of nodes. */
+/** One line for each pair of nodes with a connectivity failure. */
 export function cutLines({ brokenWays = [] }: MembershipRecord): string[] {
   return brokenWays.flatMap(({ from, to }) => {
     if (!brokenWays.some(back => back.from === to && back.to === from)) {
@@ -148,7 +148,7 @@ function wereOf(who: readonly number[]): string {
   return who.length === 1 ? 'was' : 'were'
 }
 
-/** For nodes whose packets are rejected for the same reason. */
+/** The reason why the packets of these nodes are rejected, which is the same for all of them. */
 function barredWords({ refusals }: MembershipRecord, who: readonly number[]): string {
   return refusalReason(who[0]!, refusalsOf(who[0]!, refusals), who.length > 1) ?? ''
 }

@@ -1,5 +1,5 @@
-// Explains a network that carries small packets and silently drops large ones (an MTU black hole). In: what the MTU
-// watch has found. Out: a sentence that names the key to change, and a line for each path.
+// Explains a network that carries small packets and silently drops large ones (an MTU black hole). In: the report of
+// the MTU watch. Out: a sentence that names the key to change, and a line for each path.
 
 import type { Explanation } from './explain-quorum.js'
 

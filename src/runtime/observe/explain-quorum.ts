@@ -1,11 +1,11 @@
-// Why this part of the cluster may act or not, and what would change that. In: facts from the votequorum service and
-// the nodelist. Out: a sentence, then lines of detail. Must not know: where the numbers come from.
+// Explains why this partition is quorate or not, and what would change that. In: facts from the votequorum service and
+// the nodelist. Out: a sentence, then lines of detail. Does not know where the numbers come from.
 
 import { escapeControls } from '../../base/printable.js'
 import { named } from './words.js'
 
 export interface QuorumFacts {
-  /** '' for none. */
+  /** The name of the quorum provider; '' if there is none. */
   readonly provider: string
   readonly quorate: boolean
   /** Present only where votes are counted. */
@@ -36,7 +36,7 @@ export interface VoteFacts {
   readonly waiting: boolean
   /** auto_tie_breaker: the half with the first present node of this list wins. Empty before the first majority. */
   readonly deciding: readonly number[]
-  /** Present where one is configured. */
+  /** The quorum device, if one is configured. */
   readonly device?: {
     readonly name: string
     /** False if other settings contradict the device. */

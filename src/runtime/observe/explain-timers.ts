@@ -4,15 +4,15 @@
 import type { Explanation } from './explain-quorum.js'
 
 export interface TimerFacts {
-  /** ms, as published under runtime.config.totem. */
+  /** The effective timers in ms, as published under runtime.config.totem. */
   readonly effective: Readonly<Record<string, number>>
-  /** ms, the values under totem. in the map: from the file, or set at run time. */
+  /** The values under `totem.` in the map, in ms: from the file, or set at run time. */
   readonly given: Readonly<Record<string, number>>
-  /** ms, the values in the file when it was last loaded; undefined if the daemon does not report them. */
+  /** The values in the file when it was last loaded, in ms; undefined if the daemon does not report them. */
   readonly file: Readonly<Record<string, number>> | undefined
-  /** Those that token_coefficient counts. */
+  /** The number of nodes that token_coefficient counts. */
   readonly nodes: number
-  /** The generation of the wire protocol if it is an old one: its defaults are others. */
+  /** The wire generation, if it is an old one, which has different defaults. */
   readonly wire?: string | undefined
   /**
    * Time of one token rotation, ms; 0 if unknown: an idle ring holds the token, and the C daemon does not report it.
@@ -22,14 +22,17 @@ export interface TimerFacts {
   readonly latencyMs: number
   /** The longest pause of the daemon in the last hour, ms. */
   readonly standstillMs: number
-  /** What is removed without waiting for the timers; undefined if the daemon or its wire cannot do that. */
+  /**
+   * The kinds of failed node that are removed without waiting for the timers; undefined if the daemon or its wire
+   * cannot do that.
+   */
   readonly removesEarly?:
     | { readonly deadDaemons: boolean; readonly silentHosts: boolean; readonly refusingHosts?: boolean }
     | undefined
 }
 
 const DEFAULT = 'default'
-/** ms, for each node beyond the second. */
+/** The default token_coefficient: ms added for each node beyond the second. */
 const TOKEN_COEFFICIENT = 650
 /** How a timer is derived if the file does not set it. */
 const FORMULAS: Readonly<Record<string, string>> = {

@@ -24,7 +24,7 @@ const GROUNDS_MAX = 24
 const EVIDENCE_MAX = 2 * GROUNDS_MAX
 /** A record includes trouble of this time before the change. */
 const WINDOW_MS = 60_000
-/** Maximum number of pauses kept for that. */
+/** Maximum number of recent pauses kept. */
 const STANDSTILLS_MAX = 16
 
 /** Counters of a link at one moment; the difference of two readings shows the traffic between them. */
@@ -43,7 +43,7 @@ export interface LinkReading {
 
 export interface JournalOptions {
   readonly nodeId: number
-  /** ms since 1970. */
+  /** The time of day, in ms since 1970. */
   readonly timeOfDay: () => number
   /** The state of the ring at the time of an event. */
   readonly ring: () => {
@@ -72,7 +72,7 @@ interface Change {
 const EVIDENCE_GROUNDS = { exited: 'deathNotice', refused: 'hostRefuses', silent: 'hostUnanswering' } as const
 
 export class MembershipJournal {
-  /** Newest first. */
+  /** The kept records, newest first. */
   readonly records: MembershipRecord[] = []
   readonly #options: JournalOptions
   #change: Change | undefined
@@ -81,7 +81,7 @@ export class MembershipJournal {
   /** End and length of each pause. */
   readonly #standstills: { readonly at: number; readonly ms: number }[] = []
   #asked = { at: Number.NEGATIVE_INFINITY, count: 0 }
-  /** Orders about nodes that have not left yet. */
+  /** Administrative commands that concern nodes that have not left yet. */
   #orders: { readonly at: number; readonly order: Order }[] = []
   /** When a reload did not find this host in the nodelist of its file. */
   #unlistedAt = Number.NEGATIVE_INFINITY
@@ -153,7 +153,7 @@ export class MembershipJournal {
     }
   }
 
-  /** Undefined while the ring is operational. */
+  /** Describes the ring being formed; undefined while the ring is operational. */
   forming(now: number): FormingRing | undefined {
     if (this.#change === undefined) return undefined
     const { since, grounds, attempts, state } = this.#change
@@ -181,7 +181,9 @@ export class MembershipJournal {
     this.#orders.push({ at: now, order })
   }
 
-  /** Returns the orders about nodes that have left, and forgets those about nodes that joined or left. */
+  /**
+   * Returns the administrative commands that concern departed nodes, and drops those about nodes that joined or left.
+   */
   #takeOrders(now: number, left: readonly number[], joined: readonly number[]): Order[] {
     const about = ({ at, order }: { at: number; order: Order }) => now - at <= WINDOW_MS && left.includes(order.nodeId)
     const orders = this.#orders.filter(about).map(({ order }) => order)

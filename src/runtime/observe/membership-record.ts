@@ -58,14 +58,14 @@ export interface LinkFacts {
   readonly down?: 'unreachable' | 'no-answer' | 'no-route'
   /** Share of pings that were never answered, in thousandths; outages do not count. */
   readonly loss: number
-  /** Microseconds. */
+  /** The link's latency, in microseconds. */
   readonly latency: number
 }
 
 /** Datagrams of one sender that were rejected while the membership changed. */
 export interface Refusal {
   readonly cause: RefusalCause
-  /** Numeric address. */
+  /** The sender's numeric address. */
   readonly from: string
   /** The node id in the packets, if it is readable. */
   readonly nodeId?: number
@@ -74,7 +74,7 @@ export interface Refusal {
   readonly count: number
   /** The packets were accepted, because the transport cannot reject them. */
   readonly accepted?: boolean
-  /** ms since 1970. */
+  /** The time of the last such packet, in ms since 1970. */
   readonly last: number
 }
 
@@ -92,9 +92,9 @@ export type RefusalCause =
   /** From another node with the id of this node. */
   | 'own id'
 
-/** What an administrator did to a node before it left. */
+/** An administrative command that caused a node to leave. */
 export type Order =
-  /** `by`: the node on which the command was given. */
+  /** The node was killed by a command given on node `by`. */
   | { readonly kind: 'killed'; readonly nodeId: number; readonly by: number }
   /** A reload removed it from the nodelist. */
   | { readonly kind: 'removed'; readonly nodeId: number }
@@ -114,7 +114,7 @@ export interface FormingRing {
   readonly state: 'gather' | 'commit' | 'recovery'
   /** Number of attempts to form a ring since then. */
   readonly attempts: number
-  /** The first steps. */
+  /** The first steps of the attempt to form the ring. */
   readonly grounds: readonly Ground[]
 }
 
@@ -149,9 +149,9 @@ export interface MembershipRecord {
   /** Links to nodes that joined or left, or that have links in trouble. */
   readonly links: readonly LinkFacts[]
   readonly refusals: readonly Refusal[]
-  /** The ring lacks a running node because of these; absent if none is known. */
+  /** Connectivity failures that keep a running node out of the ring; absent if none is known. */
   readonly brokenWays?: readonly CutWay[]
-  /** Orders about the nodes of `left`; absent if there are none. */
+  /** Administrative commands that concern the nodes of `left`; absent if there are none. */
   readonly orders?: readonly Order[]
   /** In the minute before, a reload did not find this host in its own nodelist. The old nodelist remains in use. */
   readonly unlisted?: true

@@ -14,11 +14,11 @@ export const METRICS_TYPES: Readonly<Record<MetricsFormat, string>> = {
   text: 'text/plain; version=0.0.4; charset=utf-8',
 }
 
-/** What the main thread knows. */
+/** The metrics that the main thread collects. */
 export interface ProcessFacts {
-  /** Of the process, in bytes. */
+  /** The resident memory of the process, in bytes. */
   readonly residentBytes: number
-  /** How late the main thread comes to its timers, seconds. */
+  /** The 99th percentile of the main thread's timer delay, in seconds. */
   readonly loopDelayP99: number
   readonly stalls: number
   /** Changes of membership since the start, by reason. */
@@ -245,7 +245,7 @@ function exporterMetrics(out: Writer, { quorum, nodes, nodeId, links, rings, rin
   )
 }
 
-/** The reason under which the counter of changes has it. */
+/** The `reason` label under which a membership change is counted. */
 export function changeReason(record: MembershipRecord): string {
   if (record.before === undefined) return 'start'
   const [left] = record.left

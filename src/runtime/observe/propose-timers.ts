@@ -32,7 +32,7 @@ export interface TotemSettings {
 
 export interface ProposedSettings {
   readonly totem: TotemSettings
-  /** The same as lines of corosync.conf. */
+  /** The proposed settings as lines of corosync.conf. */
   readonly lines: readonly string[]
   /** The effective timeouts with these settings. */
   readonly tokenMs: number
@@ -43,7 +43,7 @@ export interface TimerProposal {
   readonly bounds: readonly Bound[]
   /** The present settings are outside a bound. */
   readonly isChangeNeeded: boolean
-  /** What the present settings risk with the watchdog. */
+  /** Warnings about the risks of the current settings with the watchdog. */
   readonly warnings: readonly string[]
   /** Missing if the bounds contradict each other. */
   readonly settings?: ProposedSettings

@@ -13,8 +13,8 @@ export function refusalsOf(nodeId: number, refusals: readonly Refusal[]): Refusa
 }
 
 /**
- * Behind the name of a node, and of several, the surest cause first: of a node that does not seal, some packets look
- * like those of another key.
+ * The text that follows the node name for each cause, in singular and plural, most certain cause first: some
+ * unencrypted packets look as if they used another key.
  */
 const REASONS: readonly (readonly [RefusalCause, string, string])[] = [
   [
@@ -40,8 +40,8 @@ const REASONS: readonly (readonly [RefusalCause, string, string])[] = [
 ]
 
 /**
- * Why `own`, the refusals of this node, keep it out; undefined where there are none. `several`: it stands for others,
- * too.
+ * Explains why the rejected packets in `own` keep a node out; undefined if there are none. `several` selects the
+ * plural.
  */
 export function refusalReason(nodeId: number, own: readonly Refusal[], several = false): string | undefined {
   for (const [cause, one, many] of REASONS)
@@ -75,7 +75,10 @@ export function refusalLine({ cause, from, nodeId, count, accepted }: Refusal): 
   return `${accepted ? 'accepted' : 'rejected'} ${count} ${PACKETS[cause]}, from ${from}${claims}`
 }
 
-/** Packets of senders that are no configured nodes. Without a nodelist any node may join that this one understands. */
+/**
+ * Explains packets from senders that are not configured nodes. Without a nodelist, any node with a compatible protocol
+ * and key may join.
+ */
 export function explainStrangers(strangers: readonly Refusal[], hasNodelist: boolean): Explanation {
   const details = strangers.map(refusalLine)
   const [first] = strangers

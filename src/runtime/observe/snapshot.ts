@@ -10,14 +10,14 @@ import type { FormingRing } from './membership-record.js'
 export interface RingReading {
   readonly number: number
   readonly address: string
-  /** Nothing is sent on it. */
+  /** True if the ring is marked FAULTY, so that no messages are sent on it. */
   readonly faulty: boolean
-  /** What corosync-cfgtool shows. */
+  /** The status text that corosync-cfgtool shows. */
   readonly status: string
 }
 
 export interface NodeSnapshot {
-  /** ms since 1970. */
+  /** The time of the snapshot, in ms since 1970. */
   readonly time: number
   readonly nodeId: number
   readonly clusterName: string
@@ -27,7 +27,7 @@ export interface NodeSnapshot {
   readonly state: string
   /** The ring works, and the services of all members agree. */
   readonly synchronised: boolean
-  /** Undefined while the ring works. */
+  /** The ring being formed; undefined while the ring is operational. */
   readonly forming?: FormingRing | undefined
   readonly members: readonly number[]
   readonly nodes: readonly {
@@ -39,17 +39,17 @@ export interface NodeSnapshot {
   }[]
   readonly totem: Readonly<TotemStats>
   readonly token: {
-    /** Between two visits; a ring at rest holds the token back. */
+    /** The mean time between two token visits. An idle ring holds the token, which lengthens it. */
     readonly meanIntervalMs: number
-    /** How long it takes to come round; 0 while the ring had nothing to do. */
+    /** The duration of one token rotation; 0 while the ring is idle. */
     readonly rotationMs: number
     readonly timeoutMs: number
     readonly counts: readonly number[]
     readonly sumMs: number
   }
-  /** How late the executive's thread comes to its timers. */
+  /** A histogram of the timer delay in the executive's thread. */
   readonly delay: { readonly counts: readonly number[]; readonly sumMs: number }
-  /** Free places in the queue of packets. */
+  /** Free slots in the send queue. */
   readonly queueFree: number
   readonly transport: { readonly receivedBytes: number; readonly sentBytes: number; readonly sendFailures: number }
   readonly links: readonly LinkReading[]
@@ -64,7 +64,7 @@ export interface NodeSnapshot {
   }
   readonly groups: readonly { readonly name: string; readonly members: number }[]
   readonly programs: number
-  /** What programs share; undefined without a host of shared services on this machine. */
+  /** Counts from the coordination services; undefined if no coordination server runs on this host. */
   readonly shared?: SharedCounts | undefined
   /** Heap of the executive's thread, bytes. */
   readonly heapBytes: number

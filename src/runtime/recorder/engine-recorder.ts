@@ -1,20 +1,23 @@
-// The executive's half of a recording: watches the single-ring machine and leaves what it sees in a ring of messages in
-// shared memory, for the thread that writes files. Never waits and never throws: what finds no room is counted, and the
-// count goes before the next event that finds some. The layout of an event in that ring is known to this file alone.
+// The executive's half of a recording: observes the single-ring state machine and writes its events to a ring buffer in
+// shared memory, for the thread that writes files. Never blocks or throws: events that do not fit are counted, and the
+// count is written before the next event that fits. Only this file knows the layout of an event in that buffer.
 
 import type { ConfigurationChange, RingIdentity, TotemObserver } from '../../engine/totem/types.js'
 import { RingReader, RingWriter, ringBytes } from '../ipc/ring-buffer.js'
 import type { EngineEvent } from './format.js'
 import { hashBytes } from './payload-hash.js'
 
-/** A second of some 60 000 packets: longer than the main thread should ever be busy. */
+/**
+ * The default buffer size. It holds one second of about 60 000 packets, longer than the main thread should ever be
+ * busy.
+ */
 export const DEFAULT_RECORDING_BYTES = 4 << 20
-/** A configuration of every node that a ring can have (384) is far shorter. */
+/** The maximum event size. Even a configuration with the maximum of 384 nodes is far smaller. */
 const MAX_EVENT_BYTES = 16 << 10
 
 // An event: kind | a, b, c | bytes
 const Kind = {
-  /** a: how many. */
+  /** A gap in the recording; a: the number of lost events. */
   GAP: 1,
   /** a: sequence number, b: origin, c: hash; bytes: time, ring, length. */
   NUMBERED: 2,
@@ -50,7 +53,7 @@ export class EngineRecorder implements TotemObserver {
   readonly #view = new DataView(this.#bytes.buffer)
   #lost = 0
 
-  /** `now`: ms since 1970, steady. */
+  /** `now` returns a monotonic time in ms since 1970. */
   constructor(memory: SharedArrayBuffer, now: () => number) {
     this.#ring = new RingWriter(memory, 0, dataBytesOf(memory))
     this.#now = now
@@ -108,7 +111,7 @@ export class EngineRecorder implements TotemObserver {
   }
 }
 
-/** The other end: takes out what the recorder has left. */
+/** The reading end: decodes the events that EngineRecorder wrote. */
 export class RecordedEvents {
   readonly #ring: RingReader
   readonly #started: number

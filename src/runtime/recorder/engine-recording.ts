@@ -1,11 +1,11 @@
-// The writing half of an engine's recording, on a thread that may wait for a file: makes the memory that the executive
-// fills, empties it at short intervals, and writes the lines. One object is one life.
+// The writing half of an engine's recording, on a thread that may block on a file: creates the buffer that the
+// executive fills, drains it at short intervals, and writes the lines. One object records one run of the engine.
 
 import { createRecordingMemory, RecordedEvents } from './engine-recorder.js'
 import { type EndKind, encodeEvent, encodeHeader } from './format.js'
 import { TraceFile } from './trace-file.js'
 
-/** What a killed process loses of its recording. */
+/** The flush interval, which bounds how much of its recording a killed process loses. */
 const WRITE_INTERVAL_MS = 50
 
 export interface EngineRecordingOptions {
@@ -18,7 +18,7 @@ export interface EngineRecordingOptions {
 }
 
 export class EngineRecording {
-  /** For the executive's EngineRecorder. */
+  /** The shared buffer that the executive's EngineRecorder writes to. */
   readonly memory: SharedArrayBuffer
   readonly #file: TraceFile
   readonly #events: RecordedEvents
@@ -44,7 +44,7 @@ export class EngineRecording {
     this.#file.flush()
   }
 
-  /** The executive has ended. Only the first call counts. */
+  /** Finishes the recording after the executive has exited. Later calls do nothing. */
   end(how: EndKind, reason?: string): void {
     clearInterval(this.#timer)
     if (!this.#file.open) return

@@ -1,7 +1,6 @@
-// The format of a recording (docs/internals/simulator.md): JSON Lines, a header and then one event per
-// line, of one life of one recorder. Two kinds: an engine records packets and configurations, a member the messages of
-// one group. In: events. Out: lines, and back. Knows nothing of files; what is wrong with a line is thrown as
-// FormatError.
+// The format of a recording (docs/internals/simulator.md): JSON Lines, with a header and then one event per line, for
+// one run ("life") of one recorder. An engine records packets and configurations; a member records the messages of one
+// group. Converts between events and lines, without file I/O. Invalid lines throw FormatError.
 
 import type { RingIdentity } from '../../engine/totem/types.js'
 
@@ -11,19 +10,19 @@ export const FORMAT_VERSION = 1
 interface CommonHeader {
   readonly node: number
   readonly pid: number
-  /** Time of day at the start of this life, ms since 1970, on the clock of its host. */
+  /** The time of day at the start of this run, in ms since 1970, by its host's clock. */
   readonly started: number
 }
 export type Header = CommonHeader &
   ({ readonly recorder: 'engine' } | { readonly recorder: 'member'; readonly group: string })
 
 /**
- * How a life ended. `left`: in order, out of the ring or the group. `settled`: the recording was ended while everything
- * that had been sent was delivered and nothing more was under way. `failed`: it could not go on.
+ * How a recorded run ended. `left`: a clean leave from the ring or group. `settled`: the recording was stopped with all
+ * sent messages delivered and none in flight. `failed`: an error stopped it.
  */
 export type EndKind = 'left' | 'settled' | 'failed'
 
-/** `t` is in ms since `started`, on a steady clock that means nothing to other recorders. */
+/** `t` is in ms since `started`, on a monotonic clock that is not comparable between recorders. */
 interface Timed {
   readonly t: number
 }
@@ -55,16 +54,16 @@ export interface DeliveredEvent extends Timed {
   readonly hash: number
   readonly bytes: number
 }
-/** So many events were not recorded here. */
+/** A gap in the recording: `lost` events were dropped at this point. */
 export interface GapEvent extends Timed {
   readonly event: 'gap'
   readonly lost: number
 }
 export type EngineEvent = ConfigurationEvent | NumberedEvent | DeliveredEvent | GapEvent | EndEvent
 
-/** "node:pid". */
+/** The name of a group member, as "node:pid". */
 export type MemberName = string
-/** A regular configuration, as the group service tells it. */
+/** A regular configuration, as reported by the group service. */
 export interface RecordedRingEvent extends Timed {
   readonly event: 'ring'
   readonly ring: RingIdentity
@@ -90,14 +89,14 @@ export interface SentEvent extends Timed {
 export interface RecordedMessageEvent extends Timed {
   readonly event: 'message'
   readonly sender: MemberName
-  /** Null in messages that no recorder made. */
+  /** The sender's message counter; null for messages that no recorder sent. */
   readonly counter: number | null
   readonly hash: number
   readonly bytes: number
 }
 export type MemberEvent = RecordedRingEvent | RecordedMembershipEvent | SentEvent | RecordedMessageEvent | EndEvent
 
-/** By their number in the C library. */
+/** The reasons for joining or leaving a group, indexed by their number in the C library. */
 export const REASON_NAMES = ['undefined', 'join', 'leave', 'nodedown', 'nodeup', 'procdown'] as const
 export type ReasonName = (typeof REASON_NAMES)[number]
 
@@ -114,7 +113,7 @@ export function encodeHeader(header: Header): string {
 }
 
 export function encodeEvent(event: EngineEvent | MemberEvent): string {
-  // Microseconds are more than two hosts will ever agree on.
+  // Round to microseconds; the clocks of two hosts never agree more closely.
   const t = Math.round(event.t * 1000) / 1000
   switch (event.event) {
     case 'transitional':
@@ -131,7 +130,7 @@ export function encodeEvent(event: EngineEvent | MemberEvent): string {
     case 'numbered':
     case 'delivered': {
       const origin = event.event === 'delivered' ? `,"origin":${event.origin}` : ''
-      // Two of these per packet: put together by hand.
+      // These events occur twice per packet, so the JSON is built by hand.
       return (
         `{"t":${t},"event":"${event.event}","ring":"${storedRing(event.ring)}","seq":${event.seq}${origin},` +
         `"hash":"${hashName(event.hash)}","bytes":${event.bytes}}`
@@ -151,13 +150,13 @@ function hashName(hash: number): string {
   return hash.toString(16).padStart(8, '0')
 }
 
-/** A line that is not as this file has it; the message says in which way. */
+/** A line that does not match the recording format; the message gives the reason. */
 export class FormatError extends Error {}
 
-/** The line may be the first half of one that was cut off. */
+/** A line that is not valid JSON, possibly because it was truncated. */
 export class NotJsonError extends FormatError {}
 
-/** The header that the line is; undefined when it is another object. Throws FormatError on what is neither. */
+/** Parses a header line. Returns undefined for any other JSON object, and throws FormatError for anything else. */
 export function parseHeader(line: string): Header | undefined {
   const object = parseObject(line)
   if (object.format === undefined) return undefined
@@ -176,7 +175,7 @@ export function parseHeader(line: string): Header | undefined {
   }
 }
 
-/** Throws FormatError. */
+/** Parses one event of an engine's recording. Throws FormatError. */
 export function parseEngineEvent(line: string): EngineEvent {
   const object = parseObject(line)
   const t = number(object, 't')
@@ -210,7 +209,7 @@ export function parseEngineEvent(line: string): EngineEvent {
   }
 }
 
-/** Throws FormatError. */
+/** Parses one event of a member's recording. Throws FormatError. */
 export function parseMemberEvent(line: string): MemberEvent {
   const object = parseObject(line)
   const t = number(object, 't')

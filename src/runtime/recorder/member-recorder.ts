@@ -42,7 +42,7 @@ export class MemberRecorder {
     this.#file.flush()
   }
 
-  /** The member's own message was accepted. To be called before it can come back. */
+  /** Records that the member's own message was accepted. Call this before the message can be delivered back. */
   sent(counter: number, bytes: Uint8Array): void {
     this.#write({ t: this.#t(), event: 'sent', counter, ...payloadOf(bytes) })
   }
@@ -70,7 +70,7 @@ export class MemberRecorder {
     this.#write({ t: this.#t(), event: 'ring', ring, members })
   }
 
-  /** Only the first call counts. */
+  /** Finishes the recording. Later calls do nothing. */
   end(how: EndKind, reason?: string): void {
     this.#write({ t: this.#t(), event: 'end', how, ...(reason === undefined ? {} : { reason }) })
     this.#file.close()

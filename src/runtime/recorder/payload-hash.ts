@@ -1,5 +1,4 @@
-// The hash by which a payload is recognised again, in simulated runs and in recordings of real ones. Not against
-// malice.
+// The hash that identifies a payload, in simulated runs and in recordings of real ones. It is not cryptographic.
 
 /** 32 bits over a byte range, its length included. */
 export function hashBytes(buf: Uint8Array, off: number, len: number): number {

@@ -1,6 +1,6 @@
-// Reads recordings line by line. In: the lines of one file. Out: the lives recorded there, each with its header and its
-// events. A file may hold several lives, one behind the other, and each may be cut off where its process was killed:
-// half a line at the end of a life is said, not an error. Any other line that is not as it should be is one.
+// Reads recordings line by line. In: the lines of one file. Out: the recorded runs ("lives"), each with its header and
+// events. A file may hold several runs in sequence, and each may be truncated where its process was killed. A partial
+// last line of a run is reported, but is not an error; any other invalid line is.
 
 import {
   type EngineEvent,
@@ -14,9 +14,9 @@ import {
 } from './format.js'
 
 interface CommonLife {
-  /** Where it begins, "FILE:LINE". */
+  /** Where the run's header is, as "FILE:LINE". */
   readonly place: string
-  /** It ends in the middle of a line. */
+  /** True if the run's last line is truncated. */
   halfLine: boolean
 }
 export interface EngineLife extends CommonLife {
@@ -29,7 +29,7 @@ export interface MemberLife extends CommonLife {
 }
 export type Life = EngineLife | MemberLife
 
-/** No event of the life says that it ended: its process was killed, or still runs. */
+/** True if the run has no end event: its process was killed, or is still running. */
 export function isCutOff(life: Life): boolean {
   return life.events.at(-1)?.event !== 'end'
 }
@@ -38,10 +38,10 @@ export class TraceReader {
   readonly #file: string
   readonly #lives: Life[] = []
   #line = 0
-  /** What is wrong with the line before, unless it was the last one of its life. */
+  /** The error of the previous line, which is thrown unless that line turns out to be the last of its run. */
   #half: FormatError | undefined
 
-  /** `file` names the lines in what is said of them. */
+  /** `file` is the name used in error messages. */
   constructor(file: string) {
     this.#file = file
   }
@@ -50,7 +50,7 @@ export class TraceReader {
   take(text: string): void {
     this.#line++
     if (this.#half !== undefined) {
-      // A life that follows another one begins on a line of its own.
+      // A truncated line is allowed only just before the header of the next run.
       const life = this.#lives.at(-1)
       if (life === undefined || !isHeader(text)) throw this.#half
       life.halfLine = true
@@ -66,7 +66,7 @@ export class TraceReader {
     }
   }
 
-  /** `rest`: what stands behind the end of the last line. Throws FormatError, with file and line. */
+  /** Finishes reading; `rest` is the text after the last newline. Throws FormatError, with file and line. */
   finish(rest: string): readonly Life[] {
     if (this.#half !== undefined) throw this.#half
     if (rest !== '') this.take(rest)

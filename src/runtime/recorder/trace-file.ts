@@ -1,5 +1,5 @@
-// A file that a recording goes to. In: lines. Out: lines of the file, behind those of an earlier life if there are any.
-// A file that cannot be opened is thrown; one that cannot be written later is reported once, and the recording is over.
+// The output file of a recording. Lines are appended after those of any earlier run. A failure to open the file throws;
+// a later write failure is reported once, and stops the recording.
 
 import { closeSync, fstatSync, openSync, readSync, writeSync } from 'node:fs'
 
@@ -18,13 +18,13 @@ export class TraceFile {
     this.path = path
     this.#onError = onError
     this.#fd = openSync(path, 'a+')
-    // The last life may have been cut off in the middle of a line.
+    // The previous run may have been truncated in the middle of a line.
     const last = new Uint8Array(1)
     const { size } = fstatSync(this.#fd)
     if (size > 0 && readSync(this.#fd, last, 0, 1, size - 1) === 1 && last[0] !== NEWLINE) this.#text = '\n'
   }
 
-  /** Written at the next `flush`, or earlier. */
+  /** Buffers a line until the next `flush`, or until the buffer is full. */
   line(text: string): void {
     if (this.#fd < 0) return
     this.#text += `${text}\n`
@@ -60,7 +60,7 @@ export class TraceFile {
     try {
       closeSync(fd)
     } catch {
-      // What could be written is written.
+      // Ignore close errors: everything that could be written has been.
     }
   }
 }
