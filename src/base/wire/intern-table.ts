@@ -1,7 +1,6 @@
-// Gives numbers to strings of bytes, so that others can keep and compare these instead: processors that have long
-// names, for example. In: bytes. Out: entries, each with a number of its own. Datagrams name whatever their senders
-// like, so the table has an end: an old entry makes room for a new one, unless it is held or the present message names
-// it. No number is given twice.
+// Interns byte strings, such as long processor names, so that callers can store and compare numbers instead. In: bytes.
+// Out: entries with unique ids. Senders can put any name into a datagram, so the table is bounded: old entries are
+// evicted, unless they are held or the current message names them. Ids are never reused.
 
 export interface InternedEntry {
   readonly id: number
@@ -18,9 +17,9 @@ export class InternTable<Entry extends InternedEntry> {
   readonly #held: Uint8Array
   readonly #usedBy: Uint32Array
   #message = 1
-  /** Place of the entry found last, which is nearly always the one that is looked for next. */
+  /** The slot of the entry found last, which is nearly always the next one looked up. */
   #last = 0
-  /** The place to be filled next, and how often all have been. */
+  /** The next slot to fill, and the number of passes over the table. */
   #next = 0
   #turn = 1
 
@@ -33,12 +32,12 @@ export class InternTable<Entry extends InternedEntry> {
     this.#usedBy = new Uint32Array(capacity)
   }
 
-  /** The next message begins. Entries of the last one may have to make room from now on, unless they are held. */
+  /** Starts a new message. Entries used by the previous one may now be evicted, unless they are held. */
   beginMessage(): void {
     this.#message = (this.#message + 1) >>> 0
   }
 
-  /** The entry of these bytes, a new one if there is none. Undefined when no other can make room. */
+  /** Finds or creates the entry for these bytes. Returns undefined if the table is full and no entry can be evicted. */
   intern(key: Uint8Array): Entry | undefined {
     const last = this.#entries[this.#last]
     if (last !== undefined && this.#isKey(last, key)) return this.#use(this.#last)
@@ -50,13 +49,13 @@ export class InternTable<Entry extends InternedEntry> {
     return this.#add(key, hash)
   }
 
-  /** Finds an entry that was kept outside the table. False if it had to make room. */
+  /** Marks an entry that the caller cached as used. Returns false if it has been evicted. */
   reuse(entry: Entry): boolean {
     const at = this.placeOf(entry)
     return this.#entries[at] === entry && this.#use(at) === entry
   }
 
-  /** Undefined if the entry had to make room, or never was. */
+  /** The entry with this id; undefined if it was evicted or never existed. */
   get(id: number): Entry | undefined {
     const entry = this.#entries[id % this.#capacity]
     return entry?.id === id ? entry : undefined
@@ -66,13 +65,13 @@ export class InternTable<Entry extends InternedEntry> {
     return this.#held[this.placeOf(entry)] === 1
   }
 
-  /** These entries stay, and no others. */
+  /** Protects exactly these entries from eviction. */
   hold(ids: Iterable<number>): void {
     this.#held.fill(0)
     for (const id of ids) if (this.get(id) !== undefined) this.#held[id % this.#capacity] = 1
   }
 
-  /** From 0 to the capacity. Another entry has it once this one had to make room. */
+  /** The entry's slot, from 0 to the capacity. The slot is reused after eviction. */
   placeOf(entry: Entry): number {
     return entry.id % this.#capacity
   }
@@ -109,7 +108,7 @@ export class InternTable<Entry extends InternedEntry> {
     return true
   }
 
-  /** FNV-1a. */
+  /** Hashes a key with FNV-1a. */
   #hash(key: Uint8Array): number {
     let hash = 0x811c9dc5
     for (let i = 0; i < this.#keyLength; i++) hash = Math.imul(hash ^ key[i]!, 0x01000193)

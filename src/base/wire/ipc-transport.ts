@@ -1,6 +1,6 @@
-// Bytes that libqb's transport puts between a program and a daemon: the handshake, the headers of messages, and the
-// layouts of the shared files (spec: ipc 4, 6, 7, 8). All in the byte order of this machine, which is little endian
-// wherever this runs. Nothing here knows what requests mean.
+// The formats of libqb's transport between a client and a daemon: the handshake, message headers, and the layouts of
+// the shared files (spec: ipc 4, 6, 7, 8). All use host byte order, which is little endian on every supported platform.
+// Does not interpret requests.
 
 /** Ids below zero belong to the transport. */
 export const AUTHENTICATE_ID = -1
@@ -9,10 +9,13 @@ export const DISCONNECT_ID = -3
 /** Header of a request: +0 i32 id | +8 i32 size of the whole message. The rest is padding with anything in it. */
 export const RequestHeader = { id: 0, size: 8, bytes: 16 } as const
 
-/** First words of a program: the header, then +16 u32 the size that it wants to be able to send and receive. */
+/** A client's handshake request: the header, then +16 u32 the message size that it wants to send and receive. */
 export const ConnectionRequest = { id: 0, size: 8, maxMessage: 16, bytes: 24 } as const
 
-/** What it is told: a header with 0 or a negative error number, kind of transport, size, a handle, three strings. */
+/**
+ * The handshake response: a header with 0 or a negative errno, the transport type, the message size, a handle and three
+ * strings.
+ */
 export const ConnectionResponse = {
   id: 0,
   size: 8,
@@ -41,7 +44,7 @@ export interface Connected {
   readonly event: string
 }
 
-/** The size that a program asks for, or undefined when its first words are none of libqb's. */
+/** The message size that a client requests; undefined if this is not a libqb handshake. */
 export function decodeConnectionRequest(bytes: Uint8Array, length: number): number | undefined {
   if (length !== ConnectionRequest.bytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, length)
@@ -67,7 +70,7 @@ export function encodeConnectionResponse(out: Uint8Array, outcome: Connected | {
   putString(out, ConnectionResponse.event, outcome.event)
 }
 
-/** The first words of a program. */
+/** Encodes a client's handshake request. */
 export function encodeConnectionRequest(maxMessage: number): Uint8Array {
   const bytes = new Uint8Array(ConnectionRequest.bytes)
   const view = new DataView(bytes.buffer)
@@ -77,7 +80,7 @@ export function encodeConnectionRequest(maxMessage: number): Uint8Array {
   return bytes
 }
 
-/** What the program is told; undefined when that is no response. */
+/** Decodes the handshake response; undefined if it is malformed. */
 export function decodeConnectionResponse(bytes: Uint8Array): Connected | { readonly error: number } | undefined {
   if (bytes.length !== ConnectionResponse.bytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -95,7 +98,7 @@ export function decodeConnectionResponse(bytes: Uint8Array): Connected | { reado
   }
 }
 
-/** What stands in such a field; empty when it has no end. */
+/** Reads a NUL-terminated string field; empty if it has no terminator. */
 export function getString(bytes: Uint8Array, at: number): string {
   const end = bytes.subarray(at, at + STRING_BYTES).indexOf(0)
   return new TextDecoder().decode(bytes.subarray(at, at + Math.max(0, end)))
@@ -119,13 +122,13 @@ export const RingHeader = {
   readPosition: 4,
   wordSize: 8,
   headerPath: 12,
-  /** The end of the field of the path, which no path needs: says which daemon made the ring. Programs ignore it. */
+  /** The unused end of the path field, which identifies the daemon that created the ring. Clients ignore it. */
   daemonMark: 4044,
   dataPath: 4108,
   refCount: 8204,
   semaphore: 8208,
   level: 8240,
-  /** Of the file as the server makes it. Programs cut two of the three to 8248. */
+  /** The size of the header file as the server creates it. Clients truncate two of the three to 8248. */
   bytes: 8252,
 } as const
 
@@ -145,7 +148,7 @@ export function ringDataBytes(maxMessage: number, page: number): number {
 }
 
 /**
- * The control file of the datagram transport: per channel a count of messages under way and a word that only that of
- * requests uses, for the flow-control level.
+ * The control file of the datagram transport. Each channel has a count of messages in flight, and a second word that
+ * only the request channel uses, for the flow-control level.
  */
 export const ControlFile = { requests: 0, level: 4, responses: 8, events: 16, bytes: 24 } as const

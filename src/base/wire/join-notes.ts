@@ -21,7 +21,7 @@ import {
 
 const MAGIC = 0x4e4f5431
 const MAGIC_LENGTH = 4
-/** 1 if the sender says whom it does not hear. */
+/** The offset of a byte that is 1 if the sender lists the processors that it does not receive from. */
 const HEARING = 4
 const WAYS = 5
 const FLAGS = 6
@@ -36,7 +36,7 @@ export function notesLengthMax(procs: number): number {
   return FLAGS + procs + BROKEN_WAYS_MAX * WAY_LENGTH + NOTICE_LENGTH
 }
 
-/** Returns the length. */
+/** Writes the notes of a join. Returns their length. */
 export function writeNotes(
   notes: JoinNotes,
   procList: readonly Processor[],
@@ -71,7 +71,10 @@ export function writeNotes(
   return at + NOTICE_LENGTH - off
 }
 
-/** `len`: the bytes behind the lists. Undefined if they are no notes; the join counts all the same. */
+/**
+ * Reads the notes in the `len` bytes after the lists. Returns undefined if there are no valid notes; the join is still
+ * valid.
+ */
 export function readNotes(
   procList: readonly Processor[],
   buf: Uint8Array,

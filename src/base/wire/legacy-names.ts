@@ -1,6 +1,6 @@
-// Who is who on a ring of 1.4 or 2.4, where a processor is named by its addresses, and a ring by those of its
-// representative (spec: legacy 2). In: address blocks of datagrams, in either byte order. Out: numbers for the ring
-// machine, and the blocks again, byte for byte. Must not know: in which messages the blocks are.
+// Identifies processors and rings on a 1.4 or 2.4 ring, where a processor is named by its addresses, and a ring by its
+// representative's (spec: legacy 2). In: address blocks of datagrams, in either byte order. Out: handles for the state
+// machine, and the same blocks again, byte for byte. Does not know which messages contain the blocks.
 
 import { readU16, readU32, writeU16, writeU32 } from './cursor.js'
 import type { Processor, RingId } from './generation.js'
@@ -10,20 +10,20 @@ import { type InternedEntry, InternTable } from './intern-table.js'
 export const ADDRESS_BLOCK_LENGTH = 22
 const BLOCK_FAMILY = 4
 const BLOCK_ADDRESS = 6
-/** Of ring 0 and of ring 1. */
+/** A processor name has two address blocks, for ring 0 and ring 1. */
 export const PROCESSOR_BLOCKS_LENGTH = 2 * ADDRESS_BLOCK_LENGTH
 
-/** Numbers of Linux; other systems have another one for IPv6, which its senders do not convert. */
+/** Linux address family numbers. Other systems use a different one for IPv6, which senders do not convert. */
 const FAMILY_NONE = 0
 const FAMILY_IPV4 = 2
 const FAMILY_IPV6 = 10
 const IPV4_LENGTH = 4
 const IPV6_LENGTH = 16
 
-/** Family and address, the rest zeros. Nothing else decides who a processor is. */
+/** A processor's identity key: its family and address, padded with zeros. */
 const KEY_LENGTH = 2 + IPV6_LENGTH
 
-/** More than the ring machine can refer to and one message can name, together. */
+/** The table capacity: more than the state machine can refer to and one message can name, together. */
 const PROCESSORS_MAX = 4096
 const REPRESENTATIVES_MAX = 1024
 const RECENT = 16
@@ -32,11 +32,11 @@ class KnownProcessor implements InternedEntry {
   readonly id: Processor
   readonly key: Uint8Array
   nodeId = 0
-  /** What is known comes from the processor itself, not from others. */
+  /** True if this data comes from the processor itself, not from other nodes. */
   isFirstHand = false
   /** Both address blocks, in this node's byte order. */
   readonly blocks = new Uint8Array(PROCESSOR_BLOCKS_LENGTH)
-  /** Ring 0 and 1. */
+  /** The processor's addresses on rings 0 and 1. */
   readonly addresses: (Uint8Array | undefined)[] = [undefined, undefined]
 
   constructor(id: Processor, key: Uint8Array) {
@@ -65,7 +65,7 @@ export class LegacyNames {
   readonly #little: boolean
   readonly #nodeId: number
   readonly #processors = new InternTable(PROCESSORS_MAX, KEY_LENGTH, (id, key) => new KnownProcessor(id, key))
-  /** Of the processors, by their places in the table. */
+  /** The node ids of the processors, indexed by table slot. */
   readonly #nodeIds = new Uint32Array(PROCESSORS_MAX)
   readonly #representatives = new InternTable(
     REPRESENTATIVES_MAX,
@@ -74,11 +74,11 @@ export class LegacyNames {
   )
   readonly #ownRep: number
   #settled = false
-  /** Representatives of the rings that the machine refers to. */
+  /** The representatives of the rings that the state machine refers to. */
   #ringReps: readonly number[] = []
   /** Processors that were read last, by bits of their addresses: nearly all messages come from a few senders. */
   readonly #recent: (KnownProcessor | undefined)[] = Array(RECENT).fill(undefined)
-  // What was asked for last is nearly always what is asked for next.
+  // Caches of the last lookups, which are nearly always repeated next.
   #lastRep: Representative | undefined
   #lastNamed: KnownProcessor | undefined
 
@@ -98,7 +98,7 @@ export class LegacyNames {
     this.hold([], [], false)
   }
 
-  /** A datagram begins: what it names is known until the next one does, and longer if it is held. */
+  /** Starts a new datagram. The names in it stay valid until the next one starts, or longer if they are held. */
   beginMessage(): void {
     this.#processors.beginMessage()
     this.#representatives.beginMessage()
@@ -112,7 +112,7 @@ export class LegacyNames {
     this.#representatives.hold([this.#ownRep, ...this.#ringReps])
   }
 
-  /** By address, family first. */
+  /** Orders processors by address family, then by address. */
   compare(a: Processor, b: Processor): number {
     const keyA = this.#known(a).key
     const keyB = this.#known(b).key
@@ -120,7 +120,7 @@ export class LegacyNames {
     return 0
   }
 
-  /** 0 for a processor that had to make room for others. */
+  /** The node id of a processor; 0 if it has been evicted. */
   nodeIdOf(processor: Processor): number {
     return this.#processors.get(processor)?.nodeId ?? 0
   }
@@ -130,7 +130,7 @@ export class LegacyNames {
     if (nodeId === 0) return 0
     const last = this.#lastNamed
     if (last !== undefined && last.nodeId === nodeId && this.#processors.reuse(last)) return last.id
-    // Two nodes may have one id by mistake. That of the ring counts.
+    // If two nodes have the same id by mistake, prefer the ring member.
     let named: KnownProcessor | undefined
     for (let place = this.#nodeIds.indexOf(nodeId); place >= 0; place = this.#nodeIds.indexOf(nodeId, place + 1)) {
       const known = this.#processors.at(place)
@@ -152,11 +152,12 @@ export class LegacyNames {
   }
 
   /**
-   * The processor whose two address blocks are at `off`; 0 if they are malformed. `introduces`: it introduces itself to
-   * others. If it is a member of a ring under another node id, that has to wait until the ring has noticed.
+   * Reads the processor whose two address blocks are at `off`; 0 if they are malformed. `introduces`: the blocks
+   * describe the message's own sender. If it is a ring member under another node id, it is rejected until the ring has
+   * changed.
    */
   readProcessor(buf: Uint8Array, off: number, little: boolean, introduces: boolean): Processor {
-    // The last byte of either kind of address.
+    // Index the cache by the last byte of an IPv4 or IPv6 address.
     const place = (buf[off + BLOCK_ADDRESS + IPV4_LENGTH - 1]! ^ buf[off + ADDRESS_BLOCK_LENGTH - 1]!) % RECENT
     const recent = this.#recent[place]
     if (recent !== undefined && little === this.#little && startsWith(recent.blocks, buf, off)) {
@@ -171,7 +172,7 @@ export class LegacyNames {
     return known.id
   }
 
-  /** `leaves`: the node id is 0, by which others see that it leaves. */
+  /** Writes a processor's name. `leaves` writes node id 0, which tells other nodes that it is leaving. */
   writeProcessor(processor: Processor, buf: Uint8Array, off: number, leaves: boolean): void {
     if (processor === 0) {
       buf.fill(0, off, off + PROCESSOR_BLOCKS_LENGTH)
@@ -213,7 +214,10 @@ export class LegacyNames {
     return known.processor
   }
 
-  /** As in the ring ids in use, if it is representative there: what it says of itself may have changed since. */
+  /**
+   * The processor's `rep`. Ring ids in use take precedence, because its address block may have changed since they were
+   * formed.
+   */
   repOf(processor: Processor): number {
     for (const rep of this.#ringReps) if (this.processorOf(rep) === processor) return rep
     const block = this.#known(processor).blocks.subarray(0, ADDRESS_BLOCK_LENGTH)
@@ -233,7 +237,7 @@ export class LegacyNames {
     return known
   }
 
-  /** Undefined if the first address is not one. */
+  /** Registers a processor by its addresses. Returns undefined if the first address is invalid. */
   #learn(nodeIds: readonly number[], addresses: readonly Uint8Array[]): KnownProcessor | undefined {
     this.#blocks.fill(0)
     addresses.slice(0, 2).forEach((address, ring) => {
@@ -248,12 +252,12 @@ export class LegacyNames {
   }
 
   /**
-   * Takes over what `#blocks` say of a processor. What others say counts until it has introduced itself, and nothing
-   * but that as long as it is a member. False: it is not the one that it was.
+   * Updates a processor from `#blocks`. Data from other nodes is used only until the processor has described itself,
+   * and never while it is a member. Returns false if a member has changed its node id.
    */
   #take(known: KnownProcessor, introduces: boolean): boolean {
     const nodeId = readU32(this.#blocks, 0, this.#little)
-    // It leaves, and is otherwise what it was.
+    // Node id 0 marks a leave, which changes nothing else about the processor.
     if (nodeId === 0) return true
     if (startsWith(known.blocks, this.#blocks, 0)) {
       known.isFirstHand ||= introduces
@@ -266,7 +270,7 @@ export class LegacyNames {
       return true
     }
     if (isFixed && nodeId !== known.nodeId) return false
-    // A forged message cannot change what this node says of itself.
+    // A forged message must not change this node's own name.
     if (isSelf) return true
     this.#describe(known, this.#blocks)
     known.isFirstHand = true
@@ -287,7 +291,7 @@ export class LegacyNames {
     return known
   }
 
-  /** `blocks`: one or two. */
+  /** Stores a processor's node id and addresses from one or two address blocks. */
   #describe(known: KnownProcessor, blocks: Uint8Array): void {
     known.nodeId = readU32(blocks, 0, this.#little)
     this.#nodeIds[this.#processors.placeOf(known)] = known.nodeId
@@ -306,7 +310,10 @@ export class LegacyNames {
     return blocks.subarray(off + BLOCK_ADDRESS, off + BLOCK_ADDRESS + lengthOf(family))
   }
 
-  /** In this node's byte order. What is behind an IPv4 address has no meaning, but belongs to the name of a ring. */
+  /**
+   * Copies an address block into this node's byte order. The bytes after an IPv4 address are meaningless, but are part
+   * of a ring id.
+   */
   #copyBlock(buf: Uint8Array, off: number, little: boolean, to: Uint8Array, toOff: number): void {
     for (let i = 0; i < ADDRESS_BLOCK_LENGTH; i++) to[toOff + i] = buf[off + i]!
     if (little === this.#little) return

@@ -1,13 +1,13 @@
-// Messages of the openais services CLM and EVT, which every node of a 1.4 ring sends during a synchronisation even
-// where nobody uses them (spec: legacy 9.8). In: what to say; messages behind the group header and the originator's
-// byte order. Out: bytes, records. Must not know: when they are sent.
+// Messages of the openais services CLM and EVT, which every node of a 1.4 ring sends during a synchronisation even if
+// they are unused (spec: legacy 9.8). In: values to encode; messages without the group header, and the originator's
+// byte order. Out: bytes, records. Does not decide when they are sent.
 
 import { readU16, readU32, writeU32 } from './cursor.js'
 import { messageId, SERVICE_HEADER_LENGTH, ServiceId, writeServiceHeader } from './service.js'
 
-/** Of CLM. */
+/** The function number of CLM's node join message. */
 const NODE_JOIN = 0
-/** Of EVT. */
+/** The function number of EVT's channel command message. */
 const CHANNEL_COMMAND = 1
 
 // nodeJoin:   0 header | 16 node id u32 | 24 address: length u32, 32 family u32, 40 text[64] |
@@ -22,7 +22,7 @@ const JOIN_MEMBER = 368
 export const CLM_NODE_JOIN_LENGTH = 392
 const FAMILY_IPV4 = 1
 const FAMILY_IPV6 = 2
-/** Of the operating system, in ring ids. */
+/** The operating system's IPv4 family number, as used in ring ids. */
 const AF_INET = 2
 
 // channelCommand:   0 header | 16 operation u32 | 20 value u32 | 24
@@ -33,7 +33,10 @@ export const EVT_COMMAND_LENGTH = 24
 export const EvtOperation = { start: 7, done: 5 } as const
 export type EvtOperationCode = (typeof EvtOperation)[keyof typeof EvtOperation]
 
-/** `address`: as in ring ids (SyncRing). It is the node's name, too. The boot time, which has no reader, is 0. */
+/**
+ * Writes a CLM node join. `address` has the format used in ring ids (SyncRing), and also serves as the node's name. The
+ * boot time is never read, and is written as 0.
+ */
 export function writeClmNodeJoin(
   nodeId: number,
   address: Uint8Array,
@@ -58,7 +61,7 @@ export function writeClmNodeJoin(
   return CLM_NODE_JOIN_LENGTH
 }
 
-/** With the longest run of zeros left out. */
+/** Formats an IPv6 address, with the longest run of zeros compressed. */
 function ipv6Text(address: Uint8Array): string {
   const text = Array.from({ length: 8 }, (_, i) => readU16(address, 2 + 2 * i, false).toString(16)).join(':')
   let [start, length] = [0, 0]
@@ -68,7 +71,7 @@ function ipv6Text(address: Uint8Array): string {
   return `${text.slice(0, start).replace(/:$/, '')}::${text.slice(start + length).replace(/^:/, '')}`
 }
 
-/** A message of at least EVT_COMMAND_LENGTH bytes. */
+/** Reads the operation of an EVT command, which must have at least EVT_COMMAND_LENGTH bytes. */
 export function readEvtOperation(buf: Uint8Array, off: number, little: boolean): number {
   return readU32(buf, off + COMMAND_OPERATION, little)
 }

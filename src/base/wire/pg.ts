@@ -1,7 +1,7 @@
 // The payload of a multicast: the packet header of the process-group layer (spec: totem 6.1) and the group header that
-// stands before every message (6.2). Read in place, without allocation: check once, then ask for the numbers.
-// In: bytes behind the multicast header, and the byte order of whoever originated them. Out: counts, lengths, offsets.
-// Must not know: how messages are packed, fragmented and put together again.
+// precedes every message (6.2). Read in place, without allocation: validate once, then read the fields. In: the bytes
+// after the multicast header, and the originator's byte order. Out: counts, lengths, offsets. Does not pack, fragment
+// or reassemble messages.
 
 import { readU16, writeU16 } from './cursor.js'
 
@@ -13,7 +13,7 @@ const PACKET_FRAGMENTED = 4
 const PACKET_CONTINUATION = 5
 const PACKET_COUNT = 6
 export const PG_HEADER_LENGTH = 8
-/** Each piece costs this much in the header. */
+/** The header bytes needed per piece. */
 export const PG_PIECE_LENGTH = 2
 /** Longest piece: its length is a u16. */
 export const PG_PIECE_MAX = 0xffff
@@ -33,7 +33,8 @@ export function checkPacket(buf: Uint8Array, off: number, len: number, little: b
 }
 
 /**
- * 0: the last piece ends its message; else the number of the fragment that it is. Of a checked packet, as the next two.
+ * 0 if the last piece completes its message; otherwise its fragment number. This and the next two functions need a
+ * validated packet.
  */
 export function packetFragmented(buf: Uint8Array, off: number): number {
   return buf[off + PACKET_FRAGMENTED]!
@@ -53,7 +54,7 @@ export function packetDataOffset(count: number): number {
   return PG_HEADER_LENGTH + count * PG_PIECE_LENGTH
 }
 
-/** Length of a packet of which something else may stand behind; -1 when it is longer than `len`. */
+/** The length of a packet that may be followed by other bytes; -1 if it is longer than `len`. */
 export function packetLength(buf: Uint8Array, off: number, len: number, little: boolean): number {
   if (len < PG_HEADER_LENGTH) return -1
   const count = readU16(buf, off + PACKET_COUNT, little)
@@ -90,7 +91,7 @@ const GROUP_LENGTHS = 2
 /** A message names at most this many groups. */
 export const PG_GROUPS_MAX = 32
 
-/** All services. */
+/** The name of the group that carries the messages of all services: "a". */
 export const GROUP_SERVICES: Uint8Array = Uint8Array.of(0x61)
 /** The synchronisation barrier: "sync". */
 export const GROUP_SYNC: Uint8Array = Uint8Array.of(0x73, 0x79, 0x6e, 0x63)

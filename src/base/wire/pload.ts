@@ -12,13 +12,16 @@ export const PLOAD_START_LENGTH = 24
 export const PLOAD_MCAST_LENGTH = SERVICE_HEADER_LENGTH
 
 export interface PloadStart {
-  /** Messages that every node is to send. */
+  /** The number of messages that every node must send. */
   readonly count: number
-  /** Bytes of each. */
+  /** The size of each message, in bytes. */
   readonly size: number
 }
 
-/** A message of at least PLOAD_START_LENGTH bytes; `old`: that of 1.4, whose size is 0 if the message ends there. */
+/**
+ * Reads a start message of at least PLOAD_START_LENGTH bytes. `old` selects the 1.4 format, where a missing size field
+ * reads as 0.
+ */
 export function readPloadStart(buf: Uint8Array, off: number, len: number, little: boolean, old: boolean): PloadStart {
   const at = off + (old ? OLD_START_SHIFT : 0)
   const hasSize = !old || len >= PLOAD_START_LENGTH + OLD_START_SHIFT

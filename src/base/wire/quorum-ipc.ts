@@ -1,7 +1,7 @@
-// What programs and the quorum service say to each other (libqb IPC, service name `quorum`; spec: services 3.1). In:
-// requests; what to tell. Out: numbers, and answers and events as bytes, in the byte order of this machine, which is
-// little endian. Must not know: who is quorate. Lists begin before the length of their structure, which is rounded up
-// to 8: the bytes between the end of a list and the end of its message say nothing, but they are counted.
+// IPC messages between clients and the quorum service (libqb IPC, service name `quorum`; spec: services 3.1). In:
+// requests, and values to report. Out: numbers, and responses and events as bytes, in host byte order (little endian).
+// Does not decide quorum. A list starts inside its structure's padding to 8 bytes, so a message ends with meaningless
+// bytes that count towards its length.
 
 import { readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { PROCESSOR_COUNT_MAX } from './generation.js'
@@ -13,7 +13,7 @@ const LITTLE = true
 /** Numbers of the requests. */
 export const QuorumRequest = { getQuorate: 0, trackStart: 1, trackStop: 2, getType: 3, modelGetType: 4 } as const
 
-/** Numbers of answers. */
+/** Response ids. */
 export const QuorumResponse = { getQuorate: 0, trackStart: 1, trackStop: 2, getType: 4, modelGetType: 5 } as const
 
 /** Numbers of events. */
@@ -63,7 +63,7 @@ const LIST_BASE = 64
 
 const ID_LENGTH = 4
 
-/** Room for any message that the service writes: a node list in which everybody is all three. */
+/** The maximum message size: a node list in which every node is listed as member, joined and left. */
 export const QUORUM_MESSAGE_MAX = LIST_BASE + 3 * PROCESSOR_COUNT_MAX * ID_LENGTH
 
 /** The flags of a TRACKSTART, or the model of a MODEL_GETTYPE. */
@@ -71,13 +71,13 @@ export function readQuorumValue(buf: Uint8Array, off: number): number {
   return readU32(buf, off + REQ_VALUE, LITTLE)
 }
 
-/** An answer without anything but its result. */
+/** Writes a response that carries only a result code. */
 export function writeQuorumResult(id: number, error: number, buf: Uint8Array): number {
   writeResponseHeader(buf, 0, id, RESPONSE_HEADER_LENGTH, error, LITTLE)
   return RESPONSE_HEADER_LENGTH
 }
 
-/** GETQUORATE, GETTYPE and MODEL_GETTYPE. */
+/** Writes the response to GETQUORATE, GETTYPE or MODEL_GETTYPE. */
 export function writeQuorumValue(id: number, error: number, value: number, buf: Uint8Array): number {
   writeResponseHeader(buf, 0, id, QUORUM_VALUE_RESPONSE_LENGTH, error, LITTLE)
   writeU32(buf, RES_VALUE, value, LITTLE)
@@ -85,7 +85,7 @@ export function writeQuorumValue(id: number, error: number, value: number, buf: 
   return QUORUM_VALUE_RESPONSE_LENGTH
 }
 
-/** What a notification of either model tells. */
+/** The contents of a quorum notification, in either model. */
 export interface QuorumView {
   readonly quorate: boolean
   readonly ring: { readonly nodeId: number; readonly seq: number }
@@ -115,7 +115,7 @@ export function writeQuorumV1Quorum(view: QuorumView, ok: number, buf: Uint8Arra
   return size
 }
 
-/** A membership and how it came about. */
+/** A membership, with the nodes that joined and left. */
 export interface QuorumNodeList {
   readonly ring: { readonly nodeId: number; readonly seq: number }
   readonly members: readonly number[]
@@ -143,9 +143,9 @@ function writeIds(ids: readonly number[], buf: Uint8Array, off: number): number 
   return off + ids.length * ID_LENGTH
 }
 
-// ---- The program's side: requests as it writes them, answers and events as it reads them (undefined when malformed).
+// ---- Client side: request encoders, and decoders for responses and events (undefined when malformed).
 
-/** GETQUORATE, TRACKSTOP, GETTYPE. */
+/** Builds a request without a body: GETQUORATE, TRACKSTOP or GETTYPE. */
 export function quorumRequest(id: number): Uint8Array {
   const buf = new Uint8Array(QUORUM_REQUEST_LENGTH)
   writeServiceHeader(buf, 0, id, QUORUM_REQUEST_LENGTH, LITTLE)
@@ -160,12 +160,12 @@ export function quorumValueRequest(id: number, value: number): Uint8Array {
   return buf
 }
 
-/** Of GETQUORATE, GETTYPE and MODEL_GETTYPE. */
+/** Reads the value in a response to GETQUORATE, GETTYPE or MODEL_GETTYPE. */
 export function readQuorumAnswer(buf: Uint8Array): number | undefined {
   return buf.length < QUORUM_VALUE_RESPONSE_LENGTH ? undefined : readU32(buf, RES_VALUE, LITTLE)
 }
 
-/** Model 0 names only the sequence number of the ring: its node is 0 here. */
+/** Reads a model 0 notification. It has only the ring's sequence number, so the ring's node id is returned as 0. */
 export function readQuorumNotification(buf: Uint8Array, off: number, len: number): QuorumView | undefined {
   const members = readIds(buf, off, len, OLD_COUNT, OLD_IDS)
   if (members === undefined) return undefined

@@ -1,7 +1,7 @@
-// What the wire generations say differently above the ring: the order of a header's fields, the numbers of services and
-// functions, and the kind of synchronisation (spec: legacy 7 to 9, 20). Services know one form of message, that of 3.x
-// (service.ts); messages are translated where they leave and enter. The object is chosen once, when a node is made.
-// In: messages and ids in either form. Out: the other form. Must not know: what any service says.
+// The differences between wire generations above the ring layer: the order of header fields, the numbers of services
+// and functions, and the kind of synchronisation (spec: legacy 7 to 9, 20). Services use only the 3.x message format
+// (service.ts); messages are translated when sent and received. The object is chosen once, when a node is created. Does
+// not interpret the services' messages.
 
 import { readS32 } from './cursor.js'
 import {
@@ -21,31 +21,31 @@ import { SYNC_LAYOUT, SYNC_LAYOUT_14, SYNC_LAYOUT_24, type SyncLayout } from './
 export interface SyncScheme {
   readonly layout: SyncLayout
   /**
-   * Services that come first, by their numbers on the ring: every node has them, or acts so. Left out: all services are
-   * on the lists that the nodes exchange.
+   * The services that are synchronised first, by their wire numbers: every node has them, or pretends to. If omitted,
+   * all services are on the lists that the nodes exchange.
    */
   readonly first?: readonly number[]
-  /** Lists and the barriers after them go to group `syncv2`; else to `sync`. */
+  /** If true, service lists and the barriers after them go to group `syncv2`; otherwise to `sync`. */
   readonly ownGroup: boolean
 }
 
-/** A service as a generation has it. */
+/** The properties of a service in one wire generation. */
 interface ServiceEntry {
-  /** Its number on the ring. Those of services that send nothing there only order them. */
+  /** The service's number on the wire. For services that send nothing, it only determines their order. */
   readonly number: number
-  /** So many of its functions are those of 3.x. 0: it sends nothing there. */
+  /** The number of its functions that match those of 3.x; 0 if the service sends no cluster messages. */
   readonly functions: number
   /** Whether the nodes synchronise it together. */
   readonly synchronised?: boolean
 }
 
 interface ServiceWireOptions {
-  /** Left out: services are what they are in 3.x. */
+  /** If omitted, the services are the same as in 3.x. */
   readonly services?: Partial<Record<ServiceName, ServiceEntry>>
   /** The header has the size first, and the id 8 bytes behind it. */
   readonly sizeFirst: boolean
   readonly sync: SyncScheme
-  /** Messages of pload and votequorum are older ones, and votes are told outside the synchronisation. */
+  /** If true, pload and votequorum use their older messages, and votes are exchanged outside the synchronisation. */
   readonly oldMessages: boolean
   /** Nodes act in synchronisations as if they had the services CLM and EVT of openais. */
   readonly openais: boolean
@@ -61,7 +61,7 @@ export class ServiceWire {
   /** Some services or functions of 3.x do not exist, or look different: see `speaks`, `toRing`. */
   readonly differs: boolean
   readonly #sizeFirst: boolean
-  /** By ServiceId. */
+  /** The service entries, indexed by ServiceId. */
   readonly #entries: readonly (ServiceEntry | undefined)[]
   /** ServiceId by number on the ring. */
   readonly #ids: readonly number[]
@@ -99,12 +99,12 @@ export class ServiceWire {
   }
 
   /**
-   * The id, as in 3.x, of a message that came from the ring; -1 when it is malformed. A message that 3.x does not have
-   * gets the id of a service that nobody has.
+   * The 3.x id of a message received from the ring; -1 if it is malformed. A message that 3.x does not have gets the id
+   * of a nonexistent service.
    */
   identify(buf: Uint8Array, off: number, len: number, little: boolean): number {
     if (!this.#sizeFirst) return checkServiceMessage(buf, off, len, little)
-    // The size in front is not looked at: 1.4 leaves it as it was in memory in some messages.
+    // Ignore the leading size field, which 1.4 leaves uninitialized in some messages.
     if (len < SERVICE_HEADER_LENGTH) return -1
     const id = readS32(buf, off + 8, little)
     if (id < 0 || serviceOf(id) >= SERVICE_COUNT_MAX) return -1
@@ -112,7 +112,7 @@ export class ServiceWire {
     return this.speaks(known) ? known : messageId(NO_SERVICE, 0)
   }
 
-  /** Gives a message of this node the header that it has on the ring, in place. Only for what it `speaks`. */
+  /** Converts an outgoing message's header to the wire format, in place. Only for ids for which `speaks` is true. */
   toRing(buf: Uint8Array, off: number, little: boolean): void {
     if (!this.#sizeFirst) return
     const id = readS32(buf, off, little)
@@ -189,7 +189,7 @@ const WIRES: Readonly<Record<string, Readonly<Record<Compatibility, ServiceWire>
   },
 }
 
-/** By the name of the WireGeneration; one that is not known has the services of 3.x. */
+/** The service wire for a WireGeneration name. Unknown names get that of 3.x. */
 export function serviceWireOf(generation: string, compatibility: Compatibility = 'whitetank'): ServiceWire {
   return WIRES[generation]?.[compatibility] ?? SERVICE_WIRE
 }

@@ -1,7 +1,7 @@
-// What all service messages have in common: who the services are, the header of cluster messages and requests, and the
-// longer one of responses (spec: services 1.1, 1.2, 1.5; totem 10.1).
+// The parts that all service messages share: service ids, the header of cluster messages and requests, and the longer
+// header of responses (spec: services 1.1, 1.2, 1.5; totem 10.1).
 // In: bytes and their byte order. Out: ids and sizes.
-// Must not know: what any service says. Padding is written as zeros and never looked at: C nodes leave garbage there.
+// Does not interpret the messages. Padding is written as zeros and never read, because C nodes leave garbage there.
 
 import { readS32, writeU32 } from './cursor.js'
 
@@ -22,7 +22,7 @@ export type ServiceName = keyof typeof ServiceId
 
 const SHORT_NAMES: ReadonlyMap<number, string> = new Map(Object.entries(ServiceId).map(([name, id]) => [id, name]))
 
-/** Name in keys and in some log lines; the number itself where there is none. */
+/** A service's name in map keys and some log lines; its number if it has no name. */
 export function serviceShortName(id: number): string {
   return SHORT_NAMES.get(id) ?? String(id)
 }

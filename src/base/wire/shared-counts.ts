@@ -1,6 +1,7 @@
-// Keys of the configuration map in which the host of shared services tells its daemon how much programs share.
+// The configuration map keys in which the coordination server reports its counts of locks, jobs and other objects to
+// its daemon.
 
-/** u32 each. */
+/** The names of the counts. Each value is a u32. */
 export const SHARED_COUNTS = [
   'locks',
   'lock_waiters',
@@ -16,9 +17,9 @@ export const SHARED_COUNTS = [
 
 export type SharedCounts = Readonly<Record<(typeof SHARED_COUNTS)[number], number>>
 
-/** When they were told: seconds since 1970, u32. */
+/** The key for the time of the last report, in seconds since 1970 (u32). */
 export const SHARED_TIME_KEY = 'services.shared.time'
-/** After this time without news, the host has died. */
+/** After this many seconds without a report, the coordination server is considered dead. */
 export const SHARED_COUNTS_LAST_S = 30
 
 export function sharedCountKey(name: keyof SharedCounts): string {

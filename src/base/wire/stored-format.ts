@@ -1,18 +1,18 @@
-// Texts as libqb stores them: a format of printf, then the values that it asks for, as they lay in memory on a 64-bit
-// host. Goes in: such bytes, which may be damaged. Comes out: the text. What libqb itself cannot store, and what no
-// format of printf is, stays as it stands.
+// Decodes log messages as libqb stores them: a printf format, followed by its arguments in the memory layout of a
+// 64-bit host. In: such bytes, possibly damaged. Out: the formatted text. Conversions that libqb cannot store, and
+// invalid ones, are left unchanged.
 
 import { readText } from './text.js'
 
-/** Flags, width, precision, size, kind. */
+/** Matches a printf conversion: flags, width, precision, size and kind. */
 const CONVERSION = /%([-+ #0]*)(\*|\d*)(?:\.(\*|-?\d*))?(ll|[lzjt]|)([diouxXcspfFeEgG%])/g
-/** libqb writes no longer text, whatever the format says: so much may come of values. */
+/** The maximum length of formatted values. libqb never writes longer text, whatever the format. */
 const TEXT_MAX = 512
 
 interface Conversion {
   readonly flags: string
   readonly width: number
-  /** Undefined where none is given. */
+  /** The precision; undefined if the conversion gives none. */
   readonly precision: number | undefined
   readonly kind: string
 }
@@ -28,7 +28,7 @@ export function storedText(bytes: Uint8Array): string {
       if (room <= 0) return ''
       const conversion = {
         kind,
-        // A negative width given as a value means what the flag does.
+        // A negative width argument means left alignment, like the `-` flag.
         ...paddingOf(flags, width === '*' ? values.int() : Number(width)),
         precision: limited(precision === '*' ? values.int() : precision === undefined ? undefined : Number(precision)),
       }
@@ -37,7 +37,7 @@ export function storedText(bytes: Uint8Array): string {
       return piece
     },
   )
-  // The engine takes off one newline.
+  // The C engine strips one trailing newline.
   return text.endsWith('\n') ? text.slice(0, -1) : text
 }
 
@@ -49,7 +49,7 @@ function limited(precision: number | undefined): number | undefined {
   return precision === undefined || precision < 0 ? undefined : Math.min(precision, TEXT_MAX)
 }
 
-/** Takes the values out one after the other; those behind the end are zero, or empty. */
+/** Reads the stored arguments in order. Those past the end are zero or empty. */
 class Values {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -149,7 +149,7 @@ function signed(negative: boolean, digits: string, { flags }: Conversion): strin
 /** JavaScript rounds and writes as C does, but for the digits of the exponent and the form that %g chooses. */
 function real(value: number, kind: string, precision: number, alternate: boolean): string {
   if (!Number.isFinite(value)) return Number.isNaN(value) ? 'nan' : 'inf'
-  // More digits than this JavaScript does not write.
+  // JavaScript formats at most 100 digits.
   const digits = Math.min(precision, 100)
   if (kind === 'f') return value.toFixed(digits)
   if (kind === 'e') return exponential(value, digits)

@@ -6,7 +6,7 @@ import { readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { createRingId, type RingId } from './generation.js'
 import { SERVICE_COUNT_MAX, SERVICE_HEADER_LENGTH, writeServiceHeader } from './service.js'
 
-/** `determine` says only that its sender is a member; 1.4 rings want it. */
+/** The synchronisation message ids. `determine` only announces that its sender is a member; 1.4 rings require it. */
 export const SyncMessage = { barrier: 0, serviceBuild: 1, determine: 2 } as const
 export type SyncMessageId = (typeof SyncMessage)[keyof typeof SyncMessage]
 
@@ -16,7 +16,7 @@ export interface SyncLayout {
   readonly sizeFirst: boolean
   /** Offset of the ring's sequence number. */
   readonly ringSeq: number
-  /** Length of all messages but a service build, which goes on from there. */
+  /** The length of all messages except a service build, whose list starts at this offset. */
   readonly barrierLength: number
 }
 
@@ -30,13 +30,14 @@ export const SYNC_LAYOUT_14: SyncLayout = { sizeFirst: true, ringSeq: 38, barrie
 
 const SYNC_RING_REP = 16
 const SYNC_RING_ADDRESS = 20
-/** Behind the end of a barrier. */
+/** The offset of the service ids in a service build, counted from the end of its barrier part. */
 const BUILD_IDS = 8
 /** Room for service ids in a service build. */
 export const SERVICE_BUILD_ENTRIES_MAX = 128
 /**
- * In the last place for an id, which is 0 in builds of the C engine and not read by it: 'long'. The sender can take any
- * number of members of one group that come or go at once. A C node overruns its memory beyond CPG_MEMBERS_MAX.
+ * The last id slot, which the C engine sets to 0 and never reads, holds the mark 'long'. It means that the sender can
+ * handle any number of members of one group joining or leaving at once. A C node overruns its memory beyond
+ * CPG_MEMBERS_MAX.
  */
 const BUILD_MARK = BUILD_IDS + 127 * 4
 const LONG_LISTS_MARK = 0x676e6f6c
@@ -53,8 +54,8 @@ export function serviceBuildLength(layout: SyncLayout): number {
 /** `rep` is a node id here, in every wire generation. */
 export interface SyncRing extends RingId {
   /**
-   * Generations before 3.x name the representative by its address, too. These bytes are compared as they are. Read: a
-   * view of the message, valid as long as that.
+   * Generations before 3.x also name the representative by its address, which is compared byte by byte. After a read,
+   * this is a view into the message, valid only as long as the message is.
    */
   address?: Uint8Array | undefined
 }
@@ -78,7 +79,7 @@ export function createServiceBuild(): ServiceBuild {
   return { ring: createRingId(), services: [], longLists: false }
 }
 
-/** Which of them it is; -1 for anything else, or when it is too short. */
+/** Returns the id of a synchronisation message; -1 if it is unknown or too short. */
 export function checkSyncMessage(
   buf: Uint8Array,
   off: number,

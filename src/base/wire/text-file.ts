@@ -1,6 +1,6 @@
-// Text files as people and their programs save them: with a byte-order mark, in UTF-16, with the line ends of old Macs,
-// with no-break spaces from a web page. In: the bytes of a file. Out: UTF-8 with line feeds. Everything that reads a
-// text file which people write goes through here.
+// Normalizes text files as editors save them: with a byte-order mark, in UTF-16, with classic Mac line endings, or with
+// no-break spaces pasted from a web page. In: the bytes of a file. Out: UTF-8 with line feeds. All hand-written text
+// files are read through this module.
 
 import { readText } from './text.js'
 
@@ -47,7 +47,7 @@ const ODD_BLANK =
 /** Characters without any width. */
 const NO_WIDTH = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g
 const ODD_LINE_END = /\r\r+\n|[\u0085\u2028\u2029]/g
-/** What DOS editors end a file with. */
+/** The Ctrl-Z characters with which DOS editors end a file. */
 const END_OF_FILE = new RegExp(`${String.fromCharCode(26)}+\\s*$`)
 const ODD = [ODD_BLANK, NO_WIDTH, ODD_LINE_END, END_OF_FILE, /\r$/]
 

@@ -1,8 +1,8 @@
-// Text whose bytes may be anything: UTF-8 where they are, one lone surrogate (U+DC80 to U+DCFF) for each byte that is
-// none. What was read comes back out byte for byte. Values of the configuration map and of corosync.conf are such
-// texts.
+// Lossless conversion between arbitrary bytes and strings: valid UTF-8 is decoded, and each other byte becomes a lone
+// surrogate (U+DC80 to U+DCFF). Encoding the string restores the original bytes. Used for values of the configuration
+// map and of corosync.conf.
 
-/** A byte that is no UTF-8 stands as this plus the byte (which is 0x80 to 0xff). */
+/** An invalid UTF-8 byte (0x80 to 0xff) is represented as this value plus the byte. */
 const ESCAPE = 0xdc00
 const ESCAPED_MIN = 0xdc80
 const ESCAPED_MAX = 0xdcff
@@ -20,7 +20,7 @@ export function readText(buf: Uint8Array, off: number, len: number): string {
   }
 }
 
-/** Bytes that `text` comes to. */
+/** The encoded length of `text`, in bytes. */
 export function textLength(text: string): number {
   let length = 0
   for (let i = 0; i < text.length; i++) {
@@ -90,7 +90,7 @@ function sequenceLength(bytes: Uint8Array, at: number): number {
   if (first < 0xc2 || first > 0xf4 || at + length > bytes.length) return 0
   for (let i = 1; i < length; i++) if ((bytes[at + i]! & 0xc0) !== 0x80) return 0
   const second = bytes[at + 1]!
-  // Too long a form, surrogates, beyond the last character.
+  // Reject overlong encodings, surrogates, and code points above U+10FFFF.
   if (first === 0xe0 && second < 0xa0) return 0
   if (first === 0xed && second > 0x9f) return 0
   if (first === 0xf0 && second < 0x90) return 0

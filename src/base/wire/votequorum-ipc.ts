@@ -1,7 +1,7 @@
-// What programs and the vote quorum service say to each other (libqb IPC, service name `votequorum`; spec: services
-// 4.1). In: requests; what to tell. Out: their fields, and answers and events as bytes, in the byte order of this
-// machine, which is little endian. Must not know: how votes are counted. Names of devices are fields of 255 bytes, so
-// that what follows them is not aligned; what stands behind their end is whatever was in the program's memory.
+// IPC messages between clients and the vote quorum service (libqb IPC, service name `votequorum`; spec: services 4.1).
+// In: requests, and values to report. Out: their fields, and responses and events as bytes, in host byte order (little
+// endian). Does not count votes. Device names are fields of 255 bytes, so the data after them is not aligned; the bytes
+// after their terminator are uninitialized.
 
 import { readS32, readU32, readU64, writeU32, writeU64 } from './cursor.js'
 import { PROCESSOR_COUNT_MAX } from './generation.js'
@@ -25,13 +25,13 @@ export const VotequorumRequest = {
   qdeviceMasterWins: 9,
 } as const
 
-/** Numbers of answers: one for GETINFO, one for all others. */
+/** Response ids: one for GETINFO, one for all other requests. */
 export const VotequorumResponse = { status: 0, getInfo: 1 } as const
 
 /** Numbers of events. */
 export const VotequorumEvent = { quorum: 3, expectedVotes: 4, nodeList: 5 } as const
 
-/** Bits of the flags that GETINFO answers. */
+/** The flag bits in a GETINFO response. */
 export const InfoFlag = {
   TWO_NODE: 1,
   QUORATE: 2,
@@ -97,14 +97,17 @@ const LIST_COUNT = 48
 const LIST_IDS = 56
 const ID_LENGTH = 4
 
-/** Nodes that the service knows, dead ones included, never exceed this; the device's own entry comes on top. */
+/** The maximum number of nodes that the service knows, including dead ones but excluding the quorum device's entry. */
 export const VOTEQUORUM_NODES_MAX = PROCESSOR_COUNT_MAX
-/** Larger numbers are what C programs make of numbers below zero. The C daemon refuses some of them only. */
+/**
+ * The maximum number of votes. Larger values come from negative numbers in C clients; the C daemon refuses only some of
+ * them.
+ */
 export const VOTES_MAX = 0x7fffffff
 /** Room for any message that the service writes. */
 export const VOTEQUORUM_IPC_MAX = QUORUM_NODES + (VOTEQUORUM_NODES_MAX + 1) * QUORUM_NODE_LENGTH
 
-/** What a program gave as the context of its tracking: 64 bits that only it understands, kept as they are. */
+/** A client's tracking context: 64 opaque bits, which are returned unchanged. */
 export interface TrackContext {
   readonly low: number
   readonly high: number
@@ -153,7 +156,7 @@ export function readMasterWinsAllow(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + AFTER_NAME, LITTLE) !== 0
 }
 
-/** The answer to everything but GETINFO. */
+/** Writes the response to any request except GETINFO. */
 export function writeVotequorumStatus(error: number, buf: Uint8Array): number {
   writeResponseHeader(buf, 0, VotequorumResponse.status, RESPONSE_HEADER_LENGTH, error, LITTLE)
   return RESPONSE_HEADER_LENGTH
@@ -242,7 +245,7 @@ function writeContext(context: TrackContext, buf: Uint8Array, off: number): void
   writeU32(buf, off + 4, context.high, LITTLE)
 }
 
-/** What a program fills in; each request takes its own. */
+/** The fields of a client's request; each kind of request uses a subset. */
 export interface VotequorumRequestFields {
   /** Expected votes, votes, the vote cast, whether the master wins. */
   readonly value?: number
@@ -254,7 +257,7 @@ export interface VotequorumRequestFields {
   readonly flags?: number
 }
 
-/** A request as a program writes it. */
+/** Encodes a client's request. */
 export function writeVotequorumRequest(request: number, fields: VotequorumRequestFields): Uint8Array {
   const length = VOTEQUORUM_REQUEST_LENGTHS[request]
   if (length === undefined) throw new RangeError(`votequorum has no request ${request}`)
@@ -289,7 +292,7 @@ export function writeVotequorumRequest(request: number, fields: VotequorumReques
   return buf
 }
 
-/** What GETINFO answers; undefined when malformed. */
+/** Decodes the response to GETINFO; undefined if it is malformed. */
 export function readVotequorumInfo(buf: Uint8Array): VotequorumInfo | undefined {
   if (buf.length < VOTEQUORUM_INFO_LENGTH) return undefined
   const field = (index: number): number => readU32(buf, INFO_FIELDS + index * 4, LITTLE)
@@ -312,7 +315,7 @@ export interface VotequorumQuorumEvent {
   readonly nodes: readonly { readonly nodeId: number; readonly state: number }[]
 }
 
-/** Events as a program reads them; undefined when malformed. The context is left out. */
+/** Decodes a quorum event, without its context; undefined if it is malformed. */
 export function readVotequorumQuorum(buf: Uint8Array, off: number, len: number): VotequorumQuorumEvent | undefined {
   if (len < QUORUM_NODES) return undefined
   const count = readU32(buf, off + QUORUM_COUNT, LITTLE)

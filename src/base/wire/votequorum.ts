@@ -1,6 +1,6 @@
-// The cluster messages of the vote quorum service, service 5 (spec: services 4.2). In: messages behind the group header
-// and the originator's byte order; what to say. Out: records and bytes. Must not know: what makes a cluster quorate.
-// Padding and what stands behind the end of a name are written as zeros and ignored on receipt.
+// The cluster messages of the vote quorum service, service 5 (spec: services 4.2). In: messages without the group
+// header, the originator's byte order, and values to encode. Out: records and bytes. Does not decide quorum. Padding
+// and the bytes after a name's terminator are written as zeros and ignored on receipt.
 
 import { readU32, writeU32 } from './cursor.js'
 import { messageId, SERVICE_HEADER_LENGTH, ServiceId, writeServiceHeader } from './service.js'
@@ -13,7 +13,7 @@ export const VotequorumFunction = {
   qdeviceReconfigure: 3,
 } as const
 
-/** Bits of a node's state, as told to the others. */
+/** The flag bits of a node's state, as sent to other nodes. */
 export const NodeFlag = {
   QUORATE: 1,
   LEAVING: 2,
@@ -25,7 +25,7 @@ export const NodeFlag = {
   QDEVICE_MASTER_WINS: 128,
 } as const
 
-/** What a RECONFIGURE changes. */
+/** The parameters that a RECONFIGURE message can change. */
 export const ReconfigureParam = { EXPECTED_VOTES: 1, NODE_VOTES: 2, CANCEL_WAIT_FOR_ALL: 3 } as const
 
 /** Node id of the quorum device's own record. */
@@ -56,7 +56,7 @@ const RENAME_OLD = SERVICE_HEADER_LENGTH
 const RENAME_NEW = RENAME_OLD + QDEVICE_NAME_FIELD
 export const VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH = 528
 
-/** Longest of them. */
+/** The length of the longest votequorum cluster message. */
 export const VOTEQUORUM_MESSAGE_MAX = VOTEQUORUM_QDEVICE_RECONFIGURE_LENGTH
 
 export interface NodeInfo {
@@ -161,8 +161,8 @@ export function writeQdeviceReconfigure(
 }
 
 /**
- * The name in a field, one character per byte up to the first zero: names are compared byte by byte, and what stands
- * behind the zero is whatever was in memory there.
+ * Reads a device name, one character per byte up to the first zero. Names are compared byte by byte, and the bytes
+ * after the zero are uninitialized.
  */
 export function readQdeviceName(buf: Uint8Array, off: number): string {
   let name = ''

@@ -1,11 +1,11 @@
-// The cluster messages of the vote quorum service of 1.4, which call themselves version 7 (spec: legacy 9.5). In:
-// messages behind the group header and the originator's byte order; what to say. Out: records and bytes. Must not know:
-// what makes a cluster quorate. A node speaks of itself only, so its messages leave out who it is.
+// The cluster messages of the vote quorum service of 1.4, which carry version number 7 (spec: legacy 9.5). In: messages
+// without the group header, the originator's byte order, and values to encode. Out: records and bytes. Does not decide
+// quorum. A node reports only its own state, so its messages omit its id.
 
 import { readU16, readU32, writeU32 } from './cursor.js'
 import { messageId, SERVICE_HEADER_LENGTH, ServiceId, writeServiceHeader } from './service.js'
 
-/** Function numbers of the messages that are sent here; 2 orders a node to end. */
+/** The function numbers of the messages that this engine sends. Number 2, which it only reads, kills a node. */
 const VotesFunction = { nodeInfo: 0, reconfigure: 1 } as const
 
 const MAJOR_VERSION = 7
@@ -13,7 +13,10 @@ const MAJOR_VERSION = 7
 /** Bits of a node's state. */
 export const VotesFlag = { BEEN_DOWN: 1, SEES_DISALLOWED: 8, HAS_STATE: 16, US: 128 } as const
 
-/** What a reconfigure changes; `LEAVING`: the node will be gone, and the others can do without its votes. */
+/**
+ * The parameters that a reconfigure can change. `LEAVING`: the node is about to leave, and its votes are no longer
+ * expected.
+ */
 export const VotesParam = { EXPECTED_VOTES: 1, NODE_VOTES: 2, LEAVING: 3 } as const
 
 // nodeInfo:      0 header | 16 first u32 | 20 votes u32 | 24 expected u32 | 28 version u32[3] |
@@ -55,7 +58,7 @@ export interface VotesKill {
   readonly nodeId: number
 }
 
-/** A message of at least VOTES_INFO_LENGTH bytes. */
+/** Reads a node info message, which must have at least VOTES_INFO_LENGTH bytes. */
 export function readVotesInfo(buf: Uint8Array, off: number, little: boolean): VotesInfo {
   return {
     first: readU32(buf, off + INFO_FIRST, little) !== 0,
@@ -75,7 +78,7 @@ export function writeVotesInfo(info: VotesInfo, buf: Uint8Array, off: number, li
   return VOTES_INFO_LENGTH
 }
 
-/** A message of at least VOTES_RECONFIGURE_LENGTH bytes. */
+/** Reads a reconfigure message, which must have at least VOTES_RECONFIGURE_LENGTH bytes. */
 export function readVotesReconfigure(buf: Uint8Array, off: number, little: boolean): VotesReconfigure {
   return {
     param: buf[off + CONF_PARAM]!,
@@ -97,7 +100,7 @@ export function writeVotesReconfigure(
   return VOTES_RECONFIGURE_LENGTH
 }
 
-/** A message of at least VOTES_KILL_LENGTH bytes. */
+/** Reads a kill message, which must have at least VOTES_KILL_LENGTH bytes. */
 export function readVotesKill(buf: Uint8Array, off: number, little: boolean): VotesKill {
   return { reason: readU16(buf, off + KILL_REASON, little), nodeId: readU32(buf, off + KILL_NODE_ID, little) }
 }

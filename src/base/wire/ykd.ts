@@ -1,6 +1,6 @@
-// The messages of dynamic linear voting (quorum.provider corosync_ykd), sent to a group of their own (spec: services
-// 5). They have no service header. In: messages behind the group header and the originator's byte order. Out: records
-// and bytes. Must not know: who is primary.
+// The messages of dynamic linear voting (quorum.provider corosync_ykd), sent to their own group (spec: services 5).
+// They have no service header. In: messages without the group header, and the originator's byte order. Out: records and
+// bytes. Does not decide which partition is primary.
 
 import { readS32, writeU32 } from './cursor.js'
 
@@ -41,7 +41,9 @@ export interface YkdState {
   readonly sessionId: number
 }
 
-/** `attempt`: the sender has seen everybody's state, and found that this membership may be primary. */
+/**
+ * A ykd message. `attempt`: the sender has seen every member's state, and found that this membership may be primary.
+ */
 export type YkdMessage = { readonly kind: 'state'; readonly state: YkdState } | { readonly kind: 'attempt' }
 
 /** Undefined when malformed. */

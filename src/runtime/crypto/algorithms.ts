@@ -18,8 +18,8 @@ export const TRIPLE_DES: Cipher = { name: 'des-ede3-cbc', keyBytes: 24, blockByt
 export const DIGEST_BYTES: Readonly<Record<string, number>> = { md5: 16, sha1: 20, sha256: 32, sha384: 48, sha512: 64 }
 
 /**
- * Without a cipher, they only sign. The key is copied. `direct`: false for node:crypto even where OpenSSL can be called
- * directly, for tests. Throws UnavailableAlgorithmError.
+ * Creates the cipher and HMAC for a key, which is copied. Without a cipher, packets are only signed. `direct`: false
+ * forces node:crypto, for tests. Throws UnavailableAlgorithmError.
  */
 export function createPrimitives(
   cipher: Cipher | undefined,

@@ -1,7 +1,6 @@
-// Compression of packets (spec: knet 9): one configured model for those on their way out, and every model for those
-// that come in, since each node chooses its own. The work is done by the system's libraries, loaded when they are first
-// needed. One that is missing costs compression, not the node: packets leave as they are, and received ones are
-// dropped.
+// Packet compression (spec: knet 9): the configured model for outgoing packets, and every model for incoming ones,
+// since each node chooses its own. Uses the system's libraries, loaded on first use. A missing library does not stop
+// the node: packets are sent uncompressed, and received compressed ones are dropped.
 
 import type { LogSink } from '../../base/log-types.js'
 import {
@@ -21,20 +20,20 @@ import { KNET_PACKET_MAX } from '../../engine/knet/types.js'
 import { checkRange } from './range.js'
 
 /**
- * What is compressed once to see whether the level does anything, as the C library does it: its largest packet with a
- * header.
+ * The size of the test input that checks whether a level compresses at all. As in libknet, it is the largest packet
+ * plus a header.
  */
 const TEST_BYTES = KNET_PACKET_MAX + 26
-/** Where the threshold is 0. */
+/** The compression threshold used when the configured one is 0. */
 const THRESHOLD_DEFAULT = 100
 
 interface Model {
   readonly id: number
   readonly name: string
   readonly library: string
-  /** Debian's name for what has the library. */
+  /** The Debian package that provides the library. */
   readonly packageName: string
-  /** In place of a level that does not work; 0 is the default of the configuration, whatever the model. */
+  /** The fallback for a level that does not work. The configuration defaults to level 0 for every model. */
   readonly defaultLevel: number
   open(): Codec
 }
@@ -73,7 +72,7 @@ export interface CompressionOptions {
   readonly log: LogSink
 }
 
-/** Needed with model 'none', too: peers may compress. Never throws. */
+/** Creates the packet compression, which is needed even with model 'none', because peers may compress. Never throws. */
 export function createCompression(options: CompressionOptions): PacketCompression {
   return new Compression(options)
 }
@@ -90,7 +89,7 @@ function missingLibrary({ name, library, packageName }: Model): string {
   return `${name} needs ${library}, which cannot be loaded (Debian: ${packageName})`
 }
 
-/** Of this thread, by model; undefined where the library is missing. */
+/** This thread's codecs, by model; undefined if the library is missing. */
 const codecs = new Map<Model, Codec | undefined>()
 
 function codecOf(model: Model): Codec | undefined {
@@ -112,7 +111,7 @@ class Compression implements PacketCompression {
   readonly #log: LogSink
   readonly #codec: Codec | undefined
   #level: number
-  /** Of received packets; said once. */
+  /** The models of received packets whose missing library has already been logged. */
   readonly #missing = new Set<Model>()
 
   constructor({ model: name, level, threshold, log }: CompressionOptions) {

@@ -11,13 +11,16 @@ import type { OpenFailure, PacketSecurity } from '../../engine/knet/types.js'
 export type DatagramFailure = OpenFailure | 'mark'
 
 /**
- * As for packets of knet, but `headroom` is everything in front of the message, and `digest` everything behind its
- * padding. So there must be room for `block + digest` bytes behind a message.
+ * Like knet's PacketSecurity, but `headroom` covers everything before the message, and `digest` everything after its
+ * padding. A message therefore needs `block + digest` free bytes after it.
  */
 export interface DatagramSecurity extends Omit<PacketSecurity, 'open'> {
-  /** Opens a datagram in place; nothing is changed unless its digest is right. Undefined, or why not. */
+  /**
+   * Authenticates and decrypts a datagram in place; nothing is changed unless its digest is valid. Returns the failure,
+   * if any.
+   */
   open(bytes: Uint8Array, off: number, length: number): DatagramFailure | undefined
 }
 
-/** The ring's key, the authkey, of both. */
+/** The length of the ring's key (the authkey) in both 1.x and 2.x. */
 export const AUTHKEY_BYTES = 128

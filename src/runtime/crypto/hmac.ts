@@ -15,7 +15,10 @@ export interface Hmac {
 /** OpenSSL wipes a key when its context is freed. */
 const abandoned = new FinalizationRegistry<() => void>(free => free())
 
-/** Outside the constructors, so that the function cannot keep its owner alive. */
+/**
+ * Frees the context when its owner is collected. Defined outside the constructors, so that the closure cannot keep the
+ * owner alive.
+ */
 function freeWith(owner: Hmac, free: (context: number) => void, context: number): void {
   abandoned.register(owner, () => free(context))
 }
@@ -24,7 +27,7 @@ export class BuiltInHmac implements Hmac {
   readonly #library: OpenSsl
   readonly #context: number
 
-  /** Throws UnavailableAlgorithmError. */
+  /** Prepares an HMAC context for the key. Throws UnavailableAlgorithmError. */
   constructor(library: OpenSsl, hash: string, key: Buffer) {
     this.#library = library
     this.#context = library.HMAC_CTX_new()
@@ -51,13 +54,13 @@ export class HostHmac implements Hmac {
   readonly #library: ProviderFunctions
   readonly #context: number
   readonly #digestBytes: number
-  /** Holds the memory at `#keyAddress`. */
+  /** Keeps the memory at `#keyAddress` alive. */
   readonly #key: Buffer
   readonly #keyAddress: number
   /** The parameters at first, then the length of each digest, which is not read. */
   readonly #scratch: NativeMemory
 
-  /** Throws UnavailableAlgorithmError. */
+  /** Prepares an HMAC context for the key in the host's OpenSSL. Throws UnavailableAlgorithmError. */
   constructor({ library, context }: HostOpenSsl, hash: string, digestBytes: number, key: Buffer) {
     this.#library = library
     this.#digestBytes = digestBytes

@@ -12,7 +12,10 @@ import { randomSalts, SALT_BYTES, type SaltSource } from './salts.js'
 
 const KERNEL_FIPS_MODE = '/proc/sys/crypto/fips_enabled'
 
-/** Without a cipher, they only sign. The key is copied. Throws UnavailableAlgorithmError. */
+/**
+ * Creates the cipher and HMAC in the host's OpenSSL. Without a cipher, packets are only signed. The key is copied.
+ * Throws UnavailableAlgorithmError.
+ */
 export function hostPrimitives(
   host: HostOpenSsl,
   cipher: Cipher | undefined,

@@ -33,7 +33,7 @@ export class OpenSslPrimitives implements Primitives {
   readonly #decryption: number
   readonly #digestBytes: number
   readonly #blockBytes: number
-  /** Room for a digest, then for a length that nobody reads. */
+  /** Scratch space for a digest, followed by an unused output length. */
   readonly #scratch: NativeMemory
   readonly #length: number
 
@@ -61,7 +61,7 @@ export class OpenSslPrimitives implements Primitives {
       [this.#encryption, 1],
       [this.#decryption, 0],
     ] as const) {
-      // The first vector does not matter: its place is taken by that of the packet.
+      // The initial IV does not matter, because each packet's own replaces it.
       if (
         algorithm === 0 ||
         key.length < cipher.keyBytes ||
@@ -80,9 +80,9 @@ export class OpenSslPrimitives implements Primitives {
   }
 
   /**
-   * The salt is decrypted along with the rest. It comes out as nonsense, but what follows needs only the encrypted
-   * block in front of it, so that the context does not have to be told a new vector, which takes half as long as the
-   * whole packet. Ciphers with shorter blocks use the beginning of the salt only, so they have to be told.
+   * The salt is decrypted along with the rest. Its output is garbage, but CBC needs only the preceding ciphertext
+   * block, so the context needs no new IV, which would take half as long as the whole packet. Ciphers with shorter
+   * blocks use only the start of the salt, so their IV must be set.
    */
   decrypt(bytes: Uint8Array, off: number, length: number): void {
     const at = addressOf(bytes) + off - SALT_BYTES

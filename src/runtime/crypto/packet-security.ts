@@ -17,7 +17,7 @@ export interface PacketSecurityOptions {
   readonly hash: string
   /** The private key; copied. */
   readonly key: Uint8Array
-  /** Where salts come from: the system's randomness, unless a test has to repeat a packet. */
+  /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
   /** False: node:crypto even where OpenSSL can be called directly. For tests. */
   readonly direct?: boolean

@@ -5,8 +5,8 @@ export function pad(bytes: Uint8Array, at: number, count: number): void {
 }
 
 /**
- * How many bytes of padding end at `end`, where a whole block does; 0 if they are none. The time that it takes reveals
- * nothing to outsiders: packets are opened only after their digest was right.
+ * The number of padding bytes that end at `end`, a block boundary; 0 if the padding is invalid. Its timing leaks
+ * nothing, because packets are decrypted only after their digest was verified.
  */
 export function paddingBefore(bytes: Uint8Array, end: number, block: number): number {
   const count = bytes[end - 1]!

@@ -1,23 +1,26 @@
 // The interface of the cryptography library: a cipher and a digest with one key.
 
 export interface Cipher {
-  /** OpenSSL's. */
+  /** The cipher's name in OpenSSL. */
   readonly name: string
-  /** Bytes of key: the first ones of the private key, all of which sign. */
+  /** The cipher's key length. It uses the first bytes of the private key; the HMAC uses all of them. */
   readonly keyBytes: number
-  /** Of a block, and of the salt as far as the cipher uses it. */
+  /** The block size, which is also the number of salt bytes that the cipher uses. */
   readonly blockBytes: number
 }
 
-/** One cipher and one digest under one key, at work in the caller's bytes. Ranges have been checked. */
+/**
+ * One cipher and one digest with one key, which operate in place on the caller's bytes. The caller has checked the
+ * ranges.
+ */
 export interface Primitives {
   /** Encrypts whole blocks at `off` in place, with the salt in front of them. */
   encrypt(bytes: Uint8Array, off: number, length: number): void
-  /** The same way back. The salt may be gone afterwards. */
+  /** Decrypts whole blocks at `off` in place. The salt may be overwritten. */
   decrypt(bytes: Uint8Array, off: number, length: number): void
-  /** Writes the digest of `length` bytes to the place `at`, outside them. */
+  /** Writes the digest of `length` bytes to offset `at`, which is outside them. */
   sign(bytes: Uint8Array, off: number, length: number, at: number): void
-  /** Whether the digest of `length` bytes is at the place `at`; takes as long either way. */
+  /** Whether the digest of `length` bytes matches the one at offset `at`. Runs in constant time. */
   verify(bytes: Uint8Array, off: number, length: number, at: number): boolean
 }
 
@@ -31,7 +34,7 @@ interface Unavailability extends ErrorOptions {
 export class UnavailableAlgorithmError extends Error {
   readonly code = 'UNAVAILABLE_ALGORITHM'
   readonly algorithm: string
-  /** How to correct it. */
+  /** Advice on how to fix the error. */
   readonly help: string
 
   constructor(algorithm: string, options: Unavailability = {}) {

@@ -10,7 +10,7 @@ const POOL_SALTS = 256
 /** Writes a salt at `off`. */
 export type SaltSource = (bytes: Uint8Array, off: number) => void
 
-/** `fill`: the random generator. */
+/** Creates a source of salts that draws them in batches from the random generator `fill`. */
 export function randomSalts(fill: (pool: Uint8Array) => void = randomFillSync): SaltSource {
   const pool = new Uint8Array(POOL_SALTS * SALT_BYTES)
   let next = pool.length

@@ -1,5 +1,5 @@
-// Packets as libknet and corosync 2.x seal them: [mark][salt][body][digest], encrypted first, then signed from the
-// beginning. This file knows where what lies and what is refused; ciphers and digests are those of `Primitives`.
+// The encrypted packet format of libknet and corosync 2.x: [mark][salt][body][digest], encrypted first, then signed
+// from the start. This file handles the layout and validation; `Primitives` provides the ciphers and digests.
 
 import type { OpenFailure, PacketSecurity } from '../../engine/knet/types.js'
 import { pad, paddingBefore } from './padding.js'
@@ -9,15 +9,15 @@ import { randomSalts, SALT_BYTES, type SaltSource } from './salts.js'
 
 export interface SealedPacketsOptions {
   readonly name: string
-  /** Bytes in front of the salt, alike in all packets. Whoever opens one has checked them. */
+  /** The constant bytes before the salt. Callers of `open` must have checked them. */
   readonly mark: readonly number[]
-  /** Of the cipher; 0 without one. */
+  /** The cipher's block size; 0 without a cipher. */
   readonly block: number
-  /** 0 without a digest. */
+  /** The digest length; 0 without a digest. */
   readonly digest: number
   /** Undefined where packets are neither encrypted nor signed. */
   readonly primitives: Primitives | undefined
-  /** The system's randomness, if left out. */
+  /** The source of salts. Defaults to the system's random generator. */
   readonly salts: SaltSource | undefined
 }
 

@@ -1,6 +1,5 @@
-// The security of rings of corosync 1.x, totem.secauth (spec: legacy 11): [digest][salt][ciphertext][type byte]. The
-// type byte says whether a packet is encrypted by SOBER-128 or by AES. A packet that somebody recorded and sends again
-// opens like the first one.
+// The packet security of corosync 1.x rings, totem.secauth (spec: legacy 11): [digest][salt][ciphertext][type byte].
+// The type byte says whether a packet is encrypted with SOBER-128 or AES. There is no replay protection.
 
 import { AES, createPrimitives } from './algorithms.js'
 import { AUTHKEY_BYTES, type DatagramFailure, type DatagramSecurity } from './datagram-security.js'
@@ -10,7 +9,7 @@ import { checkRange } from './range.js'
 import { randomSalts, SALT_BYTES, type SaltSource } from './salts.js'
 import { SOBER_HEADROOM, SoberPackets } from './sober-packets.js'
 
-/** The last byte of a packet. */
+/** The values of the type byte, which is the last byte of a packet. */
 const TYPE_SOBER = 0
 const TYPE_NSS = 1
 const TYPE_BYTES = 1
@@ -18,7 +17,7 @@ const TYPE_BYTES = 1
 /** Place of the salt, behind the digest. */
 const SALT = SOBER_HEADROOM - SALT_BYTES
 const BLOCK = 16
-/** The first bytes of the ring's key: what the type named after the library NSS encrypts and signs with. */
+/** The number of leading bytes of the ring's key that the NSS packet type uses to encrypt and sign. */
 const NSS_KEY_BYTES = 32
 
 export interface Security1xOptions {
@@ -28,7 +27,7 @@ export interface Security1xOptions {
   readonly type: 'sober' | 'nss'
   /** The authkey, 128 bytes; copied. */
   readonly key: Uint8Array
-  /** Where salts come from: the system's randomness, unless a test has to repeat a packet. */
+  /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
   /** False: node:crypto even where OpenSSL can be called directly. For tests. */
   readonly direct?: boolean

@@ -6,11 +6,11 @@ import { randomSalts, SALT_BYTES, type SaltSource } from './salts.js'
 import { DirectWorkspace, NodeWorkspace, SHA1_BYTES, type SoberWorkspace, WORKSPACE_BYTES } from './sober-workspace.js'
 import { createSober128, SOBER_FREE } from './sober128.js'
 
-/** More than a UDP datagram holds. */
+/** The maximum plaintext length, which exceeds any UDP datagram. */
 const TEXT_MAX = 65536
 
-// Places in the memory of the cipher: the keys of a packet, each of 16 bytes, the same key and that of the ring in the
-// form that the cipher uses, and what is signed.
+// Offsets in the cipher's memory: a packet's keys of 16 bytes each, the cipher states for the packet key and the ring
+// key, and the signed data.
 const TEXT_SALT = SOBER_FREE
 const TEXT_KEY = TEXT_SALT + 16
 const SIGNING_KEY = TEXT_KEY + 16
@@ -20,7 +20,7 @@ const RING_STATE = TEXT_STATE + 128
 const SALT = RING_STATE + 128 + WORKSPACE_BYTES
 const TEXT = SALT + SALT_BYTES
 
-/** Of a packet, in front of the text. */
+/** The bytes before a packet's ciphertext: the digest and the salt. */
 export const SOBER_HEADROOM = SHA1_BYTES + SALT_BYTES
 
 export class SoberPackets {
@@ -64,7 +64,7 @@ export class SoberPackets {
     this.#makeKeys()
     const digest = this.#digest
     this.#workspace.sign(SIGNING_KEY, SALT_BYTES + text, digest, 0)
-    // It takes as long whether they differ or not.
+    // Compare the digests in constant time.
     let difference = 0
     for (let i = 0; i < SHA1_BYTES; i++) difference |= digest[i]! ^ bytes[off + i]!
     if (difference !== 0) return false
@@ -73,7 +73,7 @@ export class SoberPackets {
     return true
   }
 
-  /** Of the packet whose salt is in its place. */
+  /** Derives the packet's keys from the salt that is in the cipher's memory. */
   #makeKeys(): void {
     this.#keys.fill(0)
     this.#cipher.stream(RING_STATE, SALT, TEXT_SALT, KEYS_END)

@@ -6,7 +6,7 @@ import { addressOf } from '../../base/sys/native.js'
 import { SHA_CTX_BYTES, type Sha1Functions } from '../../base/sys/sha1.js'
 
 export const SHA1_BYTES = 20
-/** Of SHA-1, and so the length of a key in HMAC. */
+/** The SHA-1 block size, which is also the length of a padded HMAC key. */
 const BLOCK = 64
 const INNER_PAD = 0x36363636
 const OUTER_PAD = 0x5c5c5c5c
@@ -36,7 +36,7 @@ export class DirectWorkspace implements SoberWorkspace {
   readonly #outer: number
   readonly #inner: number
 
-  /** `message`: a multiple of four. */
+  /** `message` is the message's offset in `memory`, a multiple of four. */
   constructor(functions: Sha1Functions, memory: ArrayBuffer, message: number) {
     this.#functions = functions
     this.#words = new Int32Array(memory)

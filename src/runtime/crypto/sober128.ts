@@ -31,7 +31,7 @@ import {
 const REGISTER = 17
 const FIRST_CONSTANT = 0x6996c53a
 
-// Places in the memory.
+// Offsets of the lookup tables in the module's memory.
 const SUBSTITUTIONS = 0
 const MULTIPLES = 1024
 /** The state before any key. */
@@ -39,12 +39,15 @@ const BLANK = 2048
 /** Where the caller's part of the memory begins. */
 export const SOBER_FREE = 4096
 
-/** Keys, salts and texts are at places in `memory`; places of words are multiples of four. */
+/**
+ * The cipher's functions. Keys, salts and texts are passed as offsets in `memory`; offsets of words are multiples of
+ * four.
+ */
 export interface Sober128 {
   readonly memory: { readonly buffer: ArrayBuffer }
-  /** Makes the state of a key of 128 bytes: 72 bytes. */
+  /** Expands a key of 128 bytes into a cipher state of 72 bytes. */
   key128(key: number, state: number): void
-  /** The same for a key of 16 bytes. */
+  /** Expands a key of 16 bytes into a cipher state. */
   key16(key: number, state: number): void
   /** XORs the words from `at` to `end` with the keystream of a state and a salt of 16 bytes. */
   stream(state: number, salt: number, at: number, end: number): void
@@ -70,14 +73,14 @@ function lookUp(table: number, value: Code): Code {
   return load(shiftLeft(shiftRight(value, i32(24)), i32(2)), table)
 }
 
-/** The step after `steps` others. */
+/** The code for one shift register step, after `steps` earlier ones. */
 function step(steps: number): Code {
   const product = lookUp(MULTIPLES, word(steps, 0))
   const next = xor(word(steps, 15), word(steps, 4), shiftLeft(word(steps, 0), i32(8)), product)
   return assign(place(steps, REGISTER), next)
 }
 
-/** A word of keystream. */
+/** The code that computes one word of keystream. */
 function filter(steps: number): Code {
   const substituted = (value: Code) => xor(tee(SPARE, value), lookUp(SUBSTITUTIONS, variable(SPARE)))
   const first = rotateRight(substituted(add(word(steps, 0), word(steps, 16))), i32(8))
@@ -94,7 +97,7 @@ function readState(state: Code): Code {
   return [...registers.flat(), ...assign(CONSTANT, load(state, REGISTER * 4))]
 }
 
-/** Takes in a key or a salt. */
+/** The code that mixes a key or a salt into the register. */
 function absorb(bytes: Code, length: number): Code {
   const words = length / 4
   const code: Code[] = []
@@ -109,7 +112,7 @@ function absorb(bytes: Code, length: number): Code {
 function key(length: number): WasmFunction {
   const [from, state] = [variable(0), variable(1)]
   const steps = length / 4 + REGISTER
-  // Seldom more than one step is needed, so that this one may move the values.
+  // More than one step is rarely needed here, so this loop simply moves the register's values.
   const shift = Array.from({ length: REGISTER - 1 }, (_, index) => assign(place(steps, index), word(steps, index + 1)))
   return {
     name: `key${length}`,
@@ -174,7 +177,7 @@ export function createSober128(end: number): Sober128 {
     })
   }
   const functions = instantiate([key(128), key(16), stream()], end) as unknown as Sober128
-  // WebAssembly's memory has the lowest byte first on every machine.
+  // WebAssembly memory is little endian on every machine.
   const words = new DataView(functions.memory.buffer)
   const write = (at: number, values: readonly number[]) => {
     for (const [index, value] of values.entries()) words.setInt32(at + index * 4, value, true)

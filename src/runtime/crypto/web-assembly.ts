@@ -9,7 +9,7 @@ export type Local = number
 export const i32 = (value: number): Code => [0x41, ...signed(value | 0)]
 export const variable = (local: Local): Code => [0x20, local]
 export const assign = (local: Local, value: Code): Code => [...value, 0x21, local]
-/** Sets a variable, and is its value. */
+/** Assigns a variable and evaluates to the assigned value. */
 export const tee = (local: Local, value: Code): Code => [...value, 0x22, local]
 
 export const add = operator(0x6a)

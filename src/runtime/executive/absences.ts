@@ -1,6 +1,6 @@
-// Says in the log why a configured node does not join, and that a node sends which the nodelist does not have. Nodes
-// whose nodelists differ stay apart without any change of membership to explain. In: nodelist, members, rejected
-// packets, links. Out: one line per node and reason. Hosts that are merely down are no news.
+// Logs why a configured node does not join, and reports senders that are not in the nodelist. Nodes with different
+// nodelists stay apart without any membership change that could be explained. In: nodelist, members, rejected packets,
+// links. Out: one line per node and reason. Hosts that are simply down are not reported.
 
 import type { LogSink } from '../../base/log-types.js'
 import { transportInForce } from '../../engine/config/transport-in-force.js'
@@ -17,9 +17,9 @@ import type { RingTransport } from './transport/transport.js'
 const CHECK_MS = 5000
 /** Nodes that start together find each other within this time. */
 export const PATIENCE_MS = 15_000
-/** Silent hosts are asked this often whether they are alive. */
+/** The interval between probes of a silent node's host. */
 const ASK_MS = 60_000
-/** Senders outside the nodelist that are named; a flood of forged ones costs no more lines. */
+/** Maximum number of unlisted senders that are logged, so that a flood of forged ones adds no more lines. */
 const STRANGERS_MAX = 16
 
 export interface AbsencesOptions {
@@ -29,14 +29,14 @@ export interface AbsencesOptions {
   readonly members: () => readonly number[]
   readonly mtu: () => MtuReport
   readonly log: LogSink
-  /** Whether these hosts answer is for the main thread to find out, which says it to `hostsAnswered`. */
+  /** Asks the main thread to probe whether these hosts respond. The result comes back through `hostsAnswered`. */
   readonly hostsWanted: (hosts: readonly LostHost[]) => void
 }
 
 interface Absence {
   readonly since: number
   askAt: number
-  /** Pings heard up to the last look. */
+  /** The number of pings received up to the last check. */
   pings: number
   readonly told: Set<string>
 }
@@ -44,9 +44,9 @@ interface Absence {
 export class Absences implements LoopWorker {
   readonly #options: AbsencesOptions
   readonly #absent = new Map<number, Absence>()
-  /** Why a former member is gone is explained when it goes. */
+  /** Nodes that have been members. Their absence was already explained when they left. */
   readonly #formerMembers = new Set<number>()
-  /** Since when a sender outside the nodelist is heard; undefined once it has been named. */
+  /** When each unlisted sender was first seen; undefined once it has been logged. */
   readonly #strangers = new Map<string, number | undefined>()
   #nextCheck = 0
 
@@ -79,12 +79,12 @@ export class Absences implements LoopWorker {
     return true
   }
 
-  /** These hosts are alive, but nothing is heard of their nodes. */
+  /** Receives the result of a probe: the hosts of these nodes are up, although the nodes send nothing. */
   hostsAnswered(nodeIds: readonly number[]): void {
     for (const nodeId of nodeIds) if (this.#absent.has(nodeId)) this.#tell(nodeId, [], 0)
   }
 
-  /** True when it depends on the host whether there is something to say. */
+  /** Checks one absent node. Returns true if its host must be probed before anything can be reported. */
   #look(now: number, nodeId: number, refusals: readonly Refusal[]): boolean {
     const readings = this.#options.transport.readings().filter(link => link.nodeId === nodeId)
     const pings = readings.reduce((sum, link) => sum + link.pings, 0)
@@ -147,7 +147,7 @@ export class Absences implements LoopWorker {
     }
   }
 
-  /** What came since the last look, as explanations have it. */
+  /** The packets rejected since the last check, in the format that explanations use. */
   #refusals(now: number): Refusal[] {
     return this.#options.transport
       .refusals()
