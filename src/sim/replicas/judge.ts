@@ -16,7 +16,7 @@ export const REPLICA_SIGHTS = [
   'address used again',
   'two replicas on a node',
   'memory lost',
-  'forced recovery',
+  'continued by order',
   'confirmed by message',
   'continued from disks',
   'power cut',
@@ -153,7 +153,7 @@ export class CommitJudge {
   #begin({ name, stateId, content }: JudgedReplica, index: number): void {
     if (this.#isOrdered) {
       this.#isOrdered = false
-      this.sights.add('forced recovery')
+      this.sights.add('continued by order')
       this.#tell(`  ${name} continues after a forced recovery`)
     } else {
       if (this.#stateId !== '') this.sights.add('another state')
