@@ -9,7 +9,7 @@ import type { AttendanceChange } from '../../replication/consensus/attendance.js
 import type { GivenSnapshot, ReplicasChange, ServiceMachine, StateMachine } from '../../replication/machine/types.js'
 import { connectionCommand } from '../state/connections.js'
 
-/** Short beside the quorum timeout and the lease of the availability manager. */
+/** The longest backup pause. It is short compared with the quorum timeout and the availability manager's lease. */
 export const BACKUP_PAUSE_MAX_MS = 1000
 const MARKER_CONNECTION = 0xffffffff
 
@@ -19,7 +19,7 @@ export function backupMarker(pauseMs: number): Uint8Array {
 
 const MARKER_BYTES = backupMarker(0).length
 
-/** Undefined for any other command. */
+/** Returns the pause of a backup marker in milliseconds, or undefined for any other command. */
 function pauseOf(command: Uint8Array): number | undefined {
   if (command.length !== MARKER_BYTES) return undefined
   const fields = new FieldReader(command)
@@ -59,7 +59,7 @@ export function withBackupPause<Result>(
       }
       return machine.apply(command, meta)
     },
-    // The replica that receives the state does not see the marker.
+    // Snapshots wait for the pause too, because the replica that receives one does not see the marker.
     snapshot: () => afterPause(() => machine.snapshot()),
     restore: snapshot => afterPause(() => machine.restore(snapshot)),
     membersChanged: (change: ReplicasChange, ids?: AttendanceChange) => machine.membersChanged?.(change, ids),

@@ -48,7 +48,7 @@ export async function snapshotServices(all: ReadonlyMap<string, AnyServiceReplic
     const running = await Promise.all(Array.from(all, ([service, replica]) => syncService({ service, replica })))
     const snapshots = await snapshotsAtMarkers(running, pauseMs)
     if (snapshots !== undefined) return snapshots
-    // The delayed commands go first. The random part separates two backups that run at the same time.
+    // Let the delayed commands run first. The jitter separates two concurrent backups.
     await sleep(pauseMs * (1 + Math.random()))
   }
   const reason = `in ${ATTEMPTS} attempts, the services did not all commit a command within ${BACKUP_PAUSE_MAX_MS} ms`

@@ -13,17 +13,17 @@ export class Claim<Request extends ClaimRequest, Held> {
   readonly request: Request
   /** False if the request fails at once when nothing is available. */
   readonly mayWait: boolean
-  /** `asking`: the replicated state lacks the request. `confirming`: it is granted, but the lease is old. */
+  /** `asking`: the request is not in the replicated state yet. `confirming`: granted, but the lease needs renewal. */
   state: 'asking' | 'waiting' | 'confirming' | 'held' | 'over' = 'asking'
   /** Why its last request was refused, if it will be repeated. */
   refusal: string | undefined
   /** Its record in the replicated state, once it is granted. */
   ticket: Held | undefined
-  /** Runs out at the end of the time to live. */
+  /** Fires when the time to live expires. */
   timer: Timer | undefined
   /** Resolves when the claim is granted. */
   readonly held: Promise<void>
-  /** Created on demand, because it costs more than the rest of a claim. */
+  /** Aborts when the claim is lost. Created on demand, because it costs more than the rest of a claim. */
   #loss: AbortController | undefined
   #lostBy: Error | undefined
   readonly #settle: { readonly resolve: () => void; readonly reject: (error: unknown) => void }

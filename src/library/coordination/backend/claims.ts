@@ -19,11 +19,11 @@ import { grantsResumed } from './grant-keeper.js'
 import { Lease } from './lease.js'
 import type { ServiceReplica, StateListener } from './service-replica.js'
 
-/** After a release has failed, for example in a membership change. */
+/** The delay before a failed release is retried, for example after a membership change. */
 const RETRY_MS = 100
-/** A grant whose time to live has run for longer before it arrives is renewed first. */
+/** A grant that arrives more than this long after its time to live started is renewed first. */
 const LATE_GRANT_MS = 250
-/** The longest timer of Node.js, 24 days. A longer wait has no end. */
+/** The longest timer of Node.js, 24 days. A longer timeout is treated as infinite. */
 const WAIT_MAX_MS = 2 ** 31 - 1
 
 export interface ClaimTable<Held> extends OwnedMachine<unknown> {
@@ -31,13 +31,13 @@ export interface ClaimTable<Held> extends OwnedMachine<unknown> {
 }
 
 export abstract class Claims<Request extends ClaimRequest, Held> implements StateListener {
-  /** This object is its listener. */
+  /** The service's replica, which has this object as its listener. */
   abstract readonly replica: ServiceReplica<ClaimTable<Held>, unknown>
   readonly #claims = new Map<number, Claim<Request, Held>>()
   /** Claims that are no longer wanted, and may still be in the replicated state. */
   readonly #abandoned = new Set<number>()
   #flushing: Promise<void> | undefined
-  /** Commands are committed on this node. */
+  /** True while this node can commit commands. */
   protected isActive = false
   /** Tickets up to this number belong to an earlier process with the same id, and appear when a log is replayed. */
   #inherited = Number.POSITIVE_INFINITY
@@ -45,7 +45,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
   #lease: Lease | undefined
   /** The number of the last claim before the latest interruption. */
   #lastBefore = 0
-  /** The process is about to leave: the application gets no further grant. */
+  /** True once the process is about to leave. The application gets no further grants. */
   #isWithdrawn = false
 
   /** Submits the request. Resolves with false if nothing is available and the request was not queued. */
@@ -79,7 +79,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#loseAll(`no majority has confirmed its lease for ${this.lease.lengthMs} ms: ${cause}`)
   }
 
-  // Calls of the application.
+  // Methods called by the application.
 
   /** Resolves when the claim is granted. */
   async claim(request: Request, options: WaitOptions): Promise<Claim<Request, Held>> {
@@ -106,7 +106,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     }
   }
 
-  /** Resolves when other clients can acquire it. If this node is partitioned, they can without a release. */
+  /** Resolves when other clients can acquire the claim. If this node is partitioned, they need no release. */
   async release(claim: Claim<Request, Held>): Promise<void> {
     if (claim.state !== 'held') return
     claim.close()
@@ -139,7 +139,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     return this.free(numbers, () => {})
   }
 
-  // The status of the replica.
+  // Callbacks for changes of the replica's status.
 
   replaced(): void {
     this.#lookUpAll()
@@ -178,11 +178,11 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#abandoned.clear()
   }
 
-  // The life of a claim.
+  // The lifecycle of a claim.
 
   async #request(claim: Claim<Request, Held>): Promise<void> {
     claim.state = 'asking'
-    // After a signal, an error could end the process before its handover. After `close`, the request fails below.
+    // After a signal, an error could terminate the process before its handover. After `close`, the request fails below.
     if (this.#isWithdrawn && !this.replica.cluster.context.departure.isClosed) return
     try {
       const sentAt = this.replica.timers.now()
@@ -279,7 +279,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const leftMs = this.ttlLeftMs(claim, this.replica.machine.find(this.replica.self, claim.number)) ?? ttlMs
     const expire = (): void => this.#lose(claim, `it was held for longer than ${ttlMs} ms`)
     claim.timer?.cancel()
-    // The others wait longer than a grant may be late.
+    // Other clients wait longer than LATE_GRANT_MS before they expire the claim, so the holder notices first.
     // rule: holder-expires-first
     claim.timer = this.replica.timers.after(Math.max(1, Math.min(ttlMs, leftMs + LATE_GRANT_MS)), expire)
   }
@@ -295,7 +295,7 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     this.#abandon(claim.number)
   }
 
-  /** For a request that has left no trace in the replicated state. */
+  /** Rejects a claim whose request left no trace in the replicated state. */
   #refuse(claim: Claim<Request, Held>, error: unknown): void {
     if (claim.state !== 'asking') return
     claim.close(error)
@@ -321,7 +321,8 @@ export abstract class Claims<Request extends ClaimRequest, Held> implements Stat
     const numbers = [...this.#abandoned]
     this.#abandoned.clear()
     if (numbers.length === 0) return
-    // A position in the order is enough. Only the loss of this node undoes it, and that releases everything anyway.
+    // It is enough that the release is ordered. Only the loss of this node undoes that, and then everything is
+    // released.
     await new Promise<void>(resolve => {
       this.free(numbers, resolve).then(resolve, () => {
         // Without a quorum, `activeChanged` retries.

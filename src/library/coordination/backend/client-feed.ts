@@ -15,13 +15,15 @@ import type { AnyServiceReplica } from './service-replica.js'
 
 /** Unsent bytes for a client that does not read, in addition to its last snapshot. */
 const UNREAD_BYTES_MAX = 64 << 20
-/** Calls wait for as long as a state transfer takes. The client must not take the server for frozen meanwhile. */
+/**
+ * The keepalive interval while calls are blocked, as in a state transfer, so that the server does not appear frozen.
+ */
 const REMINDER_MS = 1000
 
 export interface ClientFeedOptions {
   readonly socket: Socket
   readonly replica: AnyServiceReplica
-  /** The client as an owner. */
+  /** The client's identity as an owner in the replicated state. */
   readonly self: Owner
   /** The highest feature level that the client supports for this service. */
   readonly level: number
@@ -34,7 +36,7 @@ export class ClientFeed implements StateFollower {
   readonly #options: ClientFeedOptions
   #stateBytes = 0
   #reminder: Timer | undefined
-  /** As last sent to the client. */
+  /** The state identity that was last sent to the client. */
   #identity: StateIdentity | undefined
   /** Defined while the client is skipped: the replies that follow its next snapshot. */
   #delayed: ServerFrame[] | undefined
@@ -49,7 +51,7 @@ export class ClientFeed implements StateFollower {
     return this.#delayed !== undefined
   }
 
-  /** Undefined if the client gets commands and snapshots as they are. */
+  /** The view of the state for an older client. Undefined if the client gets commands and snapshots unchanged. */
   get #legacy(): LegacyView | undefined {
     const { level, replica } = this.#options
     const view: LegacyView | undefined = replica.machine.legacy
@@ -57,7 +59,7 @@ export class ClientFeed implements StateFollower {
     return level < changedAt && replica.level >= changedAt ? view : undefined
   }
 
-  /** The client knows neither levels nor the service time. */
+  /** True if the client supports neither feature levels nor the service time. */
   get #isLegacy(): boolean {
     return this.#options.level < TIMED_LEVEL
   }
@@ -87,7 +89,7 @@ export class ClientFeed implements StateFollower {
     else this.#sendCommands(effect, 0)
   }
 
-  /** The last one has `number`. */
+  /** Sends the commands. Only the last one carries the request number. */
   #sendCommands(commands: Exclude<ReturnType<LegacyView['effect']>, string>, number: number): void {
     for (const [i, { owner, command }] of commands.entries()) {
       this.#write({ kind: 'applied', owner, number: i === commands.length - 1 ? number : 0, command })
@@ -101,7 +103,7 @@ export class ClientFeed implements StateFollower {
   advanced(stateMicros: number): void {
     const { socket, replica } = this.#options
     if (this.#isLegacy || this.isBehind) return
-    // Another frame follows, and they leave in one write.
+    // Another frame follows; send both in one write.
     socket.cork()
     process.nextTick(() => socket.uncork())
     const leaseMs = LeaseLength.of(replica.cluster).ms
@@ -140,18 +142,18 @@ export class ClientFeed implements StateFollower {
     this.reply({ kind: 'synced', number })
   }
 
-  /** The frame follows the state that the replica has now. */
+  /** Sends a frame, ordered after the replica's current state. */
   reply(frame: ServerFrame): void {
     if (this.#mustSkip()) this.#delayed!.push(frame)
     else this.#write(frame)
   }
 
-  /** The replica does not announce that its state has become durable. */
+  /** Polls the state identity, because the replica does not report when its state becomes durable. */
   sendIdentityUntilDurable(): void {
     if (this.#identity?.isDurable !== true) this.#sendIdentity()
   }
 
-  /** With it, the client can tell whether the next server continues this state. */
+  /** Sends the state identity, which lets the client check whether the next server continues the same state. */
   #sendIdentity(): void {
     const { identity } = this.#options.replica
     const sent = this.#identity

@@ -3,7 +3,7 @@
 
 import { BatchFailure, batchCommand } from '../state/connections.js'
 
-/** With several batches in flight, the threads and nodes work at the same time. */
+/** The limit on commands per batch. Several small batches in flight let threads and nodes work in parallel. */
 const BATCH_COMMANDS_MAX = 16
 /** A larger command gains little, and is sent alone. */
 export const BATCHED_BYTES_MAX = 1024
@@ -30,7 +30,7 @@ export class CommandBatches {
     this.#send = send
   }
 
-  /** The number of unanswered commands, minus that of the batches that were sent for them. */
+  /** The number of pending commands minus the number of batches sent for them. */
   get hiddenCommands(): number {
     return this.#hiddenCommands
   }

@@ -14,9 +14,9 @@ import { type ConnectedMachine, controlCommand, type MachineObserver } from '../
 import { type Owner, ownerKey } from '../state/tickets.js'
 import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
 
-/** After a command or a message has failed. */
+/** The delay before a failed command or message is retried. */
 const RETRY_MS = 200
-/** Departures from the group that are remembered. The owners of a forgotten one only wait for their lease. */
+/** The limit on remembered departures. If one is forgotten, the eviction waits for the lease to expire. */
 const DEPARTURES_MAX = 1024
 
 export class Evictor implements MachineObserver {
@@ -28,7 +28,7 @@ export class Evictor implements MachineObserver {
   readonly #heardAt = new Map<number, number>()
   /** This replica may have missed entries and heartbeats before this time. */
   #restoredAt: number
-  /** How processes have left the group, until the log shows them again. */
+  /** How each process left the group. An entry is removed when the process rejoins. */
   readonly #departures = new Map<string, 'exited' | 'with its node'>()
   #wasInMinority = false
   #run: 'idle' | 'running' | 'again' = 'idle'
@@ -91,7 +91,7 @@ export class Evictor implements MachineObserver {
     const isRunning = this.#run !== 'idle'
     this.#run = 'again'
     if (isRunning) return
-    // The state machine finishes its work first.
+    // Let the state machine finish its current work first.
     await Promise.resolve()
     while (this.#run === 'again') {
       this.#run = 'running' as 'running' | 'again'
@@ -112,7 +112,7 @@ export class Evictor implements MachineObserver {
   async #evict(): Promise<number> {
     const absences = this.#machine.absences.list
     if (absences.length === 0 || this.#driver.algorithm.state !== 'active') return Number.POSITIVE_INFINITY
-    // The events of that group may be behind those of the log.
+    // Events of the presence group may lag behind the log, so wait for a round trip.
     // rule: evict-by-recent-members
     if (!(await this.#driver.presence.roundTrip())) return RETRY_MS
     // In a minority, every other process seems gone, and the command would be committed after the merge.
@@ -132,7 +132,7 @@ export class Evictor implements MachineObserver {
     // rule: busy-process-is-not-evicted
     if (includesMember(members, absence)) return Number.POSITIVE_INFINITY
     const departure = this.#departures.get(ownerKey(absence))
-    // The process has exited, or its node has told it that it is disconnected.
+    // The process has exited, or its node has notified it that it is disconnected.
     // rule: exit-frees-at-once
     if (departure === 'exited' || nodes.includes(absence.nodeId)) return 0
     if (this.#machine.stakeOf(absence) !== 'leased') return 0
@@ -143,7 +143,7 @@ export class Evictor implements MachineObserver {
     return Math.max(0, Math.ceil(since + leaseMs + LEASE_MARGIN_MS - this.#driver.timers.now()))
   }
 
-  /** C daemons and older releases do not tell. */
+  /** True if the node's daemon is known to have exited. C daemons and older releases do not report this. */
   async #hasExited(nodeId: number): Promise<boolean> {
     const entry = await this.#cluster.stats.get(EXITED_NODES_KEY).catch(() => undefined)
     return String(entry?.value).split(' ').includes(String(nodeId))

@@ -17,7 +17,7 @@ export abstract class ExpiringClaims<Request extends ClaimRequest, Held extends 
   Request,
   Held
 > {
-  /** This object is its listener, and the output of its state machine. */
+  /** The service's replica. This object is its listener and receives the output of its state machine. */
   abstract override readonly replica: ServiceReplica<ClaimTable<Held> & { held(): Iterable<Held> }, unknown>
   #watch: ExpiryWatch<Held> | undefined
 

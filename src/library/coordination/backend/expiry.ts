@@ -8,7 +8,7 @@ import { clock } from './clock.js'
 export interface Expiring {
   /** 0 for an item that never expires, or only at `expiresAt`. */
   readonly ttlMs: number
-  /** In the service time; 0 or undefined if it has none. */
+  /** The deadline in service time; 0 or undefined if the item has none. */
   readonly expiresAt?: number | undefined
   /** How often its time to live was restarted. */
   readonly renewals: number
@@ -20,7 +20,7 @@ const SWEEP_MS = 1000
 const AGAIN_MS = 5000
 /** Items that expire within this time are reported together. */
 const TOGETHER_MS = 50
-/** Sweeps use at most one twentieth of the time. */
+/** Sweeps use at most one twentieth of the elapsed time. */
 const SHARE = 20
 /** At most this many items are reported in one call, so that the command that expires them stays small. */
 const BATCH_ITEMS = 10_000
@@ -56,7 +56,7 @@ export class ExpiryWatch<Item extends Expiring> {
     this.#expired = expired
   }
 
-  /** `graceMs`: how much longer this host waits than others. */
+  /** Watches an item. `graceMs` is how long this host waits beyond the item's deadline. */
   add(item: Item, graceMs: number): void {
     if (item.ttlMs === 0 && !item.expiresAt) return
     const now = this.#timers.now()
@@ -134,7 +134,7 @@ export class ExpiryWatch<Item extends Expiring> {
   }
 }
 
-/** On the monotonic clock. A holder whose grant was delayed has the grace time to renew it. */
+/** Returns an item's deadline on the monotonic clock. The grace period lets a holder renew a delayed grant. */
 function deadlineOf(item: Expiring, { since, graceMs }: Watched, now: number, micros: number | undefined): number {
   const local = since + (item.ttlMs || Number.POSITIVE_INFINITY)
   if (!item.expiresAt || micros === undefined) return local + graceMs

@@ -10,7 +10,7 @@ import { askServer } from './server-requests.js'
 const TIMEOUT_MS = 30_000
 const RETRY_MS = 100
 
-/** Undefined if no server listens on that socket. */
+/** Resolves with whether a recovery was needed, or with undefined if no server listens on the socket. */
 export async function forceQuorumOnServer(path: string, service: string): Promise<boolean | undefined> {
   const reply = await askServer(path, { kind: 'begin', service })
   if (reply?.kind === 'failed') throw reply.error

@@ -16,7 +16,7 @@ import { LEASE_MARGIN_MS, LeaseLength } from './lease.js'
 
 /** How often an idle replica compares the ceiling with its clock. */
 const REVIEW_MS = 30_000
-/** After a command or a flush has failed. */
+/** The delay before a failed command or flush is retried. */
 const RETRY_MS = 100
 /** A paused request is repeated at least this often, so that it fails like any other when the quorum is lost. */
 const REPEAT_MS = 1000
@@ -73,7 +73,7 @@ class GrantKeeper {
     this.#driver = driver
   }
 
-  /** Never rejects. */
+  /** Runs until the replica closes. Never rejects. */
   async run(): Promise<void> {
     const gate = this.#gate
     while (this.#driver.algorithm.state !== 'closed') {
@@ -117,7 +117,7 @@ class GrantKeeper {
     else await untilGate(this.#timers, this.#gate, () => false, RETRY_MS)
   }
 
-  /** A holder on a node that is partitioned or frozen notices within its lease. */
+  /** Resumes grants. If a node is absent, first waits one lease, so that holders on that node notice their loss. */
   async #resume(): Promise<void> {
     const cluster = this.#cluster
     const gate = this.#gate
@@ -126,7 +126,7 @@ class GrantKeeper {
     // The replica may learn of a new ring before the cluster handle does.
     const isInRing = (id: number): boolean =>
       this.#driver.algorithm.members.some(({ nodeId }) => nodeId === id) || cluster.members.includes(id)
-    // A coordination server that is left out may be frozen while its clients run.
+    // A coordination server that is excluded from the term may be frozen while its clients still run.
     const hasSilentReplica = (id: number): boolean =>
       (this.#driver.presence.members ?? []).some(
         member => member.nodeId === id && !includesMember(this.#driver.algorithm.members, member),
@@ -143,7 +143,7 @@ class GrantKeeper {
       cluster.context.log('info', `The replicas '${this.#driver.name}' grant no lock for ${ms} ms: ${reason}.`)
       const until = this.#pause.sinceMs + changeMs
       const isWaiting = (): boolean => !isOver() && absent().length > 0 && this.#timers.now() < until
-      // Nothing announces the return of a replica.
+      // Poll, because no event reports the return of a replica.
       while (isWaiting()) await untilGate(this.#timers, gate, () => !isWaiting(), RETRY_MS, cluster)
     }
     if (!isOver() && this.#nextCeiling() === undefined) await this.#submit({ kind: 'resume', epoch })

@@ -7,25 +7,25 @@ import type { ClusterHandle } from '../../core/handle.js'
 import { DEFAULT_RING_CHANGE_MS, readRingChangeMs } from '../../core/ring-change-time.js'
 import type { Timer, Timers } from '../../core/timers.js'
 
-/** Beyond a membership change: for the last heartbeat, and for an election that leaves out a busy replica. */
+/** Lease time beyond a membership change. It covers the last heartbeat and an election that excludes a busy replica. */
 const SLACK_MS = 5000
-/** The others wait this much longer than a lease. It covers late timers, and clocks that run at different rates. */
+/** Other replicas wait this much longer than a lease, to allow for late timers and clock drift. */
 export const LEASE_MARGIN_MS = 1000
 const HEARTBEAT_MS = 1000
 const TICK_MS = 500
 /** A timer that is later than this shows that the event loop was blocked. */
 const STALL_MS = 250
-/** A node that works replies to a heartbeat within this many turns of the event loop, however long they take. */
+/** A healthy node replies to a heartbeat within this many ticks, however long they take. */
 const REPLY_TICKS = 4
-/** A call that takes longer fails, even if the lease is shorter. */
+/** The minimum call timeout, used when the lease is shorter. */
 const CALL_TIMEOUT_MS = 10_000
-/** The timers of the ring can change with a reload. */
+/** How often the ring's timeouts are read again, because a configuration reload can change them. */
 const REREAD_MS = 10_000
 
-/** The length of leases on a cluster, by the timers of its ring. */
+/** The lease duration of a cluster, derived from the ring's timeouts. */
 export class LeaseLength {
   readonly #cluster: ClusterHandle
-  /** Until the timers are read, a holder must assume the shortest ones. */
+  /** The lease duration. Until the ring's timeouts are read, a holder must assume the shortest one. */
   #ms = SLACK_MS
   #readAt = Number.NEGATIVE_INFINITY
   #isGiven = false
@@ -40,7 +40,7 @@ export class LeaseLength {
     this.#cluster = cluster
   }
 
-  /** As last read. */
+  /** The lease duration as last read. */
   get ms(): number {
     if (!this.#isGiven && this.#cluster.context.timers.now() - this.#readAt >= REREAD_MS) this.read()
     return this.#ms
@@ -102,7 +102,7 @@ export class Lease {
     return this.#length.ms
   }
 
-  /** Enough of it is left to outlast a membership change. */
+  /** True if enough of the lease is left to outlast a membership change. */
   get isFresh(): boolean {
     return this.#timers.now() - this.#confirmedAt <= HEARTBEAT_MS + TICK_MS
   }
@@ -115,7 +115,7 @@ export class Lease {
     return this.#confirmedAt + this.#length.ms
   }
 
-  /** A request or heartbeat that was sent at that time is confirmed. */
+  /** Records that a majority confirmed the request or heartbeat sent at `sentAt`. */
   confirm(sentAt: number): void {
     this.#confirmedAt = Math.max(this.#confirmedAt, sentAt)
     this.#unansweredTicks = 0

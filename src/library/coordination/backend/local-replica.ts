@@ -29,12 +29,12 @@ import { followQuorum, serviceVoters } from './service-voters.js'
 import { TimeKeeper } from './time-keeper.js'
 
 const RECOVERY_HINT = 'force a recovery (corosync-services --force-recovery, or cluster.forceRecovery())'
-/** Locks do not wait for the disk, so their writes can be collected. */
+/** The interval at which the lock service batches disk writes. Locks do not wait for the disk. */
 const LOCK_BATCH_MS = 50
-/** A read that has already waited long still gives the other replicas this long to tell the service time. */
+/** The minimum time that a read waits for other replicas to report the service time. */
 const SETTLE_SECONDS_MIN = 5
 
-/** The state of these services belongs to running processes, and ends with them. */
+/** True for services whose state belongs to running processes and is released when they exit. */
 export function isLockService(service: string): boolean {
   return service === 'locks' || service === 'sa locks'
 }
@@ -226,7 +226,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     return new NoQuorumError(0, 0, this.driver.algorithm.obstacle?.text ?? 'the other replicas have not replied')
   }
 
-  /** It needs only the ring, so neither a state transfer nor busy replicas on other nodes can delay it. */
+  /** Sends a heartbeat. It needs only the ring, so state transfers and busy replicas cannot delay it. */
   heartbeat(): Promise<void> {
     if (this.#evictor === undefined || this.#machine.level < TIMED_LEVEL) return syncReplica(this.driver)
     if (this.#nextHeartbeat === undefined) {
@@ -249,7 +249,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
   async sync(): Promise<void> {
     const time = this.#time
     const calledAt = this.driver.timers.now()
-    // The commands that wait come first.
+    // Waiting commands are submitted before the read.
     if (time !== undefined && this.#waiting > 0) await this.#settleRead(time)
     this.#batches.flush()
     await syncReplica(this.driver)
@@ -257,7 +257,7 @@ export class LocalReplica<Result> implements ServiceBackend<Result> {
     await this.#settleRead(time, this.#lease.callSeconds - (this.driver.timers.now() - calledAt) / 1000)
   }
 
-  /** The read fails after that many seconds of a running event loop, although the clock may still be set later. */
+  /** Waits for the service clock. Fails after `seconds`, not counting time in which the event loop is blocked. */
   #settleRead(time: TimeKeeper, seconds = Number.POSITIVE_INFINITY): Promise<void> {
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined

@@ -8,7 +8,7 @@ import type { Tracking } from '../../core/event-stream.js'
 import type { ClusterHandle } from '../../core/handle.js'
 import type { QuorumDecision, QuorumTrackEvent } from '../../core/quorum.js'
 
-/** Ring 0 stands for every ring. */
+/** Receives a quorum decision. Ring sequence number 0 means that it applies to every ring. */
 type DecisionListener = (ringSeq: number, isQuorate: boolean) => void
 
 const EVERY_RING = 0

@@ -18,7 +18,7 @@ const LOG_INTERVAL_MAX_MS = 60_000
 export interface AdministratorCheckOptions {
   readonly cmap: Pick<ConfigurationMap, 'get'>
   readonly log: (line: string) => void
-  /** The default asks the kernel. */
+  /** Returns a client's credentials. Defaults to querying the kernel. */
   readonly credentialsOf?: (socket: Socket) => PeerCredentials
 }
 

@@ -7,7 +7,7 @@ import { type ServiceSnapshot, snapshotServices } from './backup-snapshots.js'
 import { decodeFrame, encodeFrame, FrameReader, SERVER_FRAME_BYTES_MAX } from './server-frames.js'
 import type { AnyServiceReplica } from './service-replica.js'
 
-/** The server's end. Never rejects: the client gets the error. */
+/** The server side of a backup. Never rejects: errors are sent to the client. */
 export async function serveSnapshots(
   socket: Socket,
   services: readonly string[],
@@ -24,7 +24,7 @@ export async function serveSnapshots(
   }
 }
 
-/** The client's end. Undefined if no server accepts the connection. */
+/** The client side of a backup. Resolves with undefined if no server accepts the connection. */
 export function snapshotsFromServer(path: string, services: readonly string[]): Promise<ServiceSnapshot[] | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path)

@@ -33,27 +33,27 @@ import {
 import type { CommandSource, ServiceBackend, StateIdentity } from './service-backend.js'
 import { ServiceClock } from './service-clock.js'
 
-/** A server that runs fails calls by itself. A client waits this much longer before it takes the server for frozen. */
+/** A live server times out calls itself. A client waits this much longer before it considers the server frozen. */
 const SERVER_FIRST_SECONDS = 2
 
 export interface ServerConnectionOptions<Result> {
-  /** The connection closes with it. */
+  /** The connection closes when this cluster handle closes. */
   readonly cluster: ClusterHandle
   readonly path: string
   readonly service: string
   readonly machine: OwnedMachine<Result>
-  /** The client is this owner from now on. Called once, before anything is applied. */
+  /** Reports the client's identity as an owner. Called once, before anything is applied. */
   readonly welcomed: (self: Owner) => void
   /** A later state has replaced the current one. */
   readonly replaced: () => void
   /** See `StateListener` for `keepsOwnership`. */
   readonly changed: (state: ReplicaState, keepsOwnership: boolean) => void
-  /** Why the server commits nothing. */
+  /** Reports why the server cannot commit commands. */
   readonly blocked?: (reason: string) => void
   readonly levelChanged?: (level: number) => void
   /** Acknowledged writes are lost, or may be. */
   readonly lost?: (message: string) => void
-  /** Not called before `open` has returned; `open` rejects instead. */
+  /** Called when the connection closes. Before `open` has returned, `open` rejects instead. */
   readonly ended: (error: Error) => void
 }
 
@@ -75,7 +75,9 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
   readonly #clock: ServiceClock
   #level = BASE_LEVEL
   #stateMicros = 0
-  /** Runs while calls are pending. It counts seconds, so that a blocked event loop is not taken for a frozen server. */
+  /**
+   * Runs while calls are pending. It counts ticks, so that a blocked event loop is not mistaken for a frozen server.
+   */
   #watchdog: Timer | undefined
   #silentSeconds = 0
   state: ReplicaState = 'joining'
@@ -168,7 +170,9 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#watchdog ??= this.#options.cluster.context.timers.after(1000, () => this.#tick()).unref()
   }
 
-  /** The connection stays open, so that releases reach the server when it resumes. */
+  /**
+   * Fails pending calls if the server is silent. The connection stays open, so that releases arrive when it resumes.
+   */
   #tick(): void {
     this.#watchdog = undefined
     const hasCalls = this.#submitted.size + this.#syncs.size > 0
@@ -313,7 +317,7 @@ export class ServerConnection<Result> implements ServiceBackend<Result> {
     this.#close(error)
   }
 
-  /** The server then releases everything that this client held. */
+  /** Closes the connection. The server then releases everything that this client held. */
   #close(error: Error): void {
     this.#closedBy ??= error
     this.#socket.destroy()

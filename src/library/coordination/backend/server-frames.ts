@@ -69,7 +69,7 @@ const CLIENT_FRAMES = {
   begin: [4, recordOf({ service: TEXT })],
   /** Requests consistent snapshots (server-backup.ts). Sent instead of `open`. */
   backup: [5, recordOf({ services: listOf(TEXT) })],
-  /** From level 3 on. The reply is `synced`. */
+  /** Renews the lease. Available from feature level 3; the reply is `synced`. */
   heartbeat: [6, recordOf({ number: U53 })],
 } as const
 
@@ -87,11 +87,11 @@ const SERVER_FRAMES = {
   lost: [25, recordOf({ message: TEXT })],
   status: [26, recordOf({ json: TEXT })],
   backupPart: [27, recordOf({ service: TEXT, featureLevel: U32, restoredAt: U53, state: REST })],
-  // Only for clients that support level 3.
+  // This frame and the next two are sent only to clients that support feature level 3.
   level: [28, recordOf({ level: U32 })],
   /** `stateMicros`: the service time of what follows. `nowMicros`: the server's clock for it, or 0. */
   time: [29, recordOf({ stateMicros: U53, nowMicros: U53, leaseMs: U53 })],
-  /** In place of `active` with false. */
+  /** Replaces an `active` frame whose `isActive` is false. */
   blocked: [30, recordOf({ keepsOwnership: FLAG, reason: TEXT })],
 } as const
 

@@ -21,7 +21,7 @@ export interface ServerStatus {
   readonly services: readonly ServiceStatus[]
 }
 
-/** The first frame of the reply. Undefined if no server listens on that socket. */
+/** Sends a request and resolves with the first frame of the reply, or with undefined if no server listens. */
 export function askServer(path: string, request: ClientFrame, signal?: AbortSignal): Promise<ServerFrame | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connect(path)
@@ -53,7 +53,7 @@ export function askServer(path: string, request: ClientFrame, signal?: AbortSign
   })
 }
 
-/** 'older' for a server of a release that reports no status. Undefined if no server listens on that socket. */
+/** Resolves with the server's status, 'older' if its release reports none, or undefined if no server listens. */
 export async function askServerStatus(path: string, signal?: AbortSignal): Promise<ServerStatus | 'older' | undefined> {
   const reply = await askServer(path, { kind: 'open', version: SERVER_VERSION, service: STATUS_QUERY }, signal)
   if (reply === undefined) return undefined

@@ -3,10 +3,10 @@
 
 import type { ReplicaState } from '../../replication/machine/types.js'
 
-/** Tells a state from one that has taken its place. */
+/** Identifies a replicated state, so that a client can detect when another state has replaced it. */
 export interface StateIdentity {
   readonly stateId: string
-  /** A command has been applied to it. */
+  /** True if at least one command has been applied to the state. */
   readonly isUsed: boolean
   readonly isDurable: boolean
 }
@@ -16,7 +16,7 @@ export type CommandSource = Uint8Array | ((level: number) => Uint8Array)
 
 export interface ServiceBackend<Result> {
   readonly state: ReplicaState
-  /** Undefined without a state, and with a coordination server of an older release. */
+  /** The identity of the state. Undefined if there is no state, or the coordination server is of an older release. */
   readonly identity: StateIdentity | undefined
   /** The service time in microseconds. Undefined while it is not known. */
   now(): number | undefined

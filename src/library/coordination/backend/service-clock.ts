@@ -4,7 +4,7 @@
 import type { Timers } from '../../core/timers.js'
 
 export class ServiceClock {
-  /** A recent reading has arrived. Readings from a log or a snapshot may be old. */
+  /** True once a recent reading has arrived. Readings from a log or a snapshot may be stale. */
   isKnown = false
   readonly #timers: Timers
   #offsetMicros = Number.NEGATIVE_INFINITY
@@ -13,12 +13,12 @@ export class ServiceClock {
     this.#timers = timers
   }
 
-  /** In microseconds. */
+  /** The service time in microseconds, or undefined while it is not known. */
   now(): number | undefined {
     return this.isKnown ? this.lowerBound() : undefined
   }
 
-  /** 0 without any reading. */
+  /** A lower bound of the service time in microseconds; 0 before the first reading. */
   lowerBound(): number {
     return Math.max(0, Math.floor(this.#timers.now() * 1000 + this.#offsetMicros))
   }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { textBytes } from '../../../base/wire/text.js'
 
 const DEFAULT_PORT = 5405
-/** Leaves room in a file name of 255 bytes. */
+/** The longest cluster name in a path. It leaves room for the rest of a 255-byte file name. */
 const NAME_MAX = 200
 
 /** The name of a cluster in paths. Clusters without a name differ in their port. */
@@ -14,7 +14,7 @@ export function storageNameOf(clusterName: string | undefined, port: number | un
   return clusterName || `port-${port ?? DEFAULT_PORT}`
 }
 
-/** Holds the directories of the node's services. `clusterName` is the result of `storageNameOf`. */
+/** Returns the parent directory of the node's services. `clusterName` is the result of `storageNameOf`. */
 export function nodeDirectoryPath(stateDir: string, clusterName: string, nodeId: number): string {
   const escaped = clusterName.replace(/[^\w.-]+/g, text =>
     Buffer.from(textBytes(text)).toString('hex').replace(/../g, '%$&'),

@@ -24,9 +24,11 @@ import { storageOf } from './service-storage.js'
 import { StartDeadline } from './start-deadline.js'
 
 const RESTART_MS = 1000
-/** A replica that was refused will be refused again, and each attempt may cost a state transfer. */
+/**
+ * The restart delay after a replica was refused. It will be refused again, and each attempt may cost a state transfer.
+ */
 const REFUSED_RESTART_MS = 60_000
-/** While a coordination server restarts, a client looks for the next one this often, and for this long. */
+/** The retry interval and the timeout for reconnecting while the coordination server restarts. */
 const SERVER_RETRY_MS = 50
 const SERVER_TIMEOUT_MS = 10_000
 const PARTITIONED = 'this node is cut off from the majority'
@@ -47,7 +49,7 @@ export interface StateListener {
 // biome-ignore lint/suspicious/noExplicitAny: code that relays commands does not know their results.
 export type AnyServiceReplica = ServiceReplica<any, any>
 
-/** The replica has diverged, or belongs to another cluster or release. */
+/** True if the error means that the replica has diverged, or belongs to another cluster or release. */
 function isRefusal(error: unknown): boolean {
   return error instanceof ClusterError && error.number === CsError.BAD_OPERATION
 }
@@ -72,7 +74,7 @@ export function runningStatus(cluster: ClusterHandle): readonly ServiceStatus[] 
 }
 
 export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implements Leaver {
-  /** Used if this process is a coordination server. */
+  /** The clients served from this replica, if this process is a coordination server. */
   readonly clients: ServedClients
   readonly cluster: ClusterHandle
   readonly #service: string
@@ -83,26 +85,26 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   #backend: Promise<ServiceBackend<Result>> | undefined
   /** The result of `#backend`. It may have closed since. */
   #ready: ServiceBackend<Result> | undefined
-  /** Commands that wait for the backend. */
+  /** The number of commands that wait for the backend to start. */
   #waiting = 0
   #isActive = false
   #keepsOwnership = false
   #level = BASE_LEVEL
-  /** Why the coordination server commits nothing, as it last said. */
+  /** The last reason that the coordination server gave for not committing commands. */
   #serverReason: string | undefined
   #keepsRunning = false
   #restartTimer: Timer | undefined
   #isClosing = false
   #awaitingClose: (() => void)[] = []
-  /** The application or a client has called it. A replica that only runs for other nodes logs no warnings. */
+  /** True once the application or a client has used the service. An unused replica logs no warnings. */
   #isUsed = false
-  /** Why it has closed or could not start, until it is active again. */
+  /** Why the replica closed or could not start. Cleared when it is active again. */
   #failure: Error | undefined
-  /** The application has closed the cluster, or another process has taken over. */
+  /** True once the application has closed the cluster, or another process has taken over. */
   #isStopped = false
   /** The state that the last backend had, until it is compared with that of the next one. */
   #previous: StateIdentity | undefined
-  /** The last replica has closed its directory. */
+  /** Resolves when the previous replica has closed its directory. */
   #released: Promise<unknown> = Promise.resolve()
   readonly #deadline: StartDeadline
   #connected: ConnectedMachine<Result> | undefined
@@ -135,7 +137,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#isActive
   }
 
-  /** See `StateListener`. */
+  /** True if this process keeps its locks and jobs while the replica is inactive. See `StateListener`. */
   get keepsOwnership(): boolean {
     return this.#keepsOwnership
   }
@@ -173,7 +175,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return error
   }
 
-  /** Undefined unless this process runs a replica. */
+  /** The replica's driver. Undefined unless the replica runs in this process. */
   get driver(): ReplicaDriver<unknown> | undefined {
     return this.clients.replica?.driver
   }
@@ -182,7 +184,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#ready?.identity
   }
 
-  /** Undefined if this process does not run the service. */
+  /** The status of the service. Undefined if this process does not run it. */
   get status(): ServiceStatus | undefined {
     const service = this.#service
     const { driver } = this
@@ -214,7 +216,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   /** Resolves when the command is committed and applied locally. Rejects like `submit` of `Replica`. */
   submit(command: CommandSource, placed?: () => void): Promise<Result> {
     const ready = this.#ready
-    // No command may overtake those that wait.
+    // Preserve order: a command must not overtake those that wait for the backend.
     if (ready === undefined || ready.state === 'closed' || this.#waiting > 0 || !this.#isUsed || this.#isStopped) {
       return this.#submitWhenOpen(command, placed)
     }
@@ -245,7 +247,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.machine
   }
 
-  /** See `ServiceBackend`. */
+  /** Resolves when a majority has heard from this node after the call. */
   async heartbeat(): Promise<void> {
     await (await this.#use()).heartbeat()
   }
@@ -268,7 +270,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return driver !== undefined && forceReplicaQuorum(driver)
   }
 
-  /** Like `hold`, for a service that is in use. */
+  /** Marks the service as in use and keeps its replica running, like `hold`. */
   keepRunning(): void {
     this.#markUsed()
     this.hold()
@@ -284,7 +286,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     await this.#open().catch(error => this.#restartLater(error))
   }
 
-  /** Hands over and closes for good, because another process of this node takes over. */
+  /** Hands over and closes permanently, because another process on this node takes over. */
   async stop(): Promise<void> {
     const { handOverMs, absentMs } = this.cluster.context.departure
     this.#isStopped = true
@@ -294,7 +296,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     await this.driver?.close()
   }
 
-  // The departure of the cluster handle.
+  // Shutdown steps, called when the cluster handle closes.
 
   get groupNames(): readonly string[] {
     return this.driver?.groupNames ?? []
@@ -304,7 +306,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return isLockService(this.#service) || this.#service === 'amf'
   }
 
-  /** The application loses its locks before other nodes can get them. */
+  /** Rejects further calls, so that the application loses its locks before other nodes can acquire them. */
   refuse(): void {
     this.#isStopped = true
     if (this.#ready !== undefined) this.#notifyClosed(new ClosedError(`the service of ${this.#service}`))
@@ -331,7 +333,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
       .unref()
   }
 
-  /** By any node. */
+  /** True if any node has used the service. */
   get isInUse(): boolean {
     return this.#isUsed || (this.driver?.algorithm.index ?? 0) > 0
   }
@@ -370,7 +372,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     return this.#ready
   }
 
-  /** Undefined if this host has no coordination server. */
+  /** Connects to the coordination server. Resolves with undefined if this host has none. */
   async #connectToServer(machine: Machine): Promise<ServiceBackend<Result> | undefined> {
     for (let waitedMs = 0; ; waitedMs += SERVER_RETRY_MS) {
       const path = this.cluster.context.serverSocket
@@ -405,7 +407,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     }
   }
 
-  /** The servers have the state on disk, and none runs. A replica in this process would start an empty one. */
+  /** True if the state is on disk but no server runs. A replica in this process would start with an empty state. */
   async #isOnDiskOnly(): Promise<boolean> {
     if (this.#previous?.isDurable !== true || isLockService(this.#service)) return false
     const members = await this.cluster.cpg.members(`${SHARED_GROUP_PREFIX}${this.#service}`).catch(() => [])
@@ -452,10 +454,10 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
   }
 
   #changed(state: ReplicaState, keepsOwnership: boolean): void {
-    // `#closed` follows.
+    // `#closed` is called next.
     if (state === 'closed') this.#isClosing = true
     const isActive = state === 'active' && !this.#isStopped
-    // What is lost stays lost until the replica is active again.
+    // Once ownership is lost, it is not regained until the replica is active again.
     const keeps = !isActive && keepsOwnership && !this.#isStopped && (this.#isActive || this.#keepsOwnership)
     this.#setActive(isActive, PARTITIONED, keeps)
     if (state !== 'active') return
@@ -472,7 +474,7 @@ export class ServiceReplica<Machine extends OwnedMachine<Result>, Result> implem
     this.clients.activeChanged()
   }
 
-  /** This process may be the only one that knows of the earlier state. Its locks were lost with the last backend. */
+  /** Reports a loss if the new backend has a different state. This process may be the only one that saw the old one. */
   #compareWithPrevious(): void {
     const previous = this.#previous
     const current = previous === undefined ? undefined : this.identity

@@ -8,7 +8,7 @@ import type { ServiceBackend } from './service-backend.js'
 
 export interface ServiceStatus {
   readonly service: string
-  /** This node has the state, and another node may stop. */
+  /** True if this node has the state, and the service would survive the stop of another node. */
   readonly isReady: boolean
   readonly notReadyReason?: string
   /** `disk`: acknowledged writes survive a power cut of all nodes. `unknown`: this node does not have the state. */
@@ -18,9 +18,9 @@ export interface ServiceStatus {
 
 /** The directory of the replica in this process. */
 export interface DirectoryFacts {
-  /** This process is meant to keep the node's copy on disk. */
+  /** True if this process is responsible for keeping the node's copy on disk. */
   readonly isExpected: boolean
-  /** Why it does not. */
+  /** Why the directory could not be opened. */
   readonly failure: string | undefined
 }
 
@@ -28,7 +28,7 @@ export function unavailableStatus(service: string, notReadyReason: string): Serv
   return { service, isReady: false, notReadyReason, storage: 'unknown' }
 }
 
-/** For a client of a coordination server that does not report its status. */
+/** Returns the status as a client sees it, for a coordination server that does not report its own. */
 export function clientStatus(service: string, { state, identity }: ServiceBackend<unknown>): ServiceStatus {
   if (state !== 'active') return unavailableStatus(service, 'the coordination server has no majority')
   if (identity?.isDurable === true) return { service, isReady: true, storage: 'disk' }

@@ -12,7 +12,7 @@ import type { ReplicaDirectory } from '../../replication/storage/directory.js'
 import { openServiceDirectory } from '../../replication/storage/open.js'
 import { serviceFolderName } from './service-directories.js'
 
-/** Another process of this host may hold a directory while it hands over. */
+/** How long to wait for a locked directory, which another process on this host may hold during a handover. */
 const BUSY_MS = 15_000
 const BUSY_RETRY_MS = 50
 
@@ -66,7 +66,7 @@ export class ServiceStorage {
     return this.#failures.get(service)
   }
 
-  /** Undefined if the service has to run without a directory. Never rejects. */
+  /** Opens a service's directory. Resolves with undefined if the service has to run without one. Never rejects. */
   async open(service: string, group: string, batchMs: number): Promise<ReplicaDirectory | undefined> {
     if (this.#path === undefined || !this.isResponsibleFor(service)) return undefined
     const path = join(this.#path, serviceFolderName(service))
@@ -88,7 +88,7 @@ export class ServiceStorage {
     }
   }
 
-  /** This process holds a state that is in use. A node that uses no service needs no directory. */
+  /** Warns about memory-only storage once a service is in use. A node that uses no service needs no directory. */
   noteUse(): void {
     if (this.#lack !== undefined) this.#warn(this.#lack, false)
   }
@@ -123,7 +123,7 @@ function foldersOfSameNode(path: string, nodeId: number): readonly string[] {
     const names = readdirSync(dirname(path))
     return names.filter(name => name.startsWith('services-') && name.endsWith(`-${nodeId}`))
   } catch {
-    // Opening the directories reports that.
+    // The error is reported when the directories are opened.
     return []
   }
 }

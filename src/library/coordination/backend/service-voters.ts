@@ -26,7 +26,7 @@ export interface ServiceVoters {
   readonly followsQuorum: boolean
   /** See `ServiceOptions`. */
   readonly majorityUpToLevel?: number | undefined
-  /** Both sides of a partition can continue, so a merge has to choose between their writes. */
+  /** True if both sides of a partition can continue, so that a merge has to choose between their writes. */
   readonly canSplit?: boolean
 }
 
@@ -67,7 +67,9 @@ export async function isServiceConfigured(cluster: ClusterHandle, service: strin
   return setup?.list !== 'none' || commitRule(setup, kindOf(service)) !== undefined
 }
 
-/** Call this before the driver joins, and the returned function when the replica has closed. */
+/**
+ * Passes quorum decisions to the driver. Call it before the driver joins, and the returned function after it closes.
+ */
 export async function followQuorum(
   cluster: ClusterHandle,
   driver: ReplicaDriver<unknown>,
@@ -78,7 +80,7 @@ export async function followQuorum(
   return QuorumDecisions.of(cluster).listen((ringSeq, isQuorate) => driver.quorumChanged(ringSeq, isQuorate))
 }
 
-/** Undefined if the nodes could not be read from the configuration map. */
+/** Reads the quorum configuration. Undefined if the nodes could not be read from the configuration map. */
 async function readSetup(cluster: ClusterHandle, configured: ConfiguredNodes): Promise<SharedStateSetup | undefined> {
   const list = await configured.source()
   if (list === undefined) return undefined
@@ -87,7 +89,7 @@ async function readSetup(cluster: ClusterHandle, configured: ConfiguredNodes): P
   return { list, voters: configured.lists?.voters.length ?? 0, map }
 }
 
-/** A service that cannot start is retried every second. */
+/** Logs a message only once, because a service that cannot start is retried every second. */
 function logOnce({ context }: ClusterHandle, level: 'error' | 'notice', message: string): void {
   const logged = context.feature('service voters log', () => new Set<string>())
   if (!logged.has(message)) context.log(level, message)

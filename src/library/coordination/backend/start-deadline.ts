@@ -27,7 +27,7 @@ export class StartDeadline {
     const { timers } = this.#cluster.context
     return new Promise((resolve, reject) => {
       let timer: Timer
-      // It counts seconds, so that a blocked event loop is not taken for a frozen daemon.
+      // Count one-second ticks, so that a blocked event loop is not mistaken for a frozen daemon.
       const count = (seconds: number): void => {
         if (seconds < LeaseLength.of(this.#cluster).callSeconds) {
           timer = timers.after(1000, () => count(this.isRunning ? seconds + 1 : seconds)).unref()

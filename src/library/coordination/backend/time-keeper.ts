@@ -1,6 +1,6 @@
-// Stamps the commands of a replica with the service time (../state/service-time.ts), and keeps its clock in step with
-// the other replicas. A replica that has started asks them for a reading before it sends a command. The time of day
-// counts only if none has a clock. In: stamps in the log, commands. Out: stamped commands, questions and replies.
+// Stamps a replica's commands with the service time (../state/service-time.ts), and synchronizes its clock with the
+// other replicas. A newly started replica requests a clock reading from them before it sends a command. The wall clock
+// is used only if no replica has a clock. In: stamps in the log, commands. Out: stamped commands, `ask` and `tell`.
 
 import { includesMember } from '../../core/members.js'
 import type { Timer, Timers } from '../../core/timers.js'
@@ -19,10 +19,10 @@ import type { Owner } from '../state/tickets.js'
 import { clock } from './clock.js'
 import { ServiceClock } from './service-clock.js'
 
-/** A reply that takes longer is too old a reading. A stamp that is further behind gets a reply, too. */
+/** The maximum age of a usable clock reading. A replica whose stamp lags by more than this is sent a new reading. */
 const LAG_MS = 250
 const QUESTIONS_MAX = 3
-/** Without a reply in this time, the time of day counts. */
+/** How long to wait for a clock reading before falling back to the wall clock. */
 const REPLY_MS = 2000
 
 export class TimeKeeper implements MachineObserver {
@@ -31,19 +31,20 @@ export class TimeKeeper implements MachineObserver {
   readonly #driver: ReplicaDriver<unknown>
   readonly #self: Owner
   readonly #timers: Timers
-  /** The replica has applied the log up to a time after its start. */
+  /** True once the replica has applied the log up to a point after its own start. */
   #isLive = false
-  /** It has had a recent reading. Its clock may have stood still since, but is better than the time of day. */
+  /** True once the replica has had a recent reading. Its clock may have paused since, but beats the wall clock. */
   #hasClock = false
   #wasKnown = false
-  /** The clock is for this state. */
+  /** The id of the state to which the clock belongs. */
   #stateId: string | undefined
-  /** When it first sent a stamp without a reading, and whether the state had a time then. */
+  /** When this replica first sent a stamp without a reading, and whether the state had a service time then. */
   #firstBlankAt: number | undefined
   #hadTime = false
   /**
-   * Its own stamp started the time, but arrived late. This clock includes the delay. It is dropped if another replica
-   * uses the time first, because catching up would then shorten the deadlines which that replica has set.
+   * A clock that includes the delay of this replica's own stamp, if that stamp started the service time but was
+   * committed late. It is dropped if another replica uses the time first, because catching up would then shorten the
+   * deadlines that the other replica has set.
    */
   #corrected: ServiceClock | undefined
   #settling: Promise<void> | undefined
@@ -64,14 +65,14 @@ export class TimeKeeper implements MachineObserver {
     machine.observers.add(this)
   }
 
-  /** True if `stamp` may be called now. Otherwise it may when `settle` has resolved. */
+  /** True if `stamp` may be called now. Otherwise the caller must await `settle` first. */
   get isReady(): boolean {
     if (this.#machine.level < TIMED_LEVEL) return this.#driver.algorithm.state === 'active'
     // rule: ask-before-stamping
     return this.clock.isKnown || (this.#isLive && this.#isUnused)
   }
 
-  /** A question would make the state count as used. */
+  /** True if the state has had no command. It must not get an `ask`, which would mark it as used. */
   get #isUnused(): boolean {
     return this.#machine.time.micros === 0 && this.#driver.algorithm.index === 0
   }
@@ -93,9 +94,9 @@ export class TimeKeeper implements MachineObserver {
     return this.#settling
   }
 
-  /** A replica needs the time to expire what others have written, even if its process never makes a call. */
+  /** Fetches the time if needed. Even an idle replica needs it to expire what other clients have written. */
   review(): void {
-    // A host that was suspended has lost its ring, and its monotonic clock has stood still.
+    // The host may have been suspended: it then loses its ring, and its monotonic clock pauses.
     if (this.#driver.algorithm.state !== 'active') this.#doubt()
     const isDue = this.#machine.level >= TIMED_LEVEL && !this.clock.isKnown && !this.#isUnused
     if (isDue && this.#driver.algorithm.state === 'active') this.settle().catch(() => {})
@@ -187,7 +188,7 @@ export class TimeKeeper implements MachineObserver {
     return Math.min(clock(this.#timers) - timeOfDay, limitMicros)
   }
 
-  /** The process may have been blocked or partitioned since it made the stamp that has started the time. */
+  /** Sets the clock after this replica's stamp has started the service time. The stamp may have been delayed. */
   #started(delayMicros: number): void {
     const { micros } = this.#machine.time
     if (delayMicros <= LAG_MS * 1000) {
@@ -204,7 +205,7 @@ export class TimeKeeper implements MachineObserver {
 
   membersChanged(joined: readonly Owner[] | undefined): void {
     const { stateId } = this.#driver.status
-    // A state that has won a merge has a time of its own.
+    // A state that has won a merge has its own service time.
     if (joined === undefined && stateId !== this.#stateId) this.#forget()
     this.#stateId = stateId
     // The entries before its first membership may come from a disk, and predate a stop of all nodes.
@@ -224,7 +225,7 @@ export class TimeKeeper implements MachineObserver {
     const isRunning = this.#telling !== 'no'
     this.#telling = 'again'
     if (isRunning) return
-    // The state machine finishes its command first.
+    // Let the state machine finish its current command first.
     await Promise.resolve()
     while (this.#telling === 'again' && this.#hasClock) {
       this.#telling = 'yes' as 'yes' | 'again'

@@ -1,5 +1,5 @@
-// Channels on which programs publish events. In: calls. Out: events, in one order at all subscribers. They travel in a
-// process group of their own. Those that are retained are kept in a shared map, too, for subscribers that come later.
+// The API of publish/subscribe channels. In: calls. Out: events, in the same order at all subscribers. Each channel
+// uses its own process group. Retained events are also stored in a replicated map, for later subscribers.
 
 // biome-ignore-all lint/complexity/noArguments: a rest parameter would make surplus arguments valid in TypeScript.
 
@@ -23,22 +23,22 @@ import type { SharedEntry } from '../maps/state.js'
 import { decodePublished, encodePublished, type PublishedEvent } from './message.js'
 
 export interface PublishOptions {
-  /** Programs that subscribe in this time get the event, too. `Infinity`: until `clear`. */
+  /** Retains the event for this long, for clients that subscribe later. `Infinity` retains it until `clear`. */
   readonly retainMs?: number
 }
 
 export interface SubscribeOptions<Value> {
-  /** Only events for which it returns true. */
+  /** Delivers only the events for which this function returns true. */
   readonly filter?: (value: Value, event: ReceivedEvent<Value>) => boolean
-  /** First the events that are retained, in the order in which they were published. */
+  /** Delivers the retained events first, in the order in which they were published. */
   readonly retained?: boolean
 }
 
 export interface ReceivedEvent<Value> extends Member {
   readonly value: Value
-  /** By the clock of the publisher's node. */
+  /** The time of publication, by the clock of the publisher's node. */
   readonly publishedAt: Date
-  /** It was published before this program subscribed. */
+  /** True if the event was published before this subscription started. */
   readonly isRetained: boolean
 }
 
@@ -49,16 +49,16 @@ const SUBSCRIBE_CHECKS = { filter: checkFunction, retained: checkBoolean }
 
 type Subscriber = (id: string, from: Member, event: PublishedEvent) => void
 
-/** The membership of this program in a channel's group, shared by all that use the channel. */
+/** This process's membership in a channel's process group, shared by all local handles of the channel. */
 class ChannelGroup {
   readonly group: Promise<Group>
   readonly subscribers = new Set<Subscriber>()
   readonly streams = new Set<EventStream<unknown>>()
   users = 0
   leaving: Promise<unknown> | undefined
-  /** Why it brings no more events. */
+  /** Why the group no longer delivers events. */
   end: Error | undefined
-  /** Called once it brings no more events. */
+  /** Called when the group stops delivering events. */
   ended: () => void = () => {}
 
   constructor(join: (options: JoinOptions) => Promise<Group>) {
@@ -82,7 +82,7 @@ class ChannelGroup {
   }
 }
 
-/** The channels that this program uses. */
+/** Returns the channel service of a cluster handle, which tracks the channels that this process uses. */
 export function channelServiceOf(cluster: ClusterHandle): ChannelService {
   return cluster.context.feature('channels', () => new ChannelService(cluster))
 }
@@ -121,7 +121,7 @@ export class ChannelService {
     return { incarnation: this.#incarnation, number: ++this.#last, time: clock(this.context.timers), value }
   }
 
-  /** `channel`: has had an event that it cannot read. */
+  /** Logs that an event on the channel could not be decoded. */
   warn(channel: string, { nodeId, pid }: Member, error: unknown): void {
     const { message } = error as Error
     this.#cluster.context.log(
@@ -131,7 +131,7 @@ export class ChannelService {
   }
 
   async open(name: string): Promise<ChannelGroup> {
-    // A process can be in a group once.
+    // A process can join a group only once, so wait for a pending leave.
     for (let left = this.#groups.get(name)?.leaving; left !== undefined; left = this.#groups.get(name)?.leaving)
       await left.catch(() => {})
     const known = this.#groups.get(name) ?? this.#join(name)
@@ -148,7 +148,7 @@ export class ChannelService {
     return joined
   }
 
-  /** Who opens the channel next joins again. */
+  /** Forgets the group, so that the next `open` of the channel joins it again. */
   #forget(name: string, channel: ChannelGroup): void {
     if (this.#groups.get(name) === channel) this.#groups.delete(name)
   }
@@ -167,7 +167,7 @@ export class EventChannel<Value> {
   readonly #group: ChannelGroup
   #isClosed = false
 
-  /** Created by `channel` of a cluster. */
+  /** Use `cluster.channel()` to create an instance. */
   constructor(channels: ChannelService, name: string, format: ValueFormat<Value>, group: ChannelGroup) {
     this.name = name
     this.#channels = channels
@@ -176,13 +176,13 @@ export class EventChannel<Value> {
   }
 
   /**
-   * Resolves when the ring has accepted the event: it reaches every subscriber that stays connected. One that is
-   * retained is committed before.
+   * Publishes an event. Resolves when the ring has accepted it; it then reaches every subscriber that stays connected.
+   * A retained event is committed before it is sent.
    */
   async publish(value: Value, options: PublishOptions = {}): Promise<void> {
     checkSurplusArguments('channel.publish', arguments, ['value', 'options'], this.#channels.context)
     checkOptions(options, PUBLISH_CHECKS, 'channel.publish', this.#channels.context)
-    // As it is now: the program may change it while this waits.
+    // Encode the value now, because the caller may modify it while this call waits.
     const event = this.#channels.next(this.#format.encode(value))
     const group = await this.#open()
     const retainMs = options.retainMs ?? undefined
@@ -194,7 +194,7 @@ export class EventChannel<Value> {
     await group.send(bytes)
   }
 
-  /** Events in the order that all subscribers see. The program's own are among them. */
+  /** Subscribes to the channel. All subscribers see events in the same order, including those they publish. */
   async subscribe(options: SubscribeOptions<Value> = {}): Promise<Tracking<ReceivedEvent<Value>>> {
     checkSurplusArguments('channel.subscribe', arguments, ['options'], this.#channels.context)
     checkOptions(options, SUBSCRIBE_CHECKS, 'channel.subscribe', this.#channels.context)
@@ -204,7 +204,7 @@ export class EventChannel<Value> {
       subscribers.delete(subscriber)
       streams.delete(stream)
     })
-    /** What comes while the retained ones are on their way. */
+    /** Buffers live events while the retained events are being read. */
     let early: Parameters<Subscriber>[] | undefined = []
     const seen = new Set<string>()
     const subscriber: Subscriber = (id, from, event) => {
@@ -232,13 +232,13 @@ export class EventChannel<Value> {
     return stream
   }
 
-  /** Nobody gets the events any more that are retained. */
+  /** Deletes all retained events of the channel. */
   async clear(): Promise<void> {
     checkSurplusArguments('channel.clear', arguments, [], this.#channels.context, 'It deletes all retained events.')
     await this.#channels.retained.clear(this.name)
   }
 
-  /** Ends the subscriptions of all that use the channel in this program, when the last one closes it. */
+  /** Closes this handle. Closing the process's last handle of the channel ends all its subscriptions. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -256,7 +256,7 @@ export class EventChannel<Value> {
     return group
   }
 
-  /** In their order. Each is read when the program wants it, so that there may be any number. */
+  /** Yields the retained events in order. They are decoded lazily, so their number is not limited. */
   *#retained(
     stream: EventStream<ReceivedEvent<Value>>,
     entries: readonly SharedEntry[],
@@ -272,7 +272,7 @@ export class EventChannel<Value> {
     }
   }
 
-  /** Undefined for an event that is none for this program: it is lost. */
+  /** Decodes an event. If that fails, logs a warning and returns undefined, and the event is dropped. */
   #eventOf(from: Member, { time, value }: PublishedEvent, isRetained: boolean): ReceivedEvent<Value> | undefined {
     try {
       return { ...from, value: this.#format.decode(value), publishedAt: dateOf(time), isRetained }
@@ -283,7 +283,7 @@ export class EventChannel<Value> {
   }
 }
 
-/** Undefined: the filter has thrown, which ends its own subscription. */
+/** Applies the filter. If it throws, ends its subscription and returns undefined. */
 function isWanted<Value>(
   stream: EventStream<ReceivedEvent<Value>>,
   event: ReceivedEvent<Value>,
@@ -298,7 +298,7 @@ function isWanted<Value>(
   }
 }
 
-/** The same for no two events. */
+/** Returns a cluster-wide unique id for an event. */
 function idOf({ nodeId, pid }: Member, { incarnation, number }: PublishedEvent): string {
   return `${nodeId}:${pid}:${incarnation}:${number}`
 }

@@ -28,7 +28,7 @@ import {
   renewCommand,
 } from './state.js'
 
-/** Followers keep the last leader this long while the replica catches up or waits for other replicas. */
+/** How long `followLeader` keeps the last known leader while the replica catches up or waits for other replicas. */
 const CATCH_UP_MS = 2000
 
 const ELECTION_CHECKS = { ...WAIT_CHECKS, ttlMs: checkTime }
@@ -60,12 +60,12 @@ export interface LockInfo {
 }
 
 export interface Leader extends LockHolder {
-  /** Increases with every new leader. */
+  /** The leader's term, which increases with every new leader. */
   readonly term: number
 }
 
 export interface LeaderEvent {
-  /** Undefined while there is no leader, or this node cannot know because it has no majority. */
+  /** The current leader. Undefined if there is none, or if this node has no majority and cannot know. */
   readonly leader: Leader | undefined
 }
 
@@ -75,7 +75,7 @@ interface Request extends ClaimRequest {
   readonly isShared: boolean
 }
 
-/** A grant, until it is released or lost. */
+/** A granted lock or leadership, valid until it is released or lost. */
 class Ownership {
   readonly name: string
   readonly #service: LockService
@@ -87,7 +87,7 @@ class Ownership {
     this.#claim = claim
   }
 
-  /** Aborts when it is lost; `signal.reason` says why. */
+  /** Aborts when the lock or leadership is lost; `signal.reason` gives the cause. */
   get signal(): AbortSignal {
     return this.#claim.signal
   }
@@ -96,7 +96,7 @@ class Ownership {
     return this.#claim.ticket!.fence
   }
 
-  /** Restarts its `ttlMs`. Rejects with OwnershipLostError if it is lost. */
+  /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the lock or leadership is lost. */
   async renew(): Promise<void> {
     const advice = 'It restarts the ttlMs that was passed to lock or elect.'
     checkSurplusArguments('renew', arguments, [], this.#service.replica.cluster.context, advice)
@@ -122,19 +122,19 @@ export class Lock extends Ownership {
     return this.number
   }
 
-  /** Resolves when other clients can acquire the lock. */
+  /** Releases the lock. Resolves when other clients can acquire it. */
   release(): Promise<void> {
     return this.free()
   }
 }
 
 export class Lead extends Ownership {
-  /** Higher than that of every earlier leader. */
+  /** The term of this leadership, higher than that of every earlier leader. */
   get term(): number {
     return this.number
   }
 
-  /** Resolves when another client can become the leader. */
+  /** Gives up the leadership. Resolves when another client can become the leader. */
   resign(): Promise<void> {
     return this.free()
   }

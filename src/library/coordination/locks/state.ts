@@ -82,7 +82,7 @@ export interface LockState {
 interface Lock {
   readonly kind: LockKindCode
   readonly name: string
-  /** In grant order. */
+  /** The holders, in the order of their grants. */
   readonly holders: Set<LockTicket>
   /** True if the lock is held in shared mode. */
   isShared: boolean
@@ -132,7 +132,10 @@ export function expireCommand(tickets: readonly LockTicket[], clock: number): Ui
   return encodeWith(COMMAND, { kind: 'expire', clock, tickets })
 }
 
-/** Reads only the clock unless it is too late: it is the last field of a request, and the first of other commands. */
+/**
+ * Limits a command's clock to `micros`. The clock is the last field of a request, and the first of other commands, so
+ * the rest is decoded only if the clock exceeds the limit.
+ */
 function clampClock(bytes: Uint8Array, micros: number): Uint8Array {
   const fields = new FieldReader(bytes)
   const tag = fields.u32()

@@ -39,7 +39,7 @@ export { MapService }
 
 export interface EntryInfo<Value> {
   readonly value: Value
-  /** The revision of its last write. A condition of a transaction compares it. */
+  /** The revision of the entry's last write. Transaction conditions compare against it. */
   readonly version: number
   /** The remaining time to live; undefined without an expiry. */
   readonly ttlMs: number | undefined
@@ -47,16 +47,16 @@ export interface EntryInfo<Value> {
 }
 
 export interface MapPage<Value> {
-  /** In key order. */
+  /** The entries of the page, in key order. */
   readonly entries: ReadonlyMap<string, Value>
-  /** The `after` of the next page; undefined on the last page. */
+  /** Pass this as `after` to get the next page. Undefined on the last page. */
   readonly next: string | undefined
 }
 
 export interface TransactionResult {
   /** False if a condition did not hold. Then nothing was written. */
   readonly succeeded: boolean
-  /** The version afterwards of each key that the transaction names; 0 if there is no entry. */
+  /** The resulting version of each key that the transaction names; 0 if there is no entry. */
   readonly versions: ReadonlyMap<string, number>
 }
 
@@ -75,14 +75,14 @@ export class SharedMap<Value> {
   readonly #maps: MapService
   readonly #format: ValueFormat<Value>
 
-  /** Created by `map` of a cluster. */
+  /** Use `cluster.map()` to create an instance. */
   constructor(maps: MapService, name: string, format: ValueFormat<Value>) {
     this.name = name
     this.#maps = maps
     this.#format = format
   }
 
-  /** Undefined if there is no such entry. */
+  /** Resolves with the value of a key, or with undefined if there is no such entry. */
   async get(key: string, options: ReadOptions = {}): Promise<Value | undefined> {
     checkSurplusArguments('map.get', arguments, ['key', 'options'], this.#maps.strictness)
     return this.#valueOf(await this.#find('map.get', key, options))
@@ -121,7 +121,7 @@ export class SharedMap<Value> {
     const [prefix, after] = [options.prefix ?? '', options.after ?? undefined]
     const limit = options.limit ?? PAGE_ENTRIES_DEFAULT
     const isLocal = options.local === true
-    // One more entry tells whether there is a next page.
+    // Read one extra entry to find out whether there is a next page.
     const select = (table: MapTable): readonly SharedEntry[] => {
       const entries: SharedEntry[] = []
       for (const entry of table.sorted(this.name, after !== undefined && after > prefix ? after : prefix)) {
@@ -135,7 +135,7 @@ export class SharedMap<Value> {
     return { entries: this.#valuesOf(entries.slice(0, limit)), next }
   }
 
-  /** Replaces the entry, with its expiry. Resolves when the change is committed. */
+  /** Creates or replaces an entry, including its expiry. Resolves when the change is committed. */
   async set(key: string, value: Value, options: EntryOptions = {}): Promise<void> {
     checkSurplusArguments('map.set', arguments, ['key', 'value', 'options'], this.#maps.strictness)
     checkName('key', key)
@@ -150,7 +150,7 @@ export class SharedMap<Value> {
     }
   }
 
-  /** True if there was such an entry. */
+  /** Deletes an entry. Resolves with true if it existed. */
   async delete(key: string): Promise<boolean> {
     checkSurplusArguments(
       'map.delete',
@@ -205,8 +205,8 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Changes the entry only if its value is the expected one; undefined stands for no entry, before and after. True if
-   * it was. No other change comes in between. The entry keeps its expiry unless an option changes it.
+   * Atomically sets the entry to `value` if its current value equals `expected`, and resolves with true if it did. In
+   * both arguments, undefined means no entry. The entry keeps its expiry unless an option changes it.
    */
   async compareAndSet(
     key: string,
@@ -222,7 +222,7 @@ export class SharedMap<Value> {
     )
     checkName('key', key)
     this.#check('map.compareAndSet', options, ENTRY_CHECKS)
-    // Compared after a round trip through the value format.
+    // Round-trip the expected value through the value format, so that it compares equal to a stored one.
     const seen = expected === undefined ? undefined : this.#format.decode(this.#format.encode(expected))
     const decision = { value: this.#bytesOf(value) }
     const isExpected = (entry: SharedEntry | undefined): boolean => isDeepStrictEqual(this.#valueOf(entry), seen)
@@ -230,9 +230,9 @@ export class SharedMap<Value> {
   }
 
   /**
-   * Replaces a value by one that follows from it. `next` gets undefined if there is no entry, and a result of undefined
-   * deletes the entry. It is called again if another change comes in between. Resolves with the new value. The entry
-   * keeps its expiry unless an option changes it.
+   * Atomically replaces a value with the result of `next`, and resolves with the new value. `next` gets undefined if
+   * there is no entry, and deletes the entry by returning undefined. It is called again after a concurrent write. The
+   * entry keeps its expiry unless an option changes it.
    */
   async update(
     key: string,
@@ -253,8 +253,8 @@ export class SharedMap<Value> {
   }
 
   /**
-   * The entries with that key prefix, and then every change in order. With `afterRevision`, the call or the loop fails
-   * with a RevisionUnavailableError if changes are missing; without it, the changes are marked as a resync.
+   * Watches a key prefix: returns the current entries, then every change in order. If changes are missing, a watch with
+   * `afterRevision` fails with a RevisionUnavailableError; one without it marks the following changes as a resync.
    */
   async watch(prefix = '', options: MapWatchOptions = {}): Promise<MapTracking<Value>> {
     checkSurplusArguments('map.watch', arguments, ['prefix', 'options'], this.#maps.strictness)

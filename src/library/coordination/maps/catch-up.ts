@@ -7,7 +7,7 @@ import type { SharedEntry } from './snapshot.js'
 export type EntriesByMap = ReadonlyMap<string, ReadonlyMap<string, SharedEntry>>
 export type EntryDifference = Pick<StoredChange, 'map' | 'key' | 'before' | 'after'>
 
-/** Two states may have given the same version to different values. */
+/** True if both are the same write. Values are compared too, because two states may have used the same version. */
 export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | undefined): boolean {
   if (a === b) return true
   if (a === undefined || b === undefined || a.version !== b.version) return false
@@ -17,7 +17,7 @@ export function isSameWrite(a: VersionedValue | undefined, b: VersionedValue | u
   return true
 }
 
-/** The deletes first, then the writes in the order of their versions. */
+/** Returns the differences between two states: deletes first, then writes in version order. */
 export function differencesOf(old: EntriesByMap, current: EntriesByMap): readonly EntryDifference[] {
   const differences: EntryDifference[] = []
   for (const [map, entries] of old) {

@@ -32,7 +32,7 @@ export interface MapChangeRequest {
   readonly clock: number
 }
 
-/** One write of a transaction. 'keep' takes the property over from the entry that it replaces. */
+/** One write of a transaction. 'keep' inherits the property from the entry that the write replaces. */
 export interface MapWriteRequest {
   readonly key: string
   /** Undefined deletes the entry. */

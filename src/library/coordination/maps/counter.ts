@@ -4,7 +4,7 @@
 export const COUNTER_BYTES_MAX = 17
 const INTEGER = /^(0|-?[1-9]\d*)$/
 
-/** Undefined for any other value. */
+/** Returns the counter's value, or undefined if the bytes are not a safe integer in decimal. */
 export function decodeCounter(bytes: Uint8Array): number | undefined {
   if (bytes.length > COUNTER_BYTES_MAX) return undefined
   let text = ''

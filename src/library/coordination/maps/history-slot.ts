@@ -4,7 +4,7 @@
 import type { StoredChange, VersionedValue } from './history.js'
 
 const BLOCK_BYTES = 64 * 1024
-/** A larger value is not copied. */
+/** The largest value that is copied into a shared block. Larger values are referenced. */
 const COPIED_BYTES_MAX = 1024
 const NO_BYTES: Uint8Array = new Uint8Array()
 
@@ -16,7 +16,7 @@ export interface ValueBlock {
 
 class ValueSlot {
   #version = 0
-  /** Undefined for an absent entry. */
+  /** The buffer that holds the value; undefined for an absent entry. */
   #bytes: Uint8Array | undefined
   #start = 0
   #length = 0
@@ -63,13 +63,13 @@ export class HistorySlot {
   readonly #before = new ValueSlot()
   readonly #after = new ValueSlot()
 
-  /** The result stays valid when the slot is reused. */
+  /** Returns the stored change, which stays valid when the slot is reused. */
   get(): StoredChange {
     const { revision, map, bytes } = this
     return { revision, map, key: this.#key, before: this.#before.get(), after: this.#after.get(), bytes }
   }
 
-  /** The slot must be new or cleared. */
+  /** Stores a change. The slot must be new or cleared. */
   set(change: StoredChange, block: ValueBlock): this {
     this.revision = change.revision
     this.map = change.map

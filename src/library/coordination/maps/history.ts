@@ -6,7 +6,7 @@
 
 import { emptyValueBlock, HistorySlot } from './history-slot.js'
 
-/** Bounds the memory, and the size of a snapshot. Both are well below what a watch may leave unread. */
+/** These limits bound memory use and snapshot size. Both are well below the limit on a watch's unread changes. */
 export const HISTORY_CHANGES_MAX = 10_000
 export const HISTORY_BYTES_MAX = 16 * 2 ** 20
 /** A map with a longer name has no revision of its own, which bounds the memory for names. */
@@ -18,7 +18,7 @@ export interface VersionedValue {
 }
 
 export interface StoredChange {
-  /** Above that of every earlier change, and the version of `after`. 0 below feature level 3. */
+  /** The revision of the change, also the version of `after`. Strictly increasing; 0 below feature level 3. */
   readonly revision: number
   readonly map: string
   readonly key: string
@@ -46,7 +46,7 @@ export class ChangeHistory {
   #bytes = 0
   #floor = 0
   #origin: number | undefined = 0
-  /** At most twice as many maps as changes. */
+  /** The revision of each map's last dropped change, for at most twice as many maps as the history holds changes. */
   #lastDropped = new Map<string, number>()
 
   constructor(changesMax: number) {

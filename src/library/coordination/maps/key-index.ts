@@ -5,7 +5,7 @@
 const CHUNK_KEYS = 256
 
 export class KeyIndex {
-  /** No chunk is empty. */
+  /** The sorted keys, in chunks that are never empty. */
   readonly #chunks: string[][] = []
 
   constructor(keys: Iterable<string>) {
@@ -13,7 +13,7 @@ export class KeyIndex {
     for (let at = 0; at < sorted.length; at += CHUNK_KEYS) this.#chunks.push(sorted.slice(at, at + CHUNK_KEYS))
   }
 
-  /** The key must be new. */
+  /** Adds a key, which must not be in the index yet. */
   add(key: string): void {
     const index = Math.min(this.#chunkOf(key), this.#chunks.length - 1)
     const chunk = this.#chunks[index]
@@ -25,7 +25,7 @@ export class KeyIndex {
     if (chunk.length >= 2 * CHUNK_KEYS) this.#chunks.splice(index + 1, 0, chunk.splice(CHUNK_KEYS))
   }
 
-  /** The key must be present. */
+  /** Removes a key, which must be in the index. */
   delete(key: string): void {
     const index = this.#chunkOf(key)
     const chunk = this.#chunks[index]!

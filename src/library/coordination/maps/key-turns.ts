@@ -6,12 +6,12 @@ import { ClusterError, QueueFullError } from '../../core/errors.js'
 import { WAITING_COMMANDS_MAX } from '../../replication/commands.js'
 
 export class KeyTurns {
-  /** The calls that wait behind the running one. One that gets no turn starts again. */
+  /** The calls queued behind the running one, by key. A call that is woken with false starts over. */
   readonly #lines = new Map<string, ((hasTurn: boolean) => void)[]>()
 
   /**
-   * `prepare` needs the other nodes, and all calls run it at once. If a call fails because of the cluster, the waiting
-   * ones prepare again, so that they do not time out one after the other.
+   * Runs `work` after earlier calls on the same key. `prepare` contacts the other nodes, and runs concurrently for all
+   * calls. After a cluster failure, the queued calls prepare again, so that they do not time out one after the other.
    */
   async run<Result>(id: string, prepare: () => Promise<unknown>, work: () => Promise<Result>): Promise<Result> {
     do await prepare()

@@ -8,14 +8,14 @@ import type { SharedEntry } from './snapshot.js'
 
 interface Step {
   readonly owner: Owner
-  /** Undefined if the sender's command was refused. */
+  /** The affected entry; undefined if the sender's command was refused. */
   readonly entry: SharedEntry | undefined
   readonly isDelete: boolean
 }
 
 export class LegacyEffects {
   readonly snapshot: () => Uint8Array
-  /** Undefined if the call itself has the same effect on an old copy. */
+  /** The steps of the last call. Undefined if the call itself has the same effect on an old client's copy. */
   #steps: Step[] | undefined
 
   constructor(snapshot: () => Uint8Array) {
@@ -48,7 +48,7 @@ export class LegacyEffects {
 }
 
 function commandOf({ entry, isDelete }: Step): Uint8Array {
-  // It changes nothing, and its result is that of a refused change.
+  // An empty expire command changes nothing, and has the same result as a refused change.
   if (entry === undefined) return expireEntriesCommand([])
   if (isDelete) return expireEntriesCommand([entry])
   const { map, key, value, isEphemeral, ttlMs, version } = entry

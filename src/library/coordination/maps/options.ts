@@ -15,8 +15,8 @@ export interface EntryOptions {
    */
   readonly ttlMs?: number | 'keep'
   /**
-   * The entry is deleted when this process exits or its node is partitioned. Without this option, `update` and
-   * `compareAndSet` leave an ephemeral entry with the process that has it.
+   * Deletes the entry when this process exits or its node is partitioned. If omitted, `update` and `compareAndSet` keep
+   * an ephemeral entry with its current owner.
    */
   readonly ephemeral?: boolean
 }
@@ -33,7 +33,7 @@ export interface ReadOptions {
 
 export interface PageOptions extends ReadOptions {
   readonly prefix?: string
-  /** The page has only greater keys. Pass `next` of the previous page. */
+  /** Returns only keys greater than this one. Pass `next` of the previous page. */
   readonly after?: string | undefined
   /** The maximum number of entries; the default is 100. */
   readonly limit?: number
@@ -54,11 +54,11 @@ export type TransactionWrite<Value> =
 
 export interface MapTransaction<Value> {
   readonly conditions?: readonly VersionCondition[]
-  /** They are applied in this order. No two may have the same key. */
+  /** The writes, applied in this order. No two may have the same key. */
   readonly writes?: readonly TransactionWrite<Value>[]
 }
 
-/** The limit for conditions, and for writes. A replica applies a transaction in one step of its event loop. */
+/** The maximum number of conditions, and of writes. A replica applies a transaction in one turn of its event loop. */
 export const TRANSACTION_ITEMS_MAX = 1000
 
 export const ENTRY_CHECKS: OptionChecks<EntryOptions> = {
@@ -84,7 +84,7 @@ const CONDITION_CHECKS = { key: unchecked, version: unchecked }
 const WRITE_CHECKS = { ...ENTRY_CHECKS, key: unchecked, value: unchecked, delete: checkBoolean }
 const DELETE_CHECKS = { key: unchecked, delete: unchecked }
 
-/** The TTL as commands have it: 0 for none. */
+/** Converts a TTL to its form in commands, where 0 means no expiry. */
 export function commandTtlOf<Ttl extends number | 'keep'>(ttlMs: Ttl | undefined): Ttl | 0 {
   return ttlMs === Number.POSITIVE_INFINITY ? 0 : (ttlMs ?? 0)
 }

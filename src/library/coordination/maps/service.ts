@@ -27,7 +27,7 @@ import { type MapTracking, MapWatchers, type WatchRequest } from './watchers.js'
 
 /** The client that set an entry expires it. Others wait this much longer, in case that client is gone. */
 const OWNER_FIRST_MS = 1000
-/** A read deletes at most this many expired entries. The time of its command hides the others. */
+/** A read deletes at most this many expired entries. Its command advances the service time, which hides the rest. */
 const READ_EXPIRES_MAX = 10_000
 
 type EntrySelector = (table: MapTable) => Iterable<SharedEntry | undefined>
@@ -38,7 +38,7 @@ export class MapService {
   readonly replica: ServiceReplica<MapTable, MapAnswer>
   readonly watchers = new MapWatchers()
   readonly #expiry: ExpiryWatch<SharedEntry>
-  /** Kept while a watch requires a quorum. It notices a frozen daemon, which reports no membership change. */
+  /** Renewed while a watch requires a quorum. It detects a frozen daemon, which reports no membership change. */
   readonly #lease: Lease
   readonly #turns = new KeyTurns()
   /** Pending while the entries that expired during a stop of all nodes are deleted. */
@@ -69,7 +69,7 @@ export class MapService {
       activeChanged: (isActive, reason, keepsOwnership) => {
         // Deferred: if the service closes, the watches end with that cause.
         if (!isActive && !keepsOwnership) queueMicrotask(() => this.watchers.quorumLost(reason))
-        // Any command gives deadlines to the entries from before the switch.
+        // Any command assigns deadlines to entries written before feature level 3.
         if (isActive && this.replica.machine.lacksDeadlines) queueMicrotask(() => this.#expireInBackground([]))
       },
       closed: error => {
@@ -83,7 +83,7 @@ export class MapService {
     return this.replica.cluster.context
   }
 
-  /** With `isLocal`, the result may be stale. */
+  /** Returns the up-to-date state. With `isLocal`, returns the local copy, which may be stale. */
   async table(isLocal = false): Promise<MapTable> {
     if (isLocal) return this.replica.open()
     const table = await this.replica.sync()
@@ -116,7 +116,7 @@ export class MapService {
     return withPrefix(table, map, prefix).filter(entry => this.isVisible(table, entry, isLocal))
   }
 
-  /** `table` must be up to date. */
+  /** Opens a watch. `table` must be up to date. */
   watch<Value>(table: MapTable, request: WatchRequest<Value>): MapTracking<Value> {
     const watch = this.watchers.open(table, request)
     if (request.requireQuorum === true) {
@@ -126,7 +126,7 @@ export class MapService {
     return watch
   }
 
-  /** Replaces the entry with its expiry. False if it is not the expected one. */
+  /** Replaces an entry, including its expiry. Resolves with false if its version is not the expected one. */
   async change(
     map: string,
     key: string,
@@ -177,7 +177,9 @@ export class MapService {
     })
   }
 
-  /** Below feature level 3, a write cannot keep anything. That is an error only if the caller has asked for it. */
+  /**
+   * Builds a compare-and-set command. Below feature level 3, it cannot keep the TTL or owner, and throws if `mustKeep`.
+   */
   #swapCommand(
     level: number,
     map: string,
@@ -197,7 +199,7 @@ export class MapService {
     return clock(this.replica.timers)
   }
 
-  /** Undefined if no selected entry needs it. */
+  /** Commits the expiry of selected entries whose deadline has passed. Returns undefined if there are none. */
   #commitExpiry(table: MapTable, select: EntrySelector): Promise<unknown> | undefined {
     const now = this.replica.now() ?? 0
     const overdue: SharedEntry[] = []
@@ -210,7 +212,7 @@ export class MapService {
     return undefined
   }
 
-  /** The command is idempotent, so a membership change does not fail the read. */
+  /** Commits an expiry, retrying the idempotent command so that a membership change does not fail the read. */
   async #expireForRead(entries: readonly SharedEntry[]): Promise<void> {
     for (;;) {
       try {
@@ -218,7 +220,7 @@ export class MapService {
         return
       } catch (error) {
         if (!(error instanceof ResultUnknownError || error instanceof CommandOutdatedError)) throw error
-        // It rejects if the service does not recover.
+        // This rejects, and ends the loop, if the service does not recover.
         await this.replica.sync()
       }
     }
@@ -229,7 +231,7 @@ export class MapService {
   }
 
   async #restarted(replicas: readonly Owner[]): Promise<void> {
-    // Otherwise the log on disk replays an earlier restart.
+    // A restart without this replica is an earlier one, replayed from the log on disk.
     if (!includesMember(replicas, this.replica.self)) return
     // rule: maps-count-downtime
     const purging = this.#expiry.countDowntime(({ version }) => version)

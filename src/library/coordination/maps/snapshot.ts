@@ -43,9 +43,9 @@ const HISTORY = recordOf({
   changes: listOf(recordOf({ revision: U53, map: TEXT, key: TEXT, before: VALUE, after: VALUE })),
   dropped: recordOf({ origin: optional(U53), maps: listOf(recordOf({ map: TEXT, revision: U53 })) }),
 })
-/** The format, the last version of an entry, and the number of entries. */
+/** The header holds the format, the last entry version and the number of entries. */
 const HEADER_BYTES = 16
-/** The fields of an entry, without its names and its value. */
+/** The size of an entry's fixed fields, without its names and its value. */
 const ENTRY_FIXED_BYTES = 40
 const DEADLINE_BYTES = 8
 /** Decoded values share blocks of this size. A block is freed when all of its entries have been replaced. */
@@ -113,7 +113,9 @@ class SharedParts {
   readonly owners = new Map<number, Owner>()
 }
 
-/** It creates the view of its value on demand: a retained view would double the time and the memory of a restore. */
+/**
+ * An entry from a snapshot. Its value's view is created on demand; keeping it would double a restore's time and memory.
+ */
 class DecodedEntry implements SharedEntry {
   readonly map: string
   readonly key: string

@@ -36,7 +36,7 @@ export interface MapAnswer {
 export type MapOutput = (before: SharedEntry | undefined, after: SharedEntry | undefined) => void
 
 export interface MapObserver {
-  /** While it is false, nothing is reported. */
+  /** True if any map is watched. Otherwise the observer is not called. */
   readonly isWatching: boolean
   /** The names of the watched maps. */
   readonly maps: ReadonlySet<string>
@@ -167,7 +167,8 @@ export class MapTable {
   left(owners: readonly Owner[]): void {
     this.legacy.beginSame()
     const entries = this.#ephemeral.of(owners)
-    // A departure has no time. Two sides of a partition should still not give the same revisions to different deletes.
+    // A departure has no timestamp. Skip some revisions, so that two sides of a partition are unlikely to reuse the
+    // same.
     if (this.#isTimed && entries.length > 0) this.#version += entries[0]!.version % DEPARTURE_SPREAD
     // rule: delete-ephemeral-entries
     for (const entry of entries) this.#delete(entry, 0)
@@ -252,7 +253,7 @@ export class MapTable {
     return entry?.version === version ? entry : undefined
   }
 
-  /** Deletes the entry first if it has expired. */
+  /** Returns the live entry for a key. An expired entry is deleted first. */
   #current(map: string, key: string): SharedEntry | undefined {
     const entry = this.find(map, key)
     if (entry === undefined || !(/* rule: commands-see-no-expired-entry */ this.hasExpired(entry))) return entry
@@ -260,7 +261,10 @@ export class MapTable {
     return undefined
   }
 
-  /** The version of an entry from before the switch is its writer's time of day, which may have been ahead. */
+  /**
+   * Adds deadlines to entries from before feature level 3. Their version is the writer's wall clock, which may be
+   * ahead.
+   */
   #addDeadlines(): void {
     for (const entries of this.#maps.values()) {
       for (const entry of entries.values()) {
@@ -273,7 +277,7 @@ export class MapTable {
     this.#undated = 0
   }
 
-  /** It does not depend on the time, which may not have been advanced yet. */
+  /** An upper bound on the bytes that a command adds. It ignores the service time, which may not have advanced yet. */
   #growthOf(bytes: Uint8Array): number {
     const command = decodeMapCommand(bytes, this.#isTimed)
     if (command.kind === 'clear' || command.kind === 'expire') return 0
@@ -337,7 +341,7 @@ export class MapTable {
     return version
   }
 
-  /** `sender`: the client that awaits the result of this delete. */
+  /** Deletes an entry. `sender` is the client that awaits the result of this delete. */
   #delete(entry: SharedEntry, time: number, sender?: Owner): void {
     const { map, key } = entry
     const entries = this.#maps.get(map)
@@ -359,7 +363,7 @@ export class MapTable {
   #record(map: string, key: string, before: SharedEntry | undefined, after: SharedEntry | undefined): void {
     const bytes = sizeOf(map, key, before) + sizeOf(map, key, after)
     const change = { revision: this.revision, map, key, before, after, bytes }
-    // The history gives way to data, so that both together stay within the size limit.
+    // The history shrinks as the data grows, so that both together stay within the size limit.
     if (this.#isTimed)
       this.#history.add(change, /* rule: history-within-size-limit */ STATE_BYTES_MAX - this.stored.bytes)
     this.#changed(before, after)
@@ -426,7 +430,7 @@ export class MapTable {
     if (observer?.isWatching) this.#catchUp(observer, old, watched)
   }
 
-  /** `watched`: the revision of each watched map in the `old` state. */
+  /** Reports what watchers missed in a restore. `watched` has the revision of each watched map in the `old` state. */
   #catchUp(observer: MapObserver, old: EntriesByMap, watched: ReadonlyMap<string, number>): void {
     for (const [map, revision] of watched) {
       const only = (maps: EntriesByMap): EntriesByMap => new Map([[map, maps.get(map) ?? new Map()]])
@@ -442,7 +446,7 @@ export class MapTable {
   }
 }
 
-/** 0 for an absent entry. */
+/** The size of an entry as the size limit counts it; 0 for an absent entry. */
 function sizeOf(map: string, key: string, entry: Pick<VersionedValue, 'value'> | undefined): number {
   return entry === undefined ? 0 : ITEM_BYTES + utf8Length(map) + utf8Length(key) + entry.value.length
 }
@@ -451,7 +455,7 @@ function withSize({ revision, map, key, before, after }: SavedHistory['changes']
   return { revision, map, key, before, after, bytes: sizeOf(map, key, before) + sizeOf(map, key, after) }
 }
 
-/** A snapshot can hold only safe integers. */
+/** Returns a deadline, capped because a snapshot can hold only safe integers. */
 function deadlineOf(start: number, ttlMs: number): number {
   return Math.min(start + ttlMs * MICROS_PER_MS, Number.MAX_SAFE_INTEGER)
 }

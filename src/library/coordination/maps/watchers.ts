@@ -11,9 +11,9 @@ import type { MapObserver, MapTable } from './state.js'
 
 export interface EntryChange<Value> {
   readonly key: string
-  /** Undefined for a deleted entry. */
+  /** The new value; undefined if the entry was deleted. */
   readonly value: Value | undefined
-  /** Undefined for a new entry. */
+  /** The previous value; undefined if the entry is new. */
   readonly before: Value | undefined
   /** Pass it as `afterRevision` to resume after this change. 0 until all nodes are upgraded. */
   readonly revision: number
@@ -114,7 +114,7 @@ class Watcher<Value> {
   readonly stream: EventStream<EntryChange<Value>>
   readonly request: WatchRequest<Value>
   readonly #remove: () => void
-  /** A gap has left no difference that could carry the mark, so the next change does. */
+  /** True after a gap that left no differences. The next change is then marked as a resync. */
   #isAfterGap = false
 
   constructor(request: WatchRequest<Value>, remove: () => void) {

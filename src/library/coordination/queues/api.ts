@@ -46,7 +46,7 @@ export interface DeadLetter<Value> extends DeadLetterInfo {
 }
 
 export interface QueueInfo {
-  /** Jobs that wait, in their order. */
+  /** The pending jobs, in delivery order. */
   readonly jobs: readonly JobInfo[]
   /** Jobs whose delay or backoff has not passed, the earliest first. */
   readonly delayed: readonly (JobInfo & { readonly dueAt: Date })[]
@@ -66,17 +66,17 @@ export function openQueue<Value>(cluster: ClusterHandle, name: string, options?:
 }
 
 export class Job<Value> {
-  /** Increases with every job. */
+  /** The job's id. Ids increase with every job. */
   readonly id: number
   readonly value: Value
-  /** 1 at the first delivery. */
+  /** The number of deliveries so far, including this one. */
   readonly attempts: number
   /** Why the previous attempt failed. */
   readonly lastError: string | undefined
   readonly #jobs: Jobs
   readonly #claim: JobClaim
 
-  /** Created by `take`. */
+  /** Use `queue.take()` to get a job. */
   constructor(jobs: Jobs, claim: JobClaim, value: Value) {
     const job = claim.ticket!.job!
     this.id = job.id
@@ -117,7 +117,7 @@ export class Job<Value> {
     await this.#jobs.end(this.#claim, PUT_BACK)
   }
 
-  /** Restarts its `ttlMs`. Rejects with OwnershipLostError if the job may have been redelivered. */
+  /** Restarts the time to live (`ttlMs`). Rejects with OwnershipLostError if the job may have been redelivered. */
   async renew(): Promise<void> {
     checkSurplusArguments(
       'job.renew',
@@ -140,14 +140,14 @@ export class JobQueue<Value> {
   readonly #jobs: Jobs
   readonly #format: ValueFormat<Value>
 
-  /** Created by `queue` of a cluster. */
+  /** Use `cluster.queue()` to create an instance. */
   constructor(jobs: Jobs, name: string, format: ValueFormat<Value>) {
     this.name = name
     this.#jobs = jobs
     this.#format = format
   }
 
-  /** Resolves with the job's id when the job is committed. For a duplicate, that is the id of the first job. */
+  /** Adds a job and resolves with its id when it is committed. For a duplicate, the id is that of the original job. */
   async put(value: Value, options: PutOptions = {}): Promise<number> {
     checkSurplusArguments('queue.put', arguments, ['value', 'options'], this.#jobs.context)
     const settings = jobSettingsOf(options, this.#jobs.context)
@@ -163,7 +163,7 @@ export class JobQueue<Value> {
     return this.#jobs.take(this.name, options, (claim, bytes) => new Job(this.#jobs, claim, this.#format.decode(bytes)))
   }
 
-  /** One job after the other, without end. A loop that is left by an error or `break` ends its last attempt. */
+  /** Yields jobs one at a time, indefinitely. Leaving the loop by an error or `break` ends the current attempt. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Job<Value>, void, undefined> {
     for (;;) {
       const job = await this.take()
@@ -200,7 +200,7 @@ export class JobQueue<Value> {
     return page.map(job => ({ ...deadLetterInfoOf(job, clock), value: this.#tryDecode(job) }))
   }
 
-  /** Appends dead letters to the queue, each with all its attempts again. Resolves with the number that it found. */
+  /** Appends dead letters to the queue with their attempt counts reset. Resolves with the number that it found. */
   async requeueDeadLetters(ids: DeadLetterSelection): Promise<number> {
     checkSurplusArguments('queue.requeueDeadLetters', arguments, ['ids'], this.#jobs.context, 'Pass an array of ids.')
     return this.#jobs.changeDead('requeueDead', this.name, selectedIds(ids))

@@ -50,7 +50,7 @@ const ADD = recordOf({
 export type AddJobRequest = Decoded<typeof ADD>
 
 const END = recordOf({ number: U53, outcome: enumOf(DELIVERY_OUTCOMES), error: optional(TEXT), delayMs: optional(U53) })
-/** Without `ids`: all dead letters of the queue. */
+/** Command body: a selection of dead letters. Without `ids`, it selects all dead letters of the queue. */
 const DEAD_LETTERS = recordOf({ clock: U53, queue: TEXT, ids: optional(listOf(U53)) })
 
 const FIRST_COMMANDS = {
@@ -111,7 +111,7 @@ export function clearQueueCommand(queue: string): Uint8Array {
   return encodeWith(QUEUE_COMMAND, { kind: 'clear', queue })
 }
 
-// From feature level 3.
+// The following commands need feature level 3.
 
 /** Like `putCommand`, with options. */
 export function addJobCommand(request: AddJobRequest): Uint8Array {

@@ -15,7 +15,7 @@ export class QueueContent {
   /** The other pending jobs, in the order in which they became available. */
   #fresh = new WaitQueue<QueuedJob>()
   readonly delayed = new MinHeap<QueuedJob>((a, b) => a.at - b.at || a.id - b.id)
-  /** By job id. */
+  /** The dead letters, by job id. */
   readonly dead = new Map<number, QueuedJob>()
   readonly taken = new Set<JobTicket>()
   readonly waiting = new WaitQueue<JobTicket>()
@@ -36,7 +36,7 @@ export class QueueContent {
     return this.#returned.size + this.#fresh.size + this.delayed.size + this.taken.size
   }
 
-  /** True if it has nothing but remembered ids. */
+  /** True if the queue holds nothing except remembered deduplication ids. */
   get isIdle(): boolean {
     return this.unfinished + this.dead.size + this.waiting.size === 0
   }
@@ -52,7 +52,7 @@ export class QueueContent {
     return Math.min(dueAt ?? Number.POSITIVE_INFINITY, Math.ceil(until / FORGET_MICROS) * FORGET_MICROS)
   }
 
-  /** In delivery order. */
+  /** Returns the pending jobs in delivery order. */
   pending(): QueuedJob[] {
     return [...this.#returned.sorted(), ...this.#fresh]
   }

@@ -10,7 +10,7 @@ import { checkTime, WAIT_CHECKS, type WaitOptions } from '../../core/wait-option
 import type { AddJobRequest } from './commands.js'
 import { type DeliveryEnd, deliveryEnd } from './records.js'
 
-/** Ten years. Service times in microseconds stay safe integers. */
+/** The longest delay, ten years. It keeps service times in microseconds within the safe integers. */
 export const JOB_DELAY_MAX_MS = 3650 * 86_400_000
 /** A longer error is truncated, because every replica stores it with the job. */
 export const JOB_ERROR_LENGTH_MAX = 1000
@@ -91,7 +91,7 @@ export function jobSettingsOf(options: PutOptions, strictness: Strictness): JobS
   }
 }
 
-/** `error` may be anything that can be thrown. */
+/** Converts the arguments of `job.fail` to a delivery outcome. `error` may be any thrown value. */
 export function failureOf(error: unknown, given: FailOptions | undefined, strictness: Strictness): DeliveryEnd {
   if (given === undefined && looksLikeFailOptions(error)) {
     const describe = (): string =>
@@ -119,7 +119,7 @@ export function jobErrorText(error: unknown = 'the worker gave no reason'): stri
   return text.slice(0, JOB_ERROR_LENGTH_MAX).replace(/\p{Surrogate}/gu, '\ufffd')
 }
 
-/** Undefined for all. */
+/** Returns the selected job ids, or undefined for 'all'. */
 export function selectedIds(selection: DeadLetterSelection): readonly number[] | undefined {
   if (selection === 'all') return undefined
   if (typeof selection !== 'number' && !Array.isArray(selection)) {

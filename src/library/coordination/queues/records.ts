@@ -24,12 +24,12 @@ export interface RetryPolicy {
 
 export interface Deduplication {
   readonly id: string
-  /** How long the id is remembered after its job has gone. */
+  /** How long the id is remembered after its job is done or deleted. */
   readonly windowMs: number
 }
 
 export interface QueuedJob {
-  /** Strictly increasing. */
+  /** The job id. Ids are strictly increasing. */
   readonly id: number
   readonly queue: string
   readonly value: Uint8Array
@@ -52,7 +52,7 @@ export interface JobTicket extends TimedTicket {
   expiresAt: number
 }
 
-/** The deduplication id of a job that has gone. */
+/** The deduplication id of a job that is done or deleted. */
 export interface RememberedId {
   readonly id: string
   readonly jobId: number
@@ -69,7 +69,7 @@ export const DELIVERY_OUTCOMES = ['unseen', 'returned', 'abandoned', 'failed', '
 export interface DeliveryEnd {
   readonly outcome: (typeof DELIVERY_OUTCOMES)[number]
   readonly error: string | undefined
-  /** Replaces the backoff. */
+  /** The delay before the next attempt. If set, it overrides the backoff. */
   readonly delayMs: number | undefined
 }
 
@@ -111,7 +111,7 @@ function defaultBackoffMs({ retry }: QueuedJob, outcome: DeliveryEnd['outcome'])
   return outcome === 'crashed' && retry !== undefined ? CRASH_BACKOFF_MS : 0
 }
 
-/** Includes the deduplication id, so that finishing a job never makes the state grow. */
+/** The stored size of a job. It includes the deduplication id, so that finishing a job never makes the state grow. */
 export function jobBytes(job: Pick<QueuedJob, 'queue' | 'value'> & Partial<QueuedJob>): number {
   const { queue, value, deduplication, lastError = '' } = job
   const idBytes = deduplication === undefined ? 0 : rememberedIdBytes(queue, deduplication.id)

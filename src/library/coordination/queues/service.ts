@@ -45,7 +45,7 @@ interface Request extends ClaimRequest {
 
 export type JobClaim = Claim<Request, JobTicket>
 
-/** In microseconds. */
+/** A reading of the service clock, in microseconds. */
 export interface ServiceClockReading {
   /** The service time; 0 if it is unknown. */
   readonly now: number
@@ -142,7 +142,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     this.context.alert('warning', escapeControls(`${message}: ${error.message}.`))
   }
 
-  /** Rejects if the job was lost before. */
+  /** Acknowledges a job. Rejects if the claim on it was already lost. */
   async acknowledge(claim: JobClaim): Promise<void> {
     this.checkHeld(claim)
     this.#acknowledged.add(claim)
@@ -164,7 +164,9 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     await this.replica.submit(clearQueueCommand(queue))
   }
 
-  /** Without `ids`, all dead letters of the queue. Resolves with the number of those that existed. */
+  /**
+   * Requeues or removes dead letters, all of the queue if `ids` is undefined. Resolves with the number that existed.
+   */
   async changeDead(
     kind: 'requeueDead' | 'removeDead',
     queue: string,
@@ -178,7 +180,7 @@ export class Jobs extends ExpiringClaims<Request, JobTicket> implements Requeste
     return answer.count
   }
 
-  /** To the other nodes, a job that was in flight to a departed worker looks like one that it has run. */
+  /** Releases jobs that the application has not received. Otherwise other nodes would count them as attempts. */
   withdraw(): Promise<void> | undefined {
     return this.withdrawExcept(({ number }) => this.#deliveries.has(number))
   }

@@ -48,7 +48,7 @@ export interface QueueState {
   readonly name: string
   /** Pending jobs in delivery order. */
   readonly jobs: readonly QueuedJob[]
-  /** The earliest first. Some may be due. */
+  /** The delayed jobs, earliest first. Some may already be due. */
   readonly delayed: readonly QueuedJob[]
   readonly dead: readonly QueuedJob[]
   readonly taken: readonly JobTicket[]
@@ -108,7 +108,7 @@ export class QueueTable {
     return { name, jobs, delayed, dead, taken: [...queue.taken], waiting: [...queue.waiting] }
   }
 
-  /** Ordered by id. */
+  /** Returns a queue's dead letters, ordered by id. */
   deadLetters(name: string): readonly QueuedJob[] {
     return this.#queues.get(name)?.deadLetters() ?? []
   }
@@ -342,7 +342,7 @@ export class QueueTable {
     this.#change = 'other'
   }
 
-  /** A delivery must be able to end in a full state, so there the text is dropped. */
+  /** Stores the error text of an attempt. At the size limit the text is dropped, so that the delivery can still end. */
   #recordError(job: QueuedJob, error: string | undefined): void {
     this.stored.bytes -= utf8Length(job.lastError ?? '')
     const bytes = this.stored.bytes + utf8Length(error ?? '')
@@ -367,7 +367,7 @@ export class QueueTable {
     if (job.deduplication !== undefined) queue.jobIds.set(job.deduplication.id, job.id)
   }
 
-  /** The job is gone for good, and the window of its deduplication id begins. */
+  /** Removes a job permanently, and starts the window of its deduplication id. */
   #remove(queue: QueueContent, job: QueuedJob): void {
     this.stored.bytes -= jobBytes(job)
     if (job.deduplication === undefined) return
@@ -413,7 +413,7 @@ export class QueueTable {
     }
   }
 
-  /** Ends every change of a queue. Deletes the queue if it is unused. */
+  /** Called after every change of a queue: delivers pending jobs, and deletes the queue if it is unused. */
   #settle(queue: QueueContent): void {
     this.#deliver(queue)
     if (queue.isIdle && queue.remembered.size === 0) this.#queues.delete(queue.name)

@@ -28,7 +28,7 @@ export class WakeTimers {
       alarms =>
         wake(alarms.map(({ queue }) => queue)).then(
           () => this.#repeat(alarms),
-          // The watch reports them again.
+          // After a failure, the expiry watch reports the alarms again.
           () => {},
         ),
       () => replica.now(),
@@ -51,14 +51,14 @@ export class WakeTimers {
     this.#watch.add(alarm, graceMs)
   }
 
-  /** The whole state is replaced or gone. */
+  /** Rebuilds the timers after the whole state was replaced or closed. */
   reset(queues: Iterable<QueueContent>): void {
     this.#alarms.clear()
     this.#watch.clear()
     for (const queue of queues) this.update(queue)
   }
 
-  /** A coordination server sets the time of a command, and its reading may be slightly behind that of its client. */
+  /** Rearms alarms that are still set: a coordination server stamps the command, and its clock may lag its client's. */
   #repeat(alarms: readonly Alarm[]): void {
     for (const alarm of alarms) if (this.#alarms.get(alarm.queue) === alarm) this.#watch.add(alarm, alarm.graceMs)
   }

@@ -5,7 +5,7 @@
 import { type Decoded, listOf, recordOf, U32, U53 } from '../../codecs/codecs.js'
 import { type Owner, ownerKey } from './tickets.js'
 
-/** `number` tells this absence from an earlier one of the same replica. */
+/** An absent replica. `number` distinguishes this absence from earlier ones of the same replica. */
 const ABSENCE = recordOf({ number: U53, nodeId: U32, pid: U32, incarnation: U32 })
 export type Absence = Decoded<typeof ABSENCE>
 

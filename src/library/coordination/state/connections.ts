@@ -28,12 +28,12 @@ export { TIMED_LEVEL }
 
 /** Connection numbers take the place of process ids, which stay far below. */
 export const FIRST_CONNECTION = 2 ** 31
-/** In the place of a connection: a command of the grant gate, which followers do not get. */
+/** A reserved connection number for commands of the grant gate, which followers do not receive. */
 const GATE_CONNECTION = 1
-/** In the place of a connection: a time stamp, followed by the command; a command of control-commands.ts. */
+/** Reserved connection numbers: for a time stamp followed by a command, and for a command of control-commands.ts. */
 const STAMP_CONNECTION = 2
 const CONTROL_CONNECTION = 3
-/** In the place of a connection: a list of commands of the replica itself. */
+/** A reserved connection number for a batch of the replica's own commands. */
 const BATCH_CONNECTION = 4
 const BATCH = listOf(VIEW)
 const DURABLE_LEVEL = 2
@@ -41,7 +41,7 @@ const DURABLE_LEVEL = 2
 const EXTENDED = 0xffff_ffff
 /** The replicated state of feature level 2, which followers do not get. */
 const EXTENSION = recordOf({ gate: GATE_STATE, retained: listOf(recordOf({ id: U53, since: U53 })) })
-/** The same for level 3. It follows the extension of level 2. */
+/** The snapshot marker and extension of feature level 3, which follows the extension of level 2. */
 const TIMED_EXTENDED = 0xffff_fffe
 const TIMED_EXTENSION = recordOf({ time: TIME_STATE, absences: ABSENCES_STATE })
 
@@ -86,7 +86,7 @@ export interface OwnedMachine<Result> {
 
 /** The state as older clients need it. They apply commands to their own, older state machine. */
 export interface LegacyView {
-  /** It is for clients that predate this level. The default is 3. */
+  /** The view serves clients that predate this feature level. Defaults to 3. */
   readonly level?: number
   snapshot(): Uint8Array
   /**
@@ -101,7 +101,7 @@ export interface LegacyView {
 
 /** Notifications for the parts of a replica that measure time. */
 export interface MachineObserver {
-  /** A command had a reading, has asked for one, or has started the service time by the time of day. */
+  /** Called when a command carries a clock reading, requests one, or starts the service time from the wall clock. */
   stamped?(stamp: TimeStamp, from: Owner, control: ControlCommand | undefined, hasStarted: boolean): void
   /** An entry of a replica on that node was applied. */
   heard?(nodeId: number): void
@@ -172,7 +172,7 @@ export function controlCommand(command: ControlCommand): Uint8Array {
   return fields.finish()
 }
 
-/** Any of the commands above, with a time stamp. */
+/** Prefixes any of the commands above with a time stamp. */
 export function stampedCommand({ reading, timeOfDay }: TimeStamp, command: Uint8Array): Uint8Array {
   const fields = new FieldWriter(4 + TIME_STAMP.minBytes + command.length)
   fields.u32(STAMP_CONNECTION)
@@ -199,7 +199,7 @@ export function restoredSnapshot(
 }
 
 export class ConnectedMachine<Result> implements StateMachine<Result | undefined> {
-  /** Undefined for a service without locks. */
+  /** The grant gate; undefined for a service without locks. */
   readonly gate: GrantGate | undefined
   readonly absences = new AbsentReplicas()
   readonly observers = new Set<MachineObserver>()
@@ -234,12 +234,12 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.#time
   }
 
-  /** Its commands need time stamps from level 3 on. */
+  /** True if the service's commands need time stamps from feature level 3 on. */
   get isTimed(): boolean {
     return this.#machine.advance !== undefined
   }
 
-  /** At level 3. */
+  /** True if, from feature level 3 on, the owners of an absent replica keep what they hold until it is evicted. */
   get keepsAbsentOwners(): boolean {
     return this.#machine.stakeOf !== undefined
   }
@@ -362,7 +362,7 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     this.#time = { ...this.#time, isRunning: false }
   }
 
-  /** Throws on every replica alike if the command is refused. */
+  /** Applies the size limit and the grant gate. A refused command throws on every replica alike. */
   #admit(command: Uint8Array): Uint8Array {
     const { stored } = this.#machine
     // rule: size-limit
@@ -370,11 +370,11 @@ export class ConnectedMachine<Result> implements StateMachine<Result | undefined
     return this.gate?.admit(command) ?? command
   }
 
-  /** Replicas that leave take their clients with them. `ids` has the same replicas with their incarnations. */
+  /** Applies a membership change. The clients of a replica leave with it. `ids` adds the replicas' incarnations. */
   membersChanged({ members, left, joined }: ReplicasChange, ids?: ChangedReplicas): void {
     // No replica has stayed: the state is new, or all nodes have stopped.
     const isRestart = this.#level >= DURABLE_LEVEL && joined.length > 0 && joined.length === members.length
-    // First, so that the departures grant no lock.
+    // Pause grants first, so that the departures below grant no lock.
     // rule: restart-pauses-grants
     if (isRestart) this.recovered()
     if (isRestart) this.#stopTime()

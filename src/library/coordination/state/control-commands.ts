@@ -5,7 +5,7 @@ import { type Decoded, listOf, recordOf, U53, variantOf } from '../../codecs/cod
 export const CONTROL_COMMAND = variantOf({
   /** Asks the replicas that have a clock for a `tell`. */
   ask: [1, recordOf({ id: U53 })],
-  /** Its stamp was made after the questions with these ids. */
+  /** A clock reading. Its stamp was made after the `ask` commands with these ids. */
   tell: [2, recordOf({ ids: listOf(U53) })],
   /** No replica has replied. If the service time is still `micros`, it continues by the time of day. */
   estimate: [3, recordOf({ micros: U53 })],

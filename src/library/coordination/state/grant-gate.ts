@@ -14,7 +14,7 @@ import { ClusterError, CommandOutdatedError } from '../../core/errors.js'
 const MINUTE_MICROS = 60_000_000
 /** A ceiling is reserved this far ahead of the clock, and renewed halfway. Tokens jump to it after a power cut. */
 const AHEAD_MICROS = 10 * MINUTE_MICROS
-/** The clock of a command counts up to this distance from the ceiling. The rest is for grants while disks stall. */
+/** A command's clock is capped this far below the ceiling. The margin allows further grants while disks stall. */
 const MARGIN = MINUTE_MICROS
 
 /** The interface of a lock table to its gate. */
@@ -25,7 +25,7 @@ export interface GatedLocks {
   recover(floor: number): void
   /** Absent if the locks have no fencing tokens. */
   readonly tokens?: {
-    /** The next token is at most one more, unless a command brings a later clock. */
+    /** The highest token so far. The next is at most one higher, unless a command carries a later clock. */
     highest(): number
     /** The same command, with a clock of at most `micros`. */
     clamp(command: Uint8Array, micros: number): Uint8Array
@@ -120,14 +120,14 @@ export class GrantGate {
     else if (this.#isUsable(command.ceiling)) this.state = { ...state, ceiling: command.ceiling }
   }
 
-  /** While no ceiling was in force, tokens may have passed the reserved one. */
+  /** True if a ceiling can be confirmed. While none was in force, tokens may have passed the reserved one. */
   #isUsable(ceiling: number): boolean {
     const highest = this.#locks.tokens?.highest() ?? 0
     // rule: ceiling-is-above-tokens
     return ceiling > this.#state.ceiling && ceiling <= this.#state.reserved && highest <= ceiling - MARGIN
   }
 
-  /** Grants may have been made that this state does not know. */
+  /** Pauses grants after a recovery, because this state may be missing earlier grants. */
   recover(): void {
     const { epoch, reserved } = this.#state
     // rule: continue-above-ceiling

@@ -7,7 +7,9 @@ import { TIMED_LEVEL } from './connections.js'
 const MICROSECONDS_PER_MS = 1000
 
 export class RetentionStarts {
-  /** In microseconds, by id. Service time from feature level 3 on, and the time of day before. */
+  /**
+   * The start of each retention in microseconds, by id: service time from feature level 3 on, wall-clock time before.
+   */
   readonly since = new Map<number, number>()
   /** Retentions that may be missing from `since`, each with the time of day of its beginning, or 0. */
   readonly #unstarted = new Map<number, number>()
@@ -15,10 +17,10 @@ export class RetentionStarts {
   /** The service time of the current change; 0 if it is not known. */
   #time = 0
   #latest = 0
-  /** The next time is that of the snapshot, not of a command. */
+  /** True if the next call of `advance` carries the time of a snapshot, not of a command. */
   #isRestored = false
 
-  /** In service time; undefined if it is not known yet. */
+  /** Returns the end of a retention in service time, or undefined if it is not known yet. */
   expiresAt(id: number, ttlMs: number): number | undefined {
     const since = this.#level < TIMED_LEVEL ? undefined : this.since.get(id)
     return since === undefined ? undefined : since + ttlMs * MICROSECONDS_PER_MS
@@ -68,7 +70,7 @@ export class RetentionStarts {
     this.#isRestored = this.#level >= TIMED_LEVEL
   }
 
-  /** The state is that of a backup, whose owners are about to leave. */
+  /** Prepares a state restored from a backup, whose owners are about to leave. */
   prepareRestore(): void {
     if (this.#latest === 0) this.#adoptTimesOfDay()
     // rule: restore-starts-retention-later

@@ -13,13 +13,13 @@ export const TIME_STATE = recordOf({ micros: U53, timeOfDay: U53, isRunning: FLA
 export type TimeState = Decoded<typeof TIME_STATE>
 export const NO_TIME: TimeState = { micros: 0, timeOfDay: 0, isRunning: false }
 
-/** The same object if the stamp tells nothing new. */
+/** Applies a stamp to the time. Returns the same object if the stamp has no effect. */
 export function stampedTime(state: TimeState, { reading, timeOfDay }: TimeStamp): TimeState {
   // rule: service-time-never-decreases
   if (reading > 0) return { micros: Math.max(state.micros, reading), timeOfDay, isRunning: true }
   // rule: running-time-ignores-wall-clock
   if (state.isRunning) return state
-  // It always moves, so that a second estimate has no effect.
+  // The time always advances here, so that a second estimate has no effect.
   // rule: service-time-counts-downtime
   return { micros: state.micros + Math.max(1, timeOfDay - state.timeOfDay), timeOfDay, isRunning: true }
 }

@@ -7,7 +7,9 @@ import { ClusterError } from '../../core/errors.js'
 const MIB = 2 ** 20
 /** A transfer has at most 1 GiB. The rest is for commands in flight; the largest one has 256 MiB. */
 export const STATE_BYTES_MAX = 768 * MIB
-/** Counted for each entry, job, section or event. It covers the fixed fields in a snapshot, and limits their number. */
+/**
+ * The overhead counted for each entry, job, section or event. It covers the fixed fields, and limits the item count.
+ */
 export const ITEM_BYTES = 128
 /** No command adds more than this and its own length. The worst case is a write at the end of an empty checkpoint. */
 const AMPLIFICATION_BYTES_MAX = 65 * MIB

@@ -11,12 +11,12 @@ export interface Owner {
   readonly pid: number
 }
 
-/** The possessions of an owner. `leased`: it must be notified before another owner gets them, as with a lock. */
+/** What an owner holds. `leased`: the owner must be notified before another owner gets it, as with a lock. */
 export type Stake = 'none' | 'kept' | 'leased'
 
 export interface Ticket {
   readonly owner: Owner
-  /** Unique per owner. */
+  /** The ticket number, unique per owner. */
   readonly number: number
 }
 

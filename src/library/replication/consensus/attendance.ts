@@ -1,6 +1,6 @@
-// Who was in the group, as the log has it: lists of members in their order among the commands, so that all replicas
-// free the locks of one that has left at the same place. Counts departures: a replica that was declared gone has to
-// know.
+// The membership of the replica group as recorded in the log. Member lists are ordered among the commands, so all
+// replicas release a departed member's locks at the same log position. Departures are counted, so that a replica can
+// detect that it was removed.
 
 import type { FieldReader, FieldWriter } from '../../codecs/fields.js'
 import {
@@ -13,7 +13,7 @@ import {
   writeReplicaId,
 } from './replica-id.js'
 
-/** Replicas whose departures are remembered, those that left last. */
+/** Departure counts are kept for at most this many replicas, those that left most recently. */
 const DEPARTED_MAX = 4096
 const DEPARTURES_LEAST_BYTES = 16
 
@@ -24,10 +24,10 @@ export interface AttendanceChange {
 }
 
 export class Attendance {
-  /** At the end of the log, and as far as the log is committed. */
+  /** The members at the end of the log, and at the commit index. */
   #members: readonly ReplicaId[] = []
   #committed: readonly ReplicaId[] = []
-  /** Of those that have left, at the end of the log; in the order of their last departure. */
+  /** The departure count of each replica at the end of the log, ordered by last departure. */
   #departures = new Map<number, number>()
 
   get members(): readonly ReplicaId[] {
@@ -38,7 +38,7 @@ export class Attendance {
     return this.#departures.get(replicaNumber(replica)) ?? 0
   }
 
-  /** The log has another list. False when it is the same. */
+  /** Records a member list that was appended to the log. Returns false if the members are unchanged. */
   append(members: readonly ReplicaId[]): boolean {
     const { left, joined } = changeOf(this.#members, members)
     for (const replica of left) this.#countDeparture(replicaNumber(replica))
@@ -46,7 +46,7 @@ export class Attendance {
     return left.length + joined.length > 0
   }
 
-  /** That list is committed. */
+  /** Records that a member list is committed, and returns the change. */
   commit(members: readonly ReplicaId[]): AttendanceChange {
     const change = changeOf(this.#committed, members)
     this.#committed = members
