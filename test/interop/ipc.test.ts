@@ -184,10 +184,7 @@ describe('programs linked with libqb', { skip: interopSkip() }, () => {
         // Fifty are kept by the daemon for itself, some two dozen are in use by Node.
         const served = await serve({ transport }, ['sh', '-c', 'ulimit -n 90; exec "$@"', 'sh'])
         assert.deepEqual(await run(served.name, ['many', 60]), { code: 1, text: `refused ${EMFILE}` })
-        assert.match(
-          served.server.logs.join('\n'),
-          /^Few file descriptors are left: refusing new connections of programs$/m,
-        )
+        assert.match(served.server.logs.join('\n'), /^Few file descriptors are left: refusing new client connections$/m)
         await untilClean(served)
         assert.equal((await run(served.name, ['echo', 1])).code, 0)
       })

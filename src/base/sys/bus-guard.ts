@@ -130,7 +130,9 @@ export function handlerCode(architecture: string): Uint8Array | undefined {
   return code === undefined ? undefined : Buffer.from(code.hex, 'hex')
 }
 
-/** False where the host forbids it: MemoryDenyWriteExecute, by prctl (EACCES) or by seccomp (EPERM). */
+/**
+ * Makes memory executable. Returns false if MemoryDenyWriteExecute forbids it, by prctl (EACCES) or by seccomp (EPERM).
+ */
 function makeExecutable(at: number, bytes: number): boolean {
   if (native().mprotect(BigInt(at), bytes, PROT_READ_EXEC) === 0) return true
   const error = errno()

@@ -23,7 +23,7 @@ export class DatagramSender {
   readonly #iov = msghdr.size
   readonly #control = msghdr.size + iovec.size
 
-  /** Destinations are socket addresses at fixed places, SOCKADDR_SIZE bytes each, so that a send only names one. */
+  /** Destinations are a table of socket addresses, SOCKADDR_SIZE bytes each, so that a send needs only an index. */
   constructor(slab: NativeMemory, addresses: NativeMemory, lengths: Uint8Array) {
     this.slab = slab
     this.#addresses = addresses

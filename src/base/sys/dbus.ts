@@ -38,7 +38,7 @@ interface Libdbus {
 
 let library: Libdbus | undefined
 
-/** Throws where the library is not installed. */
+/** Loads libdbus. Throws if it is not installed. */
 export function loadDbus(): Libdbus {
   library ??= bindFunctions<Libdbus>(LIBRARY, {
     dbus_error_init: ['void', ['void *']],

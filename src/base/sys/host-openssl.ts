@@ -61,7 +61,7 @@ export interface HostOpenSsl {
 
 let bound: HostOpenSsl | false | undefined
 
-/** Undefined where the host does not have OpenSSL 3. The configuration is read once, as in a C program. */
+/** The host's OpenSSL 3; undefined if it is not installed. Its configuration is read once, as in a C program. */
 export function hostOpenSsl(): HostOpenSsl | undefined {
   bound ??= bind()
   return bound || undefined

@@ -4,7 +4,7 @@
 import { closeSync, openSync, readSync } from 'node:fs'
 import { createRequire } from 'node:module'
 
-/** The path of the dynamic loader stands behind the program headers of Node's own file. */
+/** The bytes read from the Node.js executable to find the dynamic loader's path, which follows the program headers. */
 const HEADERS_BYTES = 4096
 /** Binaries of another major version may have other functions. */
 const MAJOR_VERSION = '3.'
@@ -35,7 +35,7 @@ function usualBinary(load: NodeJS.Require): unknown {
   }
 }
 
-/** Throws where koffi is missing or does not work. */
+/** Loads koffi. Throws if it is missing or does not work. */
 export function loadKoffi(): unknown {
   // A CommonJS bundle has no `import.meta.url`, but has `__filename`.
   const load = createRequire(import.meta.url ?? __filename)

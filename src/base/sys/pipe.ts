@@ -10,7 +10,7 @@ interface PipeFunctions {
 
 let functions: PipeFunctions | undefined
 
-/** Throws where the C library cannot be called. */
+/** Creates a pipe. Throws if the C library cannot be called. */
 export function openPipe(): { readonly readFd: number; readonly writeFd: number } {
   functions ??= bindFunctions<PipeFunctions>(null, { pipe2: ['int', ['void *', 'int']] })
   const fds = new Int32Array(2)

@@ -9,7 +9,7 @@ const { sockaddrUn, msghdr, iovec, cmsghdr, ucred } = LAYOUT
 const SCM_CREDENTIALS = 2
 const RLIMIT_NOFILE = 7
 const MSG_CMSG_CLOEXEC = 0x40000000
-/** CMSG_SPACE of struct ucred. Descriptors that a program sends along find no room behind it and are closed. */
+/** CMSG_SPACE of struct ucred. It leaves no room for descriptors that a client passes, so the kernel closes them. */
 const CREDENTIALS_SPACE = 32
 /** Longest name: the first byte is the mark of the abstract name space, the last a NUL. */
 export const ABSTRACT_NAME_MAX = 106
@@ -82,7 +82,7 @@ export function connectUnix(address: UnixAddress): number {
 }
 
 export interface PeerCredentials {
-  /** 0 for a process that is not visible from here. */
+  /** The peer's pid; 0 if the process is not visible from here. */
   readonly pid: number
   readonly uid: number
   readonly gid: number

@@ -168,7 +168,7 @@ export const CFG_NODE_STATUS_VERSION = 1
 export interface NodeLinkStatus {
   readonly enabled: boolean
   readonly connected: boolean
-  /** knet: answers its pings although it is not connected yet. */
+  /** knet: true if the link replies to pings although it is not connected yet. */
   readonly dynamicallyConnected: boolean
   readonly mtu: number
   readonly source: string

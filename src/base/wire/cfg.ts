@@ -44,7 +44,7 @@ export interface CfgSource {
   readonly connection: number
 }
 
-/** Undefined when the message is too short. */
+/** Reads the source of a message. Returns undefined if the message is too short. */
 export function readCfgSource(buf: Uint8Array, off: number, len: number, little: boolean): CfgSource | undefined {
   if (len < CFG_SOURCE_LENGTH) return undefined
   return {

@@ -185,7 +185,7 @@ function answerLength(request: CmapRequestId): number {
   }
 }
 
-/** An answer to get: type and length of the value, and room for it, filled with zeros. Returns the length. */
+/** Writes the response to get: the value's type and length, and zero-filled room for it. Returns the length. */
 export function writeCmapGetAnswer(
   buf: Uint8Array,
   off: number,
@@ -202,7 +202,7 @@ export function writeCmapGetAnswer(
   return length
 }
 
-/** An answer to iterInit or trackAdd. */
+/** Writes the response to iterInit or trackAdd. */
 export function writeCmapHandleAnswer(
   buf: Uint8Array,
   off: number,
@@ -303,7 +303,7 @@ export function cmapDeleteRequest(key: string): Uint8Array {
   return cmapRequest(CmapRequest.delete, CMAP_REQUEST_LENGTH.delete, key)
 }
 
-/** With `room` 0 the answer has type and length only. */
+/** Builds a get request. With `room` 0, the response has only the type and length. */
 export function cmapGetRequest(key: string, room: number): Uint8Array {
   const buf = cmapRequest(CmapRequest.get, CMAP_REQUEST_LENGTH.get, key)
   writeU64(buf, BEHIND_KEY, room, LITTLE)
@@ -361,7 +361,7 @@ export function readCmapGetAnswer(buf: Uint8Array): CmapGetAnswer | undefined {
   return { type: buf[GET_TYPE]!, length, bytes: buf.subarray(CMAP_GET_VALUE, end) }
 }
 
-/** The handle that iterInit or trackAdd answers with. */
+/** Reads the handle in a response to iterInit or trackAdd. */
 export function readCmapHandleAnswer(buf: Uint8Array): Uint8Array | undefined {
   return buf.length < HANDLE_ANSWER_LENGTH ? undefined : buf.slice(RESPONSE_HEADER_LENGTH, HANDLE_ANSWER_LENGTH)
 }
@@ -388,7 +388,7 @@ export interface CmapNotification {
   readonly before: CmapRawValue
 }
 
-/** Undefined for anything else than a well-formed event. Bytes are copies. */
+/** Decodes a change event, and copies its bytes. Returns undefined if it is malformed. */
 export function readCmapNotify(buf: Uint8Array, off: number, len: number): CmapNotification | undefined {
   if (len < CMAP_NOTIFY_LENGTH || readS32(buf, off, LITTLE) !== NOTIFY_ID) return undefined
   const newLength = readU64(buf, off + NOTIFY_NEW_LENGTH, LITTLE)

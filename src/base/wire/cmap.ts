@@ -34,11 +34,11 @@ export const CMAP_MCAST_LENGTH_MAX = MCAST_ITEMS + ITEM_VALUE + U64_LENGTH
 
 export interface CmapMcast {
   readonly reason: number
-  /** Undefined when the sender has none, or not as a u64; counts as 0 then. */
+  /** The sender's totem.config_version; undefined, which counts as 0, if it is missing or not a u64. */
   readonly configVersion: bigint | undefined
 }
 
-/** Undefined when malformed. Items other than the version are skipped. */
+/** Decodes the message, skipping items other than the version. Returns undefined if it is malformed. */
 export function readCmapMcast(buf: Uint8Array, off: number, len: number, little: boolean): CmapMcast | undefined {
   if (len < MCAST_ITEMS) return undefined
   const count = buf[off + MCAST_ITEM_COUNT]!

@@ -247,7 +247,7 @@ export interface CpgMembershipEvent {
   readonly joined: readonly CpgIpcAddress[]
 }
 
-/** Undefined when malformed. */
+/** Decodes a membership event; undefined if it is malformed. */
 export function readMembershipEvent(buf: Uint8Array, off: number, len: number): CpgMembershipEvent | undefined {
   if (len < CHANGE_ADDRESSES) return undefined
   const group = readName(buf, off + EVENT_NAME)
@@ -284,7 +284,7 @@ export interface CpgRingEvent {
   readonly members: readonly number[]
 }
 
-/** Undefined when malformed. */
+/** Decodes a ring event; undefined if it is malformed. */
 export function readRingEvent(buf: Uint8Array, off: number, len: number): CpgRingEvent | undefined {
   if (len < RING_MEMBERS) return undefined
   const count = readU32(buf, off + RING_COUNT, true)
@@ -356,7 +356,7 @@ export function setPartial(
   writeU32(buf, PARTIAL_EVENT_TYPE, type, true)
 }
 
-/** An answer that is nothing but its header. */
+/** Writes a response that consists of its header only. */
 export function plainResponse(id: number, error: number, buf: Uint8Array): void {
   writeResponseHeader(buf, 0, id, RESPONSE_HEADER_LENGTH, error, true)
 }

@@ -79,7 +79,7 @@ export function safetyEvent(id: number, { messages, nodes }: SafetyEvent): Uint8
   return buf
 }
 
-/** Undefined when malformed. */
+/** Decodes a safe delivery event; undefined if it is malformed. */
 export function readSafetyEvent(buf: Uint8Array, off: number, len: number): SafetyEvent | undefined {
   if (len < NODES) return undefined
   const count = readU32(buf, off + COUNT, true)

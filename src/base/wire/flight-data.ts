@@ -8,9 +8,9 @@ import { storedText } from './stored-format.js'
 import { readText } from './text.js'
 
 export interface FlightRecord {
-  /** ms since 1970. */
+  /** The time of the record, in ms since 1970. */
   readonly timeMs: number
-  /** 0 is emerg, 7 debug; 8 and beyond trace. */
+  /** The syslog priority: 0 is emerg, 7 is debug, and 8 or more is trace. */
   readonly priority: number
   /** The number of the subsystem that logged the record. */
   readonly tag: number
@@ -82,7 +82,7 @@ export interface FlightData {
   readonly words: number
   readonly write: number
   readonly read: number
-  /** Oldest first. */
+  /** The readable records, oldest first. */
   readonly records: readonly FlightRecord[]
   /** Describes the damage that prevented reading further records, if any. */
   readonly damage: string | undefined

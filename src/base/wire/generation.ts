@@ -70,7 +70,7 @@ export interface OrfToken {
   backlog: number
   fcc: number
   retransFlag: number
-  /** Number of requests in use; the arrays have RETRANSMIT_ENTRIES_MAX places. */
+  /** The number of retransmit requests in use; the arrays have RETRANSMIT_ENTRIES_MAX slots. */
   retransmitCount: number
   retransmitRings: RingId[]
   retransmitSeqs: Uint32Array
@@ -190,7 +190,9 @@ export interface TokenHoldCancel {
 export interface GenerationBehaviour {
   /** A join of a member does not interrupt the ring if it lists this node as failed. */
   readonly ignoresRefusals: boolean
-  /** Multicast headers for which a full frame leaves room: its own, and that of the wrapper in RECOVERY. */
+  /**
+   * The number of multicast headers for which a full frame leaves room: its own, and optionally a RECOVERY wrapper's.
+   */
   readonly headersPerFrame: 1 | 2
   /** Multicasts may be longer than what is in them: see `mcastLength`. */
   readonly hasTrailingBytes: boolean
@@ -263,7 +265,7 @@ export interface WireGeneration {
 
   /** Each of these writes at `off` in this node's byte order and returns the length. */
   writeToken(token: OrfToken, buf: Uint8Array, off: number): number
-  /** Writes the header; the payload stands behind it already. Returns the header's length. */
+  /** Writes the multicast header in front of a payload that is already in place. Returns the header's length. */
   writeMcast(mcast: McastHeader, buf: Uint8Array, off: number): number
   writeMergeDetect(message: MergeDetect, buf: Uint8Array, off: number): number
   writeJoin(join: Join, buf: Uint8Array, off: number): number

@@ -423,7 +423,7 @@ class Generation3 implements WireGeneration {
   }
 }
 
-/** False when the sequence number does not fit (see readU64). */
+/** Reads a ring id. Returns false if its sequence number is too large (see readU64). */
 function readRing(buf: Uint8Array, off: number, little: boolean, into: RingId): boolean {
   into.rep = readU32(buf, off, little)
   const seq = readU64(buf, off + RING_SEQ, little)

@@ -37,7 +37,7 @@ export const ConnectionType = { SOCKET: 0, SHM: 1 } as const
 export interface Connected {
   readonly type: number
   readonly maxMessage: number
-  /** Names the connection in the server; programs ignore it. */
+  /** Identifies the connection in the server; clients ignore it. */
   readonly handle: number
   readonly request: string
   readonly response: string
@@ -141,7 +141,7 @@ export const ChunkMagic = { ALLOCATED: 0xa110ced0 | 0, VALID: 0xa1a1a1a1 | 0, DE
 export const CHUNK_MARGIN_BYTES = 12
 
 /**
- * Bytes of the data file for messages of up to `maxMessage` bytes. Programs compute the same and resize the file to it.
+ * Bytes of the data file for messages of up to `maxMessage` bytes. Clients compute the same and resize the file to it.
  */
 export function ringDataBytes(maxMessage: number, page: number): number {
   return Math.ceil((maxMessage + CHUNK_MARGIN_BYTES + 1) / page) * page

@@ -91,7 +91,7 @@ export class LegacyNames {
     this.#little = littleEndian
     this.#nodeId = nodeId
     const known = this.#learn(nodeIds, own)
-    if (known === undefined) throw new RangeError('a node of a legacy ring has an IPv4 or IPv6 address')
+    if (known === undefined) throw new RangeError('a node of a legacy ring needs an IPv4 or IPv6 address')
     known.isFirstHand = true
     this.self = known.id
     this.#ownRep = this.repOf(known.id)
@@ -203,7 +203,7 @@ export class LegacyNames {
       return
     }
     const known = this.#representatives.get(rep)
-    if (known === undefined) throw new RangeError(`${rep} is in no ring id`)
+    if (known === undefined) throw new RangeError(`${rep} is not a known ring representative`)
     buf.set(known.key, off)
   }
 
@@ -233,7 +233,7 @@ export class LegacyNames {
 
   #known(processor: Processor): KnownProcessor {
     const known = this.#processors.get(processor)
-    if (known === undefined) throw new RangeError(`${processor} is no processor`)
+    if (known === undefined) throw new RangeError(`${processor} is not a known processor`)
     return known
   }
 

@@ -16,7 +16,7 @@ export const QuorumRequest = { getQuorate: 0, trackStart: 1, trackStop: 2, getTy
 /** Response ids. */
 export const QuorumResponse = { getQuorate: 0, trackStart: 1, trackStop: 2, getType: 4, modelGetType: 5 } as const
 
-/** Numbers of events. */
+/** The ids of the quorum service's events. */
 export const QuorumEvent = { notification: 3, quorum: 6, nodeList: 7 } as const
 
 /** Bits of the flags of a TRACKSTART, here and in votequorum. */

@@ -42,7 +42,7 @@ export const SERVICE_BUILD_ENTRIES_MAX = 128
 const BUILD_MARK = BUILD_IDS + 127 * 4
 const LONG_LISTS_MARK = 0x676e6f6c
 
-/** Lengths in 3.x. */
+/** The lengths of a barrier and of a service build in 3.x. */
 export const BARRIER_LENGTH = SYNC_LAYOUT.barrierLength
 export const SERVICE_BUILD_LENGTH = serviceBuildLength(SYNC_LAYOUT)
 

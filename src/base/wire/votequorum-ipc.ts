@@ -28,7 +28,7 @@ export const VotequorumRequest = {
 /** Response ids: one for GETINFO, one for all other requests. */
 export const VotequorumResponse = { status: 0, getInfo: 1 } as const
 
-/** Numbers of events. */
+/** The ids of the vote quorum service's events. */
 export const VotequorumEvent = { quorum: 3, expectedVotes: 4, nodeList: 5 } as const
 
 /** The flag bits in a GETINFO response. */
@@ -143,7 +143,7 @@ export function readPollCastVote(buf: Uint8Array, off: number): boolean {
   return readS32(buf, off + AFTER_NAME, LITTLE) !== 0
 }
 
-/** Whether the poll names this ring. The sequence is compared as two halves: a program may send any 64 bits. */
+/** Whether the poll names this ring. The sequence is compared as two halves, because a client may send any 64 bits. */
 export function isPollRing(buf: Uint8Array, off: number, nodeId: number, seq: number): boolean {
   const low = readU32(buf, off + (LITTLE ? POLL_SEQ : POLL_SEQ + 4), LITTLE)
   const high = readU32(buf, off + (LITTLE ? POLL_SEQ + 4 : POLL_SEQ), LITTLE)
@@ -176,7 +176,7 @@ export interface VotequorumInfo {
   readonly qdeviceName: string
 }
 
-/** Without `info` the answer has only its result, at full length. */
+/** Writes the response to GETINFO. Without `info`, it carries only the result code, but has its full length. */
 export function writeVotequorumInfo(error: number, info: VotequorumInfo | undefined, buf: Uint8Array): number {
   buf.fill(0, 0, VOTEQUORUM_INFO_LENGTH)
   writeResponseHeader(buf, 0, VotequorumResponse.getInfo, VOTEQUORUM_INFO_LENGTH, error, LITTLE)
@@ -191,7 +191,7 @@ export function writeVotequorumInfo(error: number, info: VotequorumInfo | undefi
   return VOTEQUORUM_INFO_LENGTH
 }
 
-/** `nodes` in the order of the service's list, which programs see. */
+/** Writes a quorum event. Clients see `nodes` in the order of the service's list. */
 export function writeVotequorumQuorum(
   quorate: boolean,
   context: TrackContext,

@@ -124,7 +124,7 @@ export function writeReconfigure(message: Reconfigure, buf: Uint8Array, off: num
   return VOTEQUORUM_RECONFIGURE_LENGTH
 }
 
-/** Undefined when malformed: there are two operations only. */
+/** Decodes a device registration; undefined if it is too short or has an unknown operation. */
 export function readQdeviceReg(buf: Uint8Array, off: number, len: number, little: boolean): QdeviceReg | undefined {
   if (len < VOTEQUORUM_QDEVICE_REG_LENGTH) return undefined
   const operation = readU32(buf, off + REG_OPERATION, little)
@@ -170,7 +170,7 @@ export function readQdeviceName(buf: Uint8Array, off: number): string {
   return name
 }
 
-/** Writes into a field that is all zeros; a name that fills it leaves no room for a zero behind it. */
+/** Writes a device name into a zeroed field. A name that fills the field has no terminator. */
 export function writeQdeviceName(name: string, buf: Uint8Array, off: number): void {
   for (let i = 0; i < name.length && i < QDEVICE_NAME_FIELD; i++) buf[off + i] = name.charCodeAt(i)
 }

@@ -46,7 +46,7 @@ export interface YkdState {
  */
 export type YkdMessage = { readonly kind: 'state'; readonly state: YkdState } | { readonly kind: 'attempt' }
 
-/** Undefined when malformed. */
+/** Decodes a ykd message; undefined if it is malformed. */
 export function readYkdMessage(buf: Uint8Array, off: number, len: number, little: boolean): YkdMessage | undefined {
   if (len < YKD_ATTEMPT_LENGTH) return undefined
   const id = readS32(buf, off, little)

@@ -78,7 +78,7 @@ export class HostHmac implements Hmac {
   }
 
   digest(from: number, length: number, to: number): void {
-    // With the key each time: without one, the providers of early 3.0 releases do not reset the context.
+    // Pass the key each time: without one, the providers of early OpenSSL 3.0 releases do not reset the context.
     must(this.#library.EVP_MAC_init(this.#context, this.#keyAddress, this.#key.length, 0))
     must(this.#library.EVP_MAC_update(this.#context, from, length))
     must(this.#library.EVP_MAC_final(this.#context, to, this.#scratch.address, this.#digestBytes))

@@ -14,7 +14,7 @@ export class NodePrimitives implements Primitives {
   readonly #digestBytes: number
   readonly #key: Buffer
 
-  /** Without a cipher, it only signs. Throws UnavailableAlgorithmError. */
+  /** Without a cipher, packets are only signed. Throws UnavailableAlgorithmError. */
   constructor(cipher: Cipher | undefined, hash: string, digestBytes: number, key: Buffer) {
     this.#cipher = cipher?.name ?? ''
     this.#cipherKey = key.subarray(0, cipher?.keyBytes)

@@ -37,7 +37,7 @@ export class OpenSslPrimitives implements Primitives {
   readonly #scratch: NativeMemory
   readonly #length: number
 
-  /** Without a cipher, it only signs. Throws UnavailableAlgorithmError. */
+  /** Without a cipher, packets are only signed. Throws UnavailableAlgorithmError. */
   constructor(
     library: CipherFunctions,
     cipher: LoadedCipher | undefined,

@@ -19,11 +19,11 @@ export interface PacketSecurityOptions {
   readonly key: Uint8Array
   /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
-  /** False: node:crypto even where OpenSSL can be called directly. For tests. */
+  /** Tests set this to false to force node:crypto instead of direct OpenSSL calls. */
   readonly direct?: boolean
 }
 
-/** Undefined when packets travel in the clear: cipher and hash none. Throws UnavailableAlgorithmError. */
+/** Creates knet's packet security; undefined if both cipher and hash are none. Throws UnavailableAlgorithmError. */
 export function createPacketSecurity(options: PacketSecurityOptions): PacketSecurity | undefined {
   const { model, cipher, hash, key, direct } = options
   if (cipher === 'none' && hash === 'none') return undefined

@@ -15,7 +15,7 @@ export interface SealedPacketsOptions {
   readonly block: number
   /** The digest length; 0 without a digest. */
   readonly digest: number
-  /** Undefined where packets are neither encrypted nor signed. */
+  /** The cipher and digest; undefined if packets are neither encrypted nor signed. */
   readonly primitives: Primitives | undefined
   /** The source of salts. Defaults to the system's random generator. */
   readonly salts: SaltSource | undefined

@@ -14,7 +14,7 @@ const TYPE_SOBER = 0
 const TYPE_NSS = 1
 const TYPE_BYTES = 1
 
-/** Place of the salt, behind the digest. */
+/** The offset of the salt, which follows the digest. */
 const SALT = SOBER_HEADROOM - SALT_BYTES
 const BLOCK = 16
 /** The number of leading bytes of the ring's key that the NSS packet type uses to encrypt and sign. */
@@ -29,7 +29,7 @@ export interface Security1xOptions {
   readonly key: Uint8Array
   /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
-  /** False: node:crypto even where OpenSSL can be called directly. For tests. */
+  /** Tests set this to false to force node:crypto instead of direct OpenSSL calls. */
   readonly direct?: boolean
 }
 

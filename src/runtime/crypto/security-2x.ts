@@ -21,7 +21,7 @@ export interface Security2xOptions {
   readonly key: Uint8Array
   /** The source of salts. Defaults to the system's random generator; tests override it to reproduce a packet. */
   readonly salts?: SaltSource
-  /** False: node:crypto even where OpenSSL can be called directly. For tests. */
+  /** Tests set this to false to force node:crypto instead of direct OpenSSL calls. */
   readonly direct?: boolean
 }
 

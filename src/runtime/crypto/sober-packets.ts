@@ -42,7 +42,7 @@ export class SoberPackets {
     this.#memory.fill(0, TEXT, TEXT + key.length)
   }
 
-  /** Seals the `length` bytes behind the headroom, in place; the packet begins at `off` and ends with them. */
+  /** Encrypts and signs the `length` bytes after the headroom, in place. The packet starts at `off`. */
   seal(bytes: Uint8Array, off: number, length: number): void {
     if (length > TEXT_MAX) throw new RangeError(`${length} bytes are too many for a datagram`)
     this.#salts(this.#memory, SALT)
@@ -54,8 +54,8 @@ export class SoberPackets {
   }
 
   /**
-   * Opens a packet in place: the text is then behind the headroom. False, and nothing is changed, where its digest is
-   * wrong.
+   * Authenticates and decrypts a packet in place, leaving the plaintext after the headroom. Returns false, and changes
+   * nothing, if the digest is wrong.
    */
   open(bytes: Uint8Array, off: number, length: number): boolean {
     const text = length - SOBER_HEADROOM

@@ -11,13 +11,13 @@ const BLOCK = 64
 const INNER_PAD = 0x36363636
 const OUTER_PAD = 0x5c5c5c5c
 
-/** Moves and signs the bytes of one message, which always begins at the same place of the memory. */
+/** Copies and signs the bytes of one message, which always starts at the same offset in the cipher's memory. */
 export interface SoberWorkspace {
-  /** Copies `length` bytes into the memory, to the place `to`. */
+  /** Copies `length` bytes into the cipher's memory at offset `to`. */
   read(bytes: Uint8Array, off: number, length: number, to: number): void
-  /** Copies `length` bytes out of the memory, from the place `from`. */
+  /** Copies `length` bytes out of the cipher's memory from offset `from`. */
   write(from: number, length: number, bytes: Uint8Array, off: number): void
-  /** Writes the digest of the first `length` bytes of the message to `bytes`. The key: 16 bytes at the place `key`. */
+  /** Writes the digest of the message's first `length` bytes to `bytes`, using the 16-byte key at offset `key`. */
   sign(key: number, length: number, bytes: Uint8Array, off: number): void
 }
 
@@ -30,7 +30,7 @@ export class DirectWorkspace implements SoberWorkspace {
   readonly #functions: Sha1Functions
   readonly #words: Int32Array
   readonly #address: number
-  /** A context as SHA1_Init leaves it, and the one in use behind it. */
+  /** The offsets of a freshly initialized SHA-1 context, and of the working copy after it. */
   readonly #blank: number
   readonly #context: number
   readonly #outer: number

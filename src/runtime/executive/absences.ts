@@ -107,7 +107,7 @@ export class Absences implements LoopWorker {
   #tell(nodeId: number, refusals: readonly Refusal[], heard: number): void {
     const { transport, map, log } = this.#options
     const mtu = this.#options.mtu()
-    // It may be part of the ring that is forming. The MTU watch reports a stall that lasts.
+    // During a stall, the node may be part of the ring being formed. The MTU watch reports a stall that lasts.
     if (mtu.stall !== undefined && refusals.length === 0 && !mtu.paths.some(path => path.nodeId === nodeId)) return
     const links = transport.readings().filter(link => link.nodeId === nodeId)
     const { summary } = explainAbsence({

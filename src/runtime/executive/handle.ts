@@ -132,7 +132,7 @@ export class ExecutiveThread implements ExecutiveHandle {
   }
 
   snapshot(): Promise<NodeSnapshot> {
-    if (this.#ended) return Promise.reject(new Error('the executive has ended'))
+    if (this.#ended) return Promise.reject(new Error('the ring thread has exited'))
     this.#snapshot ??= new Promise(resolve => {
       this.#snapshotTaken = resolve
       this.#post({ type: 'snapshotWanted' })

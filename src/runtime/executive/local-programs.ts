@@ -110,7 +110,8 @@ export class LocalPrograms {
 
   send(client: LocalClient, kind: 'answer' | 'event', bytes: Uint8Array): void {
     if (this.#clients.get(client.serial) !== client) return
-    if (!this.#options.tell({ kind, id: client.serial, bytes })) this.drop(client, 'its events are not read')
+    if (!this.#options.tell({ kind, id: client.serial, bytes }))
+      this.drop(client, 'the client does not read its events')
   }
 
   drop(client: LocalClient, reason: string): void {

@@ -8,7 +8,7 @@
 //
 // Each request is performed once, in order; COMPLETED counts them. When one fails, FAILED holds its code and the
 // executive waits until the user's side has set it back to zero. Answers to safe sends work the same way, so that they
-// come even while nobody reads events: ANSWERED counts them, DOUBTFUL has those that some nodes may lack.
+// come even while events are not read: ANSWERED counts them, DOUBTFUL has those that some nodes may lack.
 //
 // The rings start small. When one is full, the user's side allocates a larger memory of the same layout and hands it
 // over. Each writer moves to its new ring, and each reader follows when it has emptied the old one. The control words

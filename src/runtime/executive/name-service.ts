@@ -17,7 +17,7 @@ export interface Limits {
 /** The exit status of getent for an unknown name. */
 const UNKNOWN = 2
 
-/** The addresses of a name, in the order of the resolver; none when it is unknown or the answer is late. */
+/** Resolves a name to its addresses, in resolver order; empty if it is unknown or the lookup times out. */
 export async function addressesOfName(name: string, limits: Limits = {}): Promise<readonly string[]> {
   // Old versions of getent do not know the option. Without it they leave out families that this host has no address of.
   for (const options of [['--no-addrconfig'], []]) {
@@ -29,7 +29,7 @@ export async function addressesOfName(name: string, limits: Limits = {}): Promis
   return (found ?? []).map(each => each.address)
 }
 
-/** The name of an address; undefined when it has none or the answer is late. */
+/** Resolves an address to its name; undefined if it has none or the lookup times out. */
 export async function nameOfAddress(address: string, limits: Limits = {}): Promise<string | undefined> {
   const lines = await getent(['hosts', '--', address], limits)
   if (lines !== undefined) return lines[0]?.[1]

@@ -1,4 +1,4 @@
-// The state of the running node as plain data for the main thread. In: the node, its transport, the programs that are
+// The state of the running node as plain data for the main thread. In: the node, its transport, the clients that are
 // served. Out: a snapshot. Runs in the executive, between two turns: it reads counters and copies short lists.
 
 import {

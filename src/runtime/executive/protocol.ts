@@ -77,7 +77,7 @@ export type FromExecutive =
   | { readonly type: 'deathNotice'; readonly notice: PreparedNotice | undefined }
   /** A message from a service to the in-process client. */
   | { readonly type: 'service'; readonly message: FromService }
-  /** An administrator wants flight data to be written. */
+  /** An administrator has requested a dump of the flight data. */
   | { readonly type: 'flightDataWanted' }
   /** Requests for the main thread; see MainThreadTasks. */
   | { readonly type: 'readConfiguration' }

@@ -26,7 +26,7 @@ interface SystemCallFailure {
   readonly errno: number
 }
 
-/** True when the thread runs round robin now. */
+/** Applies the scheduling configuration. Returns true if the thread now uses round-robin scheduling. */
 export function applyScheduling(wish: SchedulingConfiguration, calls: SchedulingCalls, log: LogSink): boolean {
   if (!wish.roundRobin) {
     const nice = wish.priority === 'max' ? NICE_HIGHEST : wish.priority === 'min' ? NICE_LOWEST : wish.priority

@@ -44,7 +44,7 @@ export interface ExecutiveListener {
   synchronized(): void
   /** The membership has changed, and why. */
   membershipExplained?(record: MembershipRecord): void
-  /** An administrator wants flight data to be written. */
+  /** Called when an administrator requests a dump of the flight data. */
   flightDataWanted?(): void
   ended(end: ExecutiveEnd): void
 }

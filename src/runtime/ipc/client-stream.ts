@@ -1,4 +1,4 @@
-// The stream socket of a program's connection (spec: ipc 4, 9): it carries the handshake, then one byte per event, and
+// The stream socket of a client's connection (spec: ipc 4, 9): it carries the handshake, then one byte per event, and
 // it closes when the server stops. In: the location of the server. Out: the handshake response; calls of the owner.
 
 import { Socket, type SocketConstructorOpts } from 'node:net'

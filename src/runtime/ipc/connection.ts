@@ -47,7 +47,7 @@ export interface ConnectionOwner {
   eventAllowance(waitingBytes: number): number
   /** Counts waiting events, of all connections. */
   countWaiting(bytes: number): void
-  /** Called when the client has so many unread events that its multicasts are refused. */
+  /** Called when the client's multicasts are first refused because it has too many unread events. */
   refusing(connection: Connection, bytes: number): void
   /** False once this turn's write budget is used up; remaining events wait for the next turn. */
   readonly mayWrite: boolean

@@ -26,7 +26,7 @@ export const HANDSHAKE_TIMEOUT_MS = 5000
 /** Maximum pending handshakes. Beyond it the oldest is closed, so that idle clients cannot lock out others. */
 export const HANDSHAKES_MAX = 256
 
-/** A program has sent its request. The listener now owns the descriptor. */
+/** Called when a client has sent its handshake request. The listener now owns the descriptor. */
 export type HandshakeListener = (state: ServiceState, fd: number, program: Credentials, maxMessage: number) => void
 
 interface Pending {

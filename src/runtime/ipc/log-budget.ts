@@ -1,9 +1,9 @@
-// Prevents programs from flooding the log: passes a limited number of lines per second, and reports how many were
+// Prevents clients from flooding the log: passes a limited number of lines per second, and reports how many were
 // suppressed. In: lines, the time. Out: lines.
 
 import type { LogLevel } from '../../base/log-types.js'
 
-/** Enough for real trouble, but not for a program that retries as fast as it can. */
+/** The log budget: enough for real problems, but not for a client that retries in a tight loop. */
 export const LINES_PER_SECOND = 50
 const WINDOW_MS = 1000
 
@@ -23,7 +23,7 @@ export class LogBudget {
       this.#windowEnd = now + WINDOW_MS
       this.#written = 0
       this.#suppressed = 0
-      if (suppressed > 0) this.#log('warning', `Messages about programs were suppressed. suppressed=${suppressed}`)
+      if (suppressed > 0) this.#log('warning', `Messages about clients were suppressed. suppressed=${suppressed}`)
     }
     if (this.#written === LINES_PER_SECOND) {
       this.#suppressed++

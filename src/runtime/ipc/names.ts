@@ -4,14 +4,14 @@
 import { existsSync } from 'node:fs'
 import type { UnixAddress } from '../../base/sys/unix-socket.js'
 
-/** If this file exists, every program on the host looks for sockets in the file system. */
+/** If this file exists, every client on the host looks for sockets in the file system. */
 export const FORCE_FILESYSTEM_FILE = '/etc/libqb/force-filesystem-sockets'
 /** Debian builds libqb with the first directory, its authors with the second. */
 const DEBIAN_SOCKET_DIRECTORY = '/tmp'
 const SOCKET_DIRECTORY = '/var/run'
 const DEBIAN_MARK = '/etc/debian_version'
 
-/** Where programs of this host look for a daemon: in a directory, or (undefined) in the abstract name space. */
+/** The directory in which clients on this host look for a daemon's sockets; undefined for the abstract namespace. */
 export function hostSocketDirectory(exists: (path: string) => boolean = existsSync): string | undefined {
   if (!exists(FORCE_FILESYSTEM_FILE)) return undefined
   return exists(DEBIAN_MARK) ? DEBIAN_SOCKET_DIRECTORY : SOCKET_DIRECTORY

@@ -7,7 +7,7 @@ import { SpareCore } from '../../base/sys/spare-core.js'
 
 /** Longest wait for one request. */
 export const AWAIT_MS = 0.03
-/** After this time the loop looks at its descriptors, however many requests come: the token may be there. */
+/** After this time, the loop polls its descriptors however many requests arrive, because the token may be waiting. */
 export const STAY_MS = 0.05
 /**
  * The last part of each period passes without waiting, so that the thread sleeps now and then: Linux stops threads of

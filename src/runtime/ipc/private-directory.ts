@@ -1,5 +1,5 @@
 // The directory with the files of one connection (spec: ipc 4.5, 5.4, 10.4). The daemon creates and fills it before the
-// program gets access. Afterwards the program may change anything in it, so files are checked before they are removed.
+// client gets access. Afterwards the client may change anything in it, so files are checked before they are removed.
 
 import {
   chmodSync,
@@ -64,7 +64,7 @@ export class PrivateDirectory {
     return fd
   }
 
-  /** Gives the program access. */
+  /** Gives the client access to the directory. */
   handOver(owner: Credentials): void {
     chmodSync(this.path, DIRECTORY_MODE)
     allowed(() => chownSync(this.path, owner.uid, owner.gid))
@@ -79,7 +79,7 @@ export class PrivateDirectory {
       return
     }
     try {
-      // A program may have put another directory of its choice in this place.
+      // The client may have replaced the directory with another one.
       if (identity(fd) !== this.#identity) return
       for (const name of this.#files.toReversed()) native().unlinkat(fd, name, 0)
     } finally {

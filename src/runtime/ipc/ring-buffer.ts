@@ -25,7 +25,7 @@ const FIRST = 0x100
 const LAST = 0x200
 const KIND_MASK = 0xff
 /**
- * The rest of the ring up to its end is unused; the next chunk stands at the beginning. Kinds of messages are not 0.
+ * A chunk kind that marks the rest of the ring as unused; the next chunk is at the start. Message kinds are never 0.
  */
 const SKIP = 0
 

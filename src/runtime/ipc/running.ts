@@ -1,4 +1,4 @@
-/** Whether a process with this id exists on this host, whoever owns it. */
+/** Whether a process with this id exists on this host, regardless of its owner. */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0)

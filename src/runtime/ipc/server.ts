@@ -393,8 +393,8 @@ export class IpcServer implements ConnectionOwner {
     if (this.#acceptAt !== Number.POSITIVE_INFINITY) return
     const message =
       errno === Errno.EMFILE || errno === Errno.ENFILE
-        ? 'No file descriptor is left for new connections of programs'
-        : `Cannot accept new connections of programs: ${sysError(errno, 'accept').message}`
+        ? 'No file descriptor is left for new client connections'
+        : `Cannot accept new client connections: ${sysError(errno, 'accept').message}`
     this.#log.write(now, 'error', message)
     for (const { listener } of this.#services.values()) this.loop.removeFd(listener)
     this.#acceptAt = now + ACCEPT_PAUSE_MS
@@ -447,7 +447,7 @@ export class IpcServer implements ConnectionOwner {
     const left = this.#descriptorLimit - newest
     const refusing = this.#refusing ? left <= 2 : left <= 1
     if (refusing && !this.#refusing)
-      this.#log.write(this.#now, 'error', 'Few file descriptors are left: refusing new connections of programs')
+      this.#log.write(this.#now, 'error', 'Few file descriptors are left: refusing new client connections')
     this.#refusing = refusing
     return refusing
   }
@@ -474,7 +474,7 @@ export class IpcServer implements ConnectionOwner {
     }
   }
 
-  /** Logs why a program cannot connect. Returns the negated error number. */
+  /** Logs why a client cannot connect. Returns the negated errno. */
   #refused(program: Credentials, state: ServiceState, error: unknown): number {
     const reason = negativeErrno(error)
     const { message } = error as Error
@@ -485,7 +485,7 @@ export class IpcServer implements ConnectionOwner {
 
 /** The memory of the host, or the container's limit if that is lower. */
 function availableMemory(): number {
-  // 0 or a huge number where there is no limit.
+  // constrainedMemory() returns 0 or a huge number if there is no limit.
   const limit = process.constrainedMemory()
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }

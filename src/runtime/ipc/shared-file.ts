@@ -28,12 +28,12 @@ export interface SharedFile {
  * arguments.
  */
 export function openSharedFile(path: string, length: number, program: Credentials): SharedFile {
-  if (!PATH.test(path)) throw new RangeError(`'${path}' is not a file of zero copy`)
+  if (!PATH.test(path)) throw new RangeError(`'${path}' is not a zero-copy file`)
   const fd = openSync(path, constants.O_RDWR | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
     const file = fstatSync(fd)
     if (!file.isFile() || file.nlink !== 1 || (file.uid !== program.uid && program.uid !== 0))
-      throw new RangeError(`'${path}' does not belong to the program`)
+      throw new RangeError(`'${path}' does not belong to the client`)
     unlinkSync(path)
     if (file.size < length) throw new RangeError(`'${path}' has only ${file.size} bytes`)
     if (buffers >= BUFFERS_MAX) throw new RangeError(`all ${BUFFERS_MAX} buffers are in use`)

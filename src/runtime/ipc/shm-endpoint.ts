@@ -1,5 +1,5 @@
 // The server's end of a connection over shared memory: three rings in six files of a private directory, mapped into one
-// slot of the arena (spec: ipc 7). In: credentials, sizes. Out: an endpoint. The program owns the files and may damage
+// slot of the arena (spec: ipc 7). In: credentials, sizes. Out: an endpoint. The client owns the files and may damage
 // them; any damage is reported as a fault.
 
 import { closeSync } from 'node:fs'

@@ -19,7 +19,7 @@ export interface RingPlace {
   readonly header: number
   readonly data: number
   readonly dataBytes: number
-  /** Longest message. */
+  /** The maximum message size, in bytes. */
   readonly maxMessage: number
 }
 

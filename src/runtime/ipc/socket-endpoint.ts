@@ -18,7 +18,7 @@ const LEVEL_WORD = ControlFile.level >> 2
 const REQUESTS_WORD = ControlFile.requests >> 2
 const RESPONSES_WORD = ControlFile.responses >> 2
 const EVENTS_WORD = ControlFile.events >> 2
-/** Maximum number of datagrams from other programs that are discarded per call. */
+/** Maximum number of datagrams from other clients that are discarded per call. */
 const STRANGERS_PER_LOOK = 16
 const NOTHING = new Uint8Array(0)
 
@@ -152,7 +152,7 @@ export class SocketEndpoint implements IpcEndpoint {
     bodyLen: number,
   ): SendResult {
     if (!this.#eventConnected) {
-      // Programs bind their socket after the handshake: until then events wait.
+      // Clients bind their socket after the handshake: until then events wait.
       if (connectDatagram(this.eventFd, `${this.#name}-event`) < 0) return 'full'
       this.#eventConnected = true
     }

@@ -1,7 +1,7 @@
-// Removes the connection directories of a corosync-ts daemon that was killed together with its programs (spec: ipc
+// Removes the connection directories of a corosync-ts daemon that was killed together with its clients (spec: ipc
 // 10.6): each one occupies 3 MiB of memory. Other libqb servers use the same names, and process ids are not unique
 // among containers that share /dev/shm. So each ring has a mark of its daemon, and a directory is removed only if the
-// marked daemon is certainly no longer running. Programs that outlive their daemon remove the files and leave an empty
+// marked daemon is certainly no longer running. Clients that outlive their daemon remove the files and leave an empty
 // directory, which is removed as well. In: the parent directory. Out: the number of removed directories.
 
 import {

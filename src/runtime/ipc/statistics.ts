@@ -1,4 +1,4 @@
-// Counters of one connection and the name of its program (spec: ipc 13.5).
+// The counters of one connection, and the name of its client process (spec: ipc 13.5).
 
 import { readFileSync } from 'node:fs'
 import type { IpcStatistics } from './types.js'

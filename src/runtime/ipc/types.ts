@@ -1,4 +1,4 @@
-// The interface between the IPC server and its owner (spec: ipc): the calls in both directions about programs and their
+// The interface between the IPC server and its owner (spec: ipc): the calls in both directions about clients and their
 // requests. Only the owner knows the contents of requests, responses and events.
 
 import type { SharedFile } from './shared-file.js'
@@ -13,7 +13,7 @@ export interface Credentials {
   readonly gid: number
 }
 
-/** One program's connection to one service. */
+/** One client's connection to one service. */
 export interface IpcConnection extends Credentials {
   /** An ascending number that is unique for the lifetime of the server. */
   readonly serial: number
@@ -36,7 +36,7 @@ export interface IpcConnection extends Credentials {
 
 /** Counters of one connection (spec: ipc 13.5). */
 export interface IpcStatistics {
-  /** Short name of the program, at most 15 characters; empty where it cannot be known. */
+  /** The client's process name, at most 15 characters; empty if it is unknown. */
   readonly processName: string
   /** 1 while events wait in memory. */
   queueing: number
@@ -54,19 +54,22 @@ export interface IpcStatistics {
   flowControlCount: number
 }
 
-/** How many requests of a connection are taken per turn, and the level that programs see (spec: ipc 12). */
+/**
+ * A service's rate, which sets the requests served per connection and turn, and the flow control level that clients see
+ * (spec: ipc 12).
+ */
 export type IpcRate = 'fast' | 'normal' | 'slow' | 'off' | 'off2'
 
 /** The owner's side. All calls come from within `IpcServer.work` or the handler of a descriptor. */
 export interface IpcOwner {
-  /** 0 to accept the program, or the negative error number with which it is refused. */
+  /** Returns 0 to accept the client, or the negative errno with which it is refused. */
   admit(service: string, program: Credentials): number
   connected(connection: IpcConnection): void
   /**
    * A request with a valid header: at least 16 bytes, and its size field is `len`. The bytes are valid during the call,
-   * in memory that the program can change. Return false if the request cannot be accepted now because the cluster ring
+   * in memory that the client can change. Return false if the request cannot be accepted now because the cluster ring
    * is busy. It then waits in the endpoint, with all later requests of the connection, and is offered again after
-   * `IpcServer.resume()`. So no accepted request is lost, and a program notices the delay when its own ring is full.
+   * `IpcServer.resume()`. So no accepted request is lost, and a client notices the delay when its own ring is full.
    */
   request(connection: IpcConnection, buf: Uint8Array, off: number, len: number): boolean
   /** Called once for each connection that was reported to `connected`. */

@@ -91,7 +91,7 @@ export class Logger {
   }
 
   /**
-   * Opens every file again by name, after a rotation. Throws LogFileError; the other files are reopened all the same.
+   * Opens every file again by name, after a rotation. Throws LogFileError; the other files are still reopened.
    */
   reopen(): void {
     let failure: unknown

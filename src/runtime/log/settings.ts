@@ -41,7 +41,7 @@ export const DEFAULT_LOGGING: LoggingConfiguration = {
   subsystems: new Map(),
 }
 
-/** The place of a level in LOG_LEVELS: the larger, the more verbose. */
+/** The index of a level in LOG_LEVELS; higher is more verbose. */
 export function levelRank(level: LogLevel): number {
   return LOG_LEVELS.indexOf(level)
 }

@@ -25,7 +25,7 @@ export class LogFile {
   #cutOff = false
   lostLines = 0
 
-  /** Throws LogFileError. */
+  /** Opens the file for appending. Throws LogFileError. */
   constructor(path: string) {
     this.path = path
     this.#fd = open(path)

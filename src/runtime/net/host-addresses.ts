@@ -13,7 +13,7 @@ export function hostAddresses(): InterfaceAddress[] {
   }
 }
 
-/** As far as Node.js shows them: only interfaces that are up and have a carrier. */
+/** The addresses that node:os reports, which covers only interfaces that are up and have a carrier. */
 function addressesOfNode(): InterfaceAddress[] {
   return Object.entries(networkInterfaces()).flatMap(([name, entries = []]) =>
     entries.flatMap(entry => {

@@ -82,7 +82,7 @@ export class SendRuns {
     this.#used += len
   }
 
-  /** Whether the run behind this one is a single frame that can go as the end of it. */
+  /** Whether the next run is a single frame that can be sent as the last segment of this run. */
   takesNext(run: number): boolean {
     const next = run + 1
     const length = this.lengths[run]!

@@ -12,33 +12,33 @@ export type Departure =
   | 'removed'
   /** A reload removed this node from the nodelist. */
   | 'dismissed'
-  /** Its host answers, but the daemon's port is closed. */
+  /** The node's host responds, but the daemon's port is closed. */
   | 'ended'
-  /** Its host answers, but its daemon sends nothing. */
+  /** The node's host responds, but its daemon sends nothing. */
   | 'frozen'
-  /** Neither its daemon nor its host answers. */
+  /** Neither the node's daemon nor its host responds. */
   | 'silent'
-  /** It runs, but the network is cut between some nodes, so not all of them can be in one ring. */
+  /** The node is running, but a partial network partition prevents all nodes from being in one ring. */
   | 'parted'
-  /** Its packets arrive here, but it does not receive those of this node. */
+  /** The departed node's packets arrive here, but it does not receive this node's. */
   | 'deaf'
   /** The network between it and this node loses too much. */
   | 'lossy'
   /** The network of this node loses too much, to every other node. */
   | 'ownLoss'
-  /** Its messages did not arrive here, though the token did. */
+  /** The node's messages did not arrive here, although the token did. */
   | 'unreceived'
-  /** Its packets arrive, but are rejected: another key, protocol, address or id. */
+  /** The node's packets arrive, but are rejected because of another key, protocol, address or id. */
   | 'barred'
-  /** Its links work, but it takes no part in forming a ring. */
+  /** The node's links work, but it takes no part in forming a ring. */
   | 'stuck'
   /** This node itself was paused. */
   | 'pause'
   /** Another member declared it failed. */
   | 'refused'
-  /** It declared this node failed. */
+  /** The departed node declared this node failed. */
   | 'turned'
-  /** Without measured links: its host answers, but its daemon does not. */
+  /** On a transport without link measurements: the node's host responds, but its daemon does not. */
   | 'gone'
   /** Like `gone`, and another node uses its id. */
   | 'doubled'

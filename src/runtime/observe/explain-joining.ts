@@ -26,14 +26,14 @@ export interface JoiningFacts {
   /** Rejected packets of all senders. */
   readonly refusals: readonly Refusal[]
   readonly transport: string
-  /** The kernel of its host answers on at least one address. */
+  /** True if the node's host responds on at least one address. */
   readonly hostAnswers: boolean
   /** If it was a member: why it left, and which node declared it failed. */
   readonly departure?: Departure
   readonly refusedBy?: number | undefined
   /** The pairs of nodes that could not reach each other when it left, as text. */
   readonly cuts?: readonly string[]
-  /** Undefined if the daemon does not report it. */
+  /** The MTU findings; undefined if the daemon does not report them. */
   readonly mtu?: MtuReport | undefined
 }
 

@@ -58,8 +58,8 @@ const WORDS: Readonly<
   parted: ['was lost to a cut in the network', 'were lost to a cut in the network'],
   turned: ['declared this node failed', 'declared this node failed'],
   gone: [
-    'stopped answering, but its host answers: its daemon has stopped, is frozen, or is cut off',
-    'stopped answering, but their hosts answer: their daemons have stopped, are frozen, or are cut off',
+    'stopped answering, but its host answers: its daemon has stopped, is frozen, or is partitioned',
+    'stopped answering, but their hosts answer: their daemons have stopped, are frozen, or are partitioned',
   ],
 }
 

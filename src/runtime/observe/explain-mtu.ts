@@ -33,7 +33,7 @@ export const MTU_MIN = 576
 /** The sentence names this many nodes, to fit a log line; the details have all. */
 const NODES_NAMED = 8
 
-/** Undefined if nothing points to the MTU. */
+/** Explains an MTU problem; undefined if nothing points to one. */
 export function explainMtu(report: MtuReport): Explanation | undefined {
   const { paths, key, stall, echoPasses } = report
   if (paths.length > 0) {

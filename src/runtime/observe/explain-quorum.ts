@@ -41,7 +41,7 @@ export interface VoteFacts {
     readonly name: string
     /** False if other settings contradict the device. */
     readonly usable: boolean
-    /** Its daemon is connected to this node. */
+    /** True if the quorum device's daemon is connected to this node. */
     readonly registered: boolean
     readonly alive: boolean
     readonly castsVote: boolean
@@ -72,7 +72,7 @@ export function explainQuorum(facts: QuorumFacts): Explanation {
   }
 }
 
-/** The facts as data, for programs. */
+/** The quorum facts in machine-readable form. */
 export function quorumData({ votes, ...facts }: QuorumFacts): object {
   return { ...facts, ...votes }
 }

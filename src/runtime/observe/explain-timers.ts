@@ -83,7 +83,7 @@ export function explainTimers(facts: TimerFacts): Explanation {
   }
   if (facts.removesEarly?.silentHosts) {
     details.push(
-      `a silent host is removed within 1.5 s, but may believe in its quorum for ${token + consensus} ms (totem.remove_silent_hosts)`,
+      `a silent host is removed within 1.5 s, but may still report quorum for ${token + consensus} ms (totem.remove_silent_hosts)`,
     )
   }
   details.push(...advice(facts))
@@ -99,7 +99,7 @@ function formulasOf({ wire = '' }: TimerFacts): Readonly<Record<string, string>>
   return OLD_FORMULAS[wire] ?? FORMULAS
 }
 
-/** The timers as data, for programs. */
+/** The timers in machine-readable form. */
 export function timerData(facts: TimerFacts): object {
   const { rotationMs, latencyMs, standstillMs, removesEarly } = facts
   return { values: timersOf(facts), rotationMs, latencyMs, standstillMs, ...(removesEarly && { removesEarly }) }

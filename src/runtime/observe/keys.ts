@@ -1,4 +1,4 @@
-// Keys of the stats map under which programs find the explanations of this node. Most values are JSON texts.
+// The keys of the stats map under which clients find this node's explanations. Most values are JSON strings.
 
 /**
  * The key prefix of membership records, followed by an index from 0, newest first. Each value is a MembershipRecord.

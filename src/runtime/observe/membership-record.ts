@@ -1,5 +1,5 @@
 // The facts about one membership change, as plain data. membership-journal.ts writes them, explain-membership.ts makes
-// sentences of them, and programs read them as JSON (docs/reference/monitoring.md). Fields may be added, but never
+// sentences of them, and clients read them as JSON (docs/reference/monitoring.md). Fields may be added, but never
 // change their meaning.
 
 import type { GatherReason } from '../../engine/totem/events.js'
@@ -31,7 +31,7 @@ export interface Ground {
     | 'hostRefuses'
     /** Node `by` has seen that the hosts of these nodes answer nothing. */
     | 'hostUnanswering'
-    /** This node left the ring to the others, because it does not hear these nodes. */
+    /** This node withdrew from the ring in favour of the others, because it receives nothing from these nodes. */
     | 'yielded'
     /** This node waited `ms` longer for consensus, because it had been paused, or its socket had overflowed. */
     | 'waitedAfterPause'
@@ -125,7 +125,7 @@ export interface MembershipRecord {
   /** When the new ring was formed: ms since 1970. */
   readonly time: number
   readonly localNodeId: number
-  /** Undefined for the first ring. */
+  /** The previous ring; undefined for the first one. */
   readonly before: RingMembers | undefined
   readonly after: RingMembers
   readonly joined: readonly number[]

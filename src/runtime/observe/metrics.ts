@@ -161,11 +161,11 @@ function ringMetrics(
 
 function sharedMetrics(out: Writer, { shared }: NodeSnapshot): void {
   if (shared === undefined) return
-  out.gauge('corosync_shared_locks', 'Locks that programs hold.', shared.locks)
-  out.gauge('corosync_shared_lock_waiters', 'Requests for locks that wait.', shared.lock_waiters)
-  out.gauge('corosync_shared_orphaned_locks', 'Locks that have outlived their programs.', shared.orphaned_locks)
+  out.gauge('corosync_shared_locks', 'Locks that clients hold.', shared.locks)
+  out.gauge('corosync_shared_lock_waiters', 'Lock requests that are waiting.', shared.lock_waiters)
+  out.gauge('corosync_shared_orphaned_locks', 'Orphaned locks, whose holders have exited.', shared.orphaned_locks)
   out.gauge('corosync_shared_leaders', 'Elections that have a leader.', shared.leaders)
-  out.gauge('corosync_shared_jobs', 'Jobs in queues, with those in work.', shared.jobs)
+  out.gauge('corosync_shared_jobs', 'Jobs in queues, including those in progress.', shared.jobs)
   out.gauge('corosync_shared_dead_letters', 'Jobs that are no longer retried.', shared.dead_letters)
   out.gauge('corosync_shared_map_entries', 'Entries of shared maps.', shared.map_entries)
   out.gauge('corosync_shared_retained_events', 'Events that channels retain.', shared.retained_events)

@@ -54,7 +54,7 @@ export interface TimerProposal {
 
 const CONSENSUS_PER_TOKEN = 1.2
 /**
- * Token and consensus may take this share of the watchdog's time. The rest is for forming the ring, for programs to
+ * Token and consensus may take this share of the watchdog's time. The rest is for forming the ring, for clients to
  * recover, and for the time since the watchdog was last fed.
  */
 const WATCHDOG_SHARE = 0.75
@@ -196,7 +196,7 @@ function watchdogWarnings({ effective, watchdog }: ProposalFacts): string[] {
     totalMs < timeoutMs
       ? `${gap}; only ${timeoutMs - totalMs} ms of ${time} remain, so healthy hosts may be rebooted`
       : `${gap}; that uses up ${time}, so healthy hosts can be rebooted`,
-    `a node that is cut off reports its old quorum for as long, so its watchdog may fire only ${totalMs + timeoutMs} ms after the cut`,
+    `a partitioned node reports its old quorum for as long, so its watchdog may fire only ${totalMs + timeoutMs} ms after the cut`,
   ]
 }
 

@@ -46,7 +46,7 @@ export class TraceReader {
     this.#file = file
   }
 
-  /** A whole line, without its end. Throws FormatError, with file and line. */
+  /** Parses one complete line, without its newline. Throws FormatError, with file and line. */
   take(text: string): void {
     this.#line++
     if (this.#half !== undefined) {

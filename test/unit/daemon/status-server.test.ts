@@ -177,11 +177,11 @@ describe('the status server', () => {
   it('says with status 503 why there is no answer', async () => {
     const port = await freePort()
     const failing = await serve(port, () => {
-      throw new Error('the executive has ended')
+      throw new Error('the ring thread has exited')
     })
     for (const path of ['/metrics', '/status.json']) {
       const answer = await fetch(`http://127.0.0.1:${port}${path}`)
-      assert.deepEqual([answer.status, await answer.text()], [503, 'the executive has ended\n'])
+      assert.deepEqual([answer.status, await answer.text()], [503, 'the ring thread has exited\n'])
     }
     failing.close()
   })

@@ -144,7 +144,7 @@ export class PlainLink {
     this.#sockets = opened
     this.book.setScope(at.index)
     try {
-      // Without this, the kernel does not report a full transmit queue either.
+      // Without the error queue, the kernel does not report a full transmit queue either.
       opened.sender.keepErrors()
       this.receiver.use(opened, at.address)
     } catch (error) {

@@ -63,7 +63,7 @@ export class Receiver {
   readonly #stats: TransportStats
   readonly #main = new ReceiveBatch(BATCH_MESSAGES)
   readonly #rejections: RateLimitedLog
-  /** When the last datagram of each member came, by its place in the book. */
+  /** The arrival time of each member's last datagram, by address book index. */
   readonly #heardAt = new Float64Array(ADDRESS_PLACES).fill(Number.NEGATIVE_INFINITY)
   #tokens: ReceiveBatch | undefined
   #discards: ReceiveBatch | undefined

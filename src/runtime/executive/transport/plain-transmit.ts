@@ -110,7 +110,7 @@ export class Transmitter extends QueuedTransmitter {
     return SLAB_BYTES
   }
 
-  /** `more`: length of a frame behind the last run that goes with it. */
+  /** Sends the runs to one destination. `more` is the length of an extra frame that is appended to the last run. */
   #sendRuns(place: number, count: number, more: number): void {
     const { starts, lengths, segments, frames } = this.#runs
     for (let r = 0; r < count; r++) {

@@ -20,7 +20,7 @@ const ENVELOPE_MAX = 256
 
 export interface RingEnvelopeOptions {
   readonly wire: '1.4' | '2.4'
-  /** Undefined: 1.4 without secauth, whose datagrams are the messages themselves. */
+  /** The packet security; undefined for 1.4 without secauth, where messages have no envelope. */
   readonly security: DatagramSecurity | undefined
   readonly refusals: Refusals
   readonly log: LogSink

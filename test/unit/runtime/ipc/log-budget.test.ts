@@ -11,6 +11,6 @@ describe('the log of what programs do', () => {
     budget.write(1999, 'error', 'still too soon')
     assert.equal(lines.length, LINES_PER_SECOND)
     budget.write(2000, 'error', 'again')
-    assert.deepEqual(lines.slice(-2), ['warning Messages about programs were suppressed. suppressed=8', 'error again'])
+    assert.deepEqual(lines.slice(-2), ['warning Messages about clients were suppressed. suppressed=8', 'error again'])
   })
 })

@@ -583,7 +583,7 @@ describe('the IPC server', () => {
       }
       const raw = await stream()
       await until(() => log.length > 0)
-      assert.match(log.join(), /error Cannot accept new connections of programs: accept: /)
+      assert.match(log.join(), /error Cannot accept new client connections: accept: /)
       await raw.until(() => raw.closed, 'end')
       now = server.nextDeadline()
       turn()

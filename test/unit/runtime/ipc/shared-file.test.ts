@@ -60,9 +60,9 @@ describe('a file of zero copy', () => {
       [link, /ELOOP/],
       [other, /does not belong/],
       [name('g'), /ENOENT/],
-      ['/etc/hostname', /not a file of zero copy/],
-      [`${PREFIX}../../x`, /not a file of zero copy/],
-      [`/tmp/${good.slice('/dev/shm/'.length)}`, /not a file of zero copy/],
+      ['/etc/hostname', /not a zero-copy file/],
+      [`${PREFIX}../../x`, /not a zero-copy file/],
+      [`/tmp/${good.slice('/dev/shm/'.length)}`, /not a zero-copy file/],
     ]
     for (const [path, reason] of wrong) assert.throws(() => openSharedFile(path, 100, program), reason)
     const stranger = { ...program, uid: program.uid + 1 }

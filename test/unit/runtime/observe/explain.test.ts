@@ -177,7 +177,7 @@ describe('timers', () => {
     const lines = (deadDaemons: boolean, silentHosts: boolean) =>
       explainTimers({ ...facts, removesEarly: { deadDaemons, silentHosts } }).details.join('\n')
     assert.match(lines(true, false), /a dead daemon does not wait/)
-    assert.match(lines(false, true), /may believe in its quorum for 8030 ms/)
+    assert.match(lines(false, true), /may still report quorum for 8030 ms/)
     assert.doesNotMatch(lines(false, false), /totem\.remove_/)
   })
 

@@ -52,7 +52,7 @@ describe('proposed timers', () => {
   it('bring 32 nodes with the defaults within a watchdog of 60 s', () => {
     assert.deepEqual(propose({ nodes: 32, rotationMs: 6, watchdogSeconds: 60 }).text.split('\n'), [
       "warning: after a host fails, the others have no ring for 49500 ms (token + consensus); only 10500 ms of the watchdog's 60 s remain, so healthy hosts may be rebooted",
-      'warning: a node that is cut off reports its old quorum for as long, so its watchdog may fire only 109500 ms after the cut',
+      'warning: a partitioned node reports its old quorum for as long, so its watchdog may fire only 109500 ms after the cut',
       'bounds of the token timeout:',
       '  at least   1600 ms  the minimum for 32 nodes, however quiet the measured moment was',
       '  at least    120 ms  20 rotations of 6.00 ms',
