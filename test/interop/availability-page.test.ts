@@ -81,7 +81,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
   it('is linked from the status page, and takes names as text', async () => {
     await page.shows(/Applications that fail over/)
     await page.open(await page.evaluate(`document.getElementById('applications').href`))
-    await page.shows(/Everything is done, and others are ready to take over\./)
+    await page.shows(/Running, with standbys\./)
     await page.shows(/<img src=x/)
     assert.equal(await page.evaluate('window.broken ?? 0'), 0)
   })
@@ -97,7 +97,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     isActive = false
     assert.equal(await colours(/This node is cut off from the majority/), 0)
     isActive = true
-    assert.ok((await colours(/^Everything is done, and/m)) > 1)
+    assert.ok((await colours(/^Running, with standbys/m)) > 1)
     assert.equal(await page.evaluate(`lost(); ${GREEN}`), 0)
     isAnswering = false
     assert.equal(await colours(/Nothing is known here/), 0)
@@ -113,7 +113,7 @@ describe('the page of applications', { skip, timeout: 120_000 }, () => {
     world.run(120_000)
     world.cutOff('osaka')
     world.run(1000)
-    await page.shows(/No unit does the work of orders, web\.|No unit does the work of web, orders\./)
+    await page.shows(/No active unit: orders, web\.|No active unit: web, orders\./)
     await page.shows(/takes over when unit \S+ is confirmed to have stopped/)
     world.run(9000)
     await page.shows(/web\s+active on \w+ \(web-\d\)/)
