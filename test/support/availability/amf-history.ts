@@ -1,7 +1,7 @@
-// A random cluster of the availability manager's: programs crash, hang, refuse and start slowly, agents say what is not
-// true, nodes are cut off and come back, alone or all at once, and administrators interfere. In: a seed. Throws when
-// two units do work at once that one should do, work is left undone although a unit could do it, or something is
-// started without end.
+// A randomized history for the availability manager: components crash, hang, refuse and start slowly, agents send false
+// reports, nodes are partitioned and rejoin, and administrators issue commands. In: a seed. Throws if two units are
+// active for exclusive work, if work stays unassigned although a unit could take it, or if a component restarts
+// forever.
 
 import assert from 'node:assert/strict'
 import { AMF_OPERATIONS } from '../../../src/library/availability/manager/administration.js'
@@ -12,10 +12,10 @@ import { type RandomModel, randomAmfModel } from './amf-random-model.js'
 import { AmfWorld, type Outcome } from './amf-world.js'
 
 const FAULTS = 60
-/** By then everything has come to rest. */
+/** The cluster must be stable after this time. */
 const REST_MS = 60_000
 
-/** Some component that never works: it does not start, or ends when it gets work. */
+/** A permanently broken component: it fails to start, or exits when it is assigned work. */
 type Curse = { readonly component: string; readonly kind: AmfOrder['kind'] } | undefined
 
 export class AmfHistory {
@@ -127,7 +127,7 @@ export class AmfHistory {
     if (answer.isDone) this.#count(operation)
   }
 
-  /** By one whose components differ in nothing that matters here, and are others all the same. */
+  /** Replaces the model with an equivalent one whose components count as changed. */
   #replaceModel(): void {
     this.#count('other models')
     const { model } = this.#site
@@ -146,7 +146,7 @@ export class AmfHistory {
     this.world.tell('another model')
   }
 
-  /** Commands that nothing has led to, or that are out of date. */
+  /** Submits unsolicited or stale commands. */
   #lie(): void {
     this.#count('lies')
     const prng = this.#prng
@@ -156,16 +156,16 @@ export class AmfHistory {
     const isPart = [...this.world.manager.state!.parts.values()].some(({ order }) => order?.number === number)
     this.world.tell(`lies: ${number}, ${component}`)
     if (prng.chance(0.5)) this.world.submit({ do: 'error', component, recovery: 'no_recommendation' })
-    // Nobody else can know the number of an order that is being carried out.
+    // Only the executing node can know the number of an order in progress.
     else if (!isOpen && !isPart) this.world.submit({ do: 'answer', number, isDone: prng.chance(0.5) })
   }
 
-  /** All nodes are there, nothing is locked, and what was disabled is declared repaired. */
+  /** Rejoins all nodes, unlocks everything, and declares disabled entities repaired. */
   #repair(): void {
     const { world } = this
     world.tell('everything is repaired')
     world.outcomeOf = order => (this.#isCursed(order) ? 'fails' : undefined)
-    // Limits are for what happens within a time.
+    // Keep operations fast, because the restart limits count failures per time window.
     world.durationOf = () => this.#prng.int(100)
     for (const node of world.nodes) if (!world.isThere(node)) world.join(node)
     for (const name of this.#catalog.lockable) {
@@ -195,7 +195,7 @@ export class AmfHistory {
     assert.ok(standby.length >= standbyWith(able), `only ${standby.join(' ') || 'nothing'} has a standby`)
   }
 
-  /** The others of its node are lost, too, if an administrator has to repair that. */
+  /** Counts the units that a broken component disables, including the others on its node if repair is manual. */
   #unitsLostBy(curse: Curse): number {
     if (curse === undefined) return 0
     const { units, nodes, components } = this.#catalog

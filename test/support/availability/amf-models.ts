@@ -53,7 +53,7 @@ ${work.map(name => `safSi = ${name} {\n${instance[name] ?? ''}\nsafCsi = p {\nsa
 }`)
 }
 
-/** Of a text without mistakes. */
+/** Parses a model, and asserts that it is valid. */
 export function readModel(text: string): AmfModel {
   const reading = readAmfModel(text)
   assert.ok('model' in reading, 'problems' in reading ? reading.problems[0]?.message : '')

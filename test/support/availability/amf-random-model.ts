@@ -11,9 +11,9 @@ export interface RandomModel {
   readonly redundancy: RedundancyModel
   readonly units: readonly string[]
   readonly work: readonly string[]
-  /** Instances that have an active unit when so many units can work. */
+  /** The number of instances that have an active unit, given the number of usable units. */
   readonly activeWith: (units: number) => number
-  /** The same for standby units. */
+  /** The number of instances that have a standby unit, given the number of usable units. */
   readonly standbyWith: (units: number) => number
 }
 
@@ -39,7 +39,7 @@ export function randomAmfModel(prng: Prng): RandomModel {
   const nodes = Array.from({ length: 2 + prng.int(3) }, (_, i) => `n${i + 1}`)
   const hosts = nodes.flatMap(node => (prng.chance(0.3) ? [node, node] : [node]))
   const work = Array.from({ length: 1 + prng.int(4) }, (_, i) => `w${i + 1}`)
-  // Those that run only while they are active do one thing each.
+  // Components that run only while active take one assignment each.
   const isLocal = work.length === 1 && prng.chance(0.4)
   const isDouble = prng.chance(0.4)
   const types = isDouble ? ['t1', 't2'] : ['t1']

@@ -25,8 +25,8 @@ export class AmfStage {
   readonly #folder = mkdtempSync(join(tmpdir(), 'amf-stage-'))
 
   /**
-   * One unit on each of so many nodes: u1 on n1, and so on. Or the text of any `amf.conf`: the function gets one that
-   * gives the lines to start a program.
+   * Places one unit on each node: u1 on n1, and so on. `model` may instead be a function that returns any `amf.conf`;
+   * its argument produces the lines that start a program.
    */
   constructor(nodes: number, model: StagedModel | ((commandOf: (program: string) => string) => string)) {
     const ids = Array.from({ length: nodes }, (_, i) => i + 1)
@@ -54,7 +54,7 @@ export class AmfStage {
     return `saAmfCompInstantiateCmd=${process.execPath}\nsaAmfCompInstantiateCmdArgv=${script} ${this.#file}`
   }
 
-  /** Of the agent on that node. */
+  /** The socket path of the agent on that node. */
   socketOf(nodeId: number): string {
     return join(this.#folder, `n${nodeId}.sock`)
   }
@@ -67,7 +67,7 @@ export class AmfStage {
     return existsSync(this.#file) ? readFileSync(this.#file, 'latin1').trim().split('\n') : []
   }
 
-  /** What the pattern has found: the first of those lines that come after so many. */
+  /** Waits for the first line that matches the pattern, skipping the first `after` lines. */
   async until(pattern: RegExp, after = 0): Promise<RegExpExecArray> {
     for (;;) {
       for (const line of this.lines.slice(after)) {
@@ -78,7 +78,7 @@ export class AmfStage {
     }
   }
 
-  /** The manager has nothing more to order. */
+  /** Waits until the manager has no pending orders. */
   async idle(): Promise<void> {
     const isBusy = () => {
       const { components, parts } = this.agents[0]!.manager.state!
@@ -88,7 +88,7 @@ export class AmfStage {
     while (isBusy())
   }
 
-  /** The ring works meanwhile. */
+  /** Runs the ring until the promise settles. */
   async settled<Result>(promise: Promise<Result>): Promise<Result> {
     let isSettled = false
     const settle = () => {

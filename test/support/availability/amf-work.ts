@@ -1,5 +1,5 @@
-// What components may be told, by the model: how much work each can take, in which roles at a time, and which parts of
-// a service instance come first. In: running components, and an order for one of them. Throws when the order is wrong.
+// Checks assignments against the model: each component's capacity, the roles it may combine, and the order of the parts
+// of a service instance. In: running components, and an order for one of them. Throws if the order is invalid.
 
 import assert from 'node:assert/strict'
 import type { AmfModel, Component, ServiceInstance } from '../../../src/engine/config/amf/model.js'
@@ -14,7 +14,7 @@ export class AmfWork {
   readonly #components = new Map<string, Component>()
   readonly #instances = new Map<string, ServiceInstance>()
 
-  /** Another model, perhaps beside an earlier one. */
+  /** Adds a model, keeping the entities of earlier ones. */
   learn({ applications }: AmfModel): void {
     for (const { groups, instances } of applications) {
       for (const { group, name } of instances) {
@@ -46,7 +46,7 @@ export class AmfWork {
     const parts = this.#instances.get(order.instance)!.parts
     const unit = unitOf(component.name)
     const own = [...neighbours.values()].filter(({ name }) => unitOf(name) === unit)
-    // One that has crashed has no role, and the manager may not know yet.
+    // A crashed component has no role, but the manager may not know that yet.
     const hasAll = [...this.#components.keys()].filter(name => unitOf(name) === unit).length === own.length
     if (order.to !== 'active' || !hasAll) return
     const roleOf = (part: string) =>
@@ -73,7 +73,7 @@ export class AmfWork {
     assert.ok(!isBoth, `${name} becomes ${to} while it is ${other} for others`)
   }
 
-  /** Those with a component that has a part of it in that role. */
+  /** The units with a component that holds a part of the instance in that role. */
   unitsOf(components: readonly RunningComponent[], instance: string, role: string): readonly string[] {
     const units = components.flatMap(({ name, work }) =>
       [...work].some(([key, is]) => is === role && key.startsWith(`safSi=${instance},`)) ? [unitOf(name)] : [],

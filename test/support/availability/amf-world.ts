@@ -1,7 +1,7 @@
-// Nodes with programs that the availability manager starts, watches and stops, in virtual time. Each node does what is
-// ordered of it, in its own time; programs crash, hang and refuse as a test wants. In: a model. Out: what runs where,
-// and who does which work. Throws when two units do work at once that one should do, when a component gets work that it
-// cannot take, and when two replicas of the manager differ.
+// Simulates nodes whose components the availability manager starts, monitors and stops, in virtual time. Each node
+// executes orders with its own delay; the test makes components crash, hang or refuse. In: a model. Out: running
+// components and their assignments. Throws if two units are active for exclusive work, if a component exceeds its
+// capacity, or if two replicas of the manager diverge.
 
 import assert from 'node:assert/strict'
 import type { AmfModel, ErrorRecovery } from '../../../src/engine/config/amf/model.js'
@@ -15,29 +15,29 @@ import {
 import { type AmfOwner, FAILOVER_LEVEL } from '../../../src/library/availability/manager/state.js'
 import { AmfWork } from './amf-work.js'
 
-/** What becomes of an order; undefined: it is done. `hangs`: the time for it runs out. */
+/** The outcome of an order: undefined for success, `hangs` for a timeout. */
 export type Outcome = 'fails' | 'hangs' | undefined
 
-/** A component that was started, and perhaps not ended. It may work for what it was told before it has answered. */
+/** A started component that may still be running. It may act on an assignment before it acknowledges it. */
 export interface RunningComponent {
   readonly name: string
-  /** By instance and part. */
+  /** Its assignments, keyed by instance and part. */
   readonly work: Map<string, string>
 }
 
 interface WorldNode {
   readonly name: string
   readonly id: number
-  /** Of the program that takes its orders. */
+  /** The process id of the node's agent. */
   pid: number
   /** Since it has joined. Undefined: the others do not hear it. */
   session: number | undefined
   readonly running: Map<string, RunningComponent>
-  /** Numbers of orders that it has seen. */
+  /** The numbers of the orders that the node has started to execute. */
   readonly begun: Set<number>
-  /** Its next command is not ordered before. */
+  /** The earliest time at which the node's next command is delivered. */
   toldUntil: number
-  /** When it has last said that it is alive. */
+  /** The time of the node's last heartbeat. */
   aliveAt: number
 }
 
@@ -46,33 +46,33 @@ interface Event {
   readonly act: () => void
 }
 
-/** A node that is cut off has stopped everything by then. */
+/** A partitioned node stops all its components within this time. */
 const STOPPED_MS = 4000
-/** The same for nodes that say that they are alive, and how often they do. */
+/** The stop deadline for nodes that send heartbeats, and the heartbeat interval. */
 const ENDS_WITHIN_MS = 3000
 const ALIVE_MS = 1300
 const HANG_MS = 1000
 /** The time of day, in ms since 1970. */
 const START = Date.UTC(2026, 0, 1, 3)
-/** Replicas are compared after as many commands. */
+/** Replicas are compared at this interval, in commands. */
 const COMPARED = 500
 
 export class AmfWorld {
   readonly log: string[] = []
   now = 0
-  /** What happens to an order. */
+  /** Decides the outcome of each order. */
   outcomeOf: (order: AmfOrder) => Outcome = () => undefined
   /** How long an order takes, in ms. */
   durationOf: (order: AmfOrder) => number = () => 20
   /** How long it takes until a command is ordered, in ms. */
   delayOf: () => number = () => 0
-  /** How much of the time that it has a node uses that is cut off, and goes on until it has noticed that. */
+  /** The fraction of its stop deadline for which a partitioned node keeps running. */
   slowness: () => number = () => 1
-  /** Nodes say that they are alive, and the others count from that. */
+  /** True if nodes send heartbeats, from which the other nodes compute deadlines. */
   isWatched = false
-  /** Hears of everything that happens. */
+  /** Receives a line for every event. */
   tell: (line: string) => void = () => {}
-  /** The second one has its state from a snapshot. */
+  /** The second replica is restored from a snapshot. */
   readonly #replicas: [AmfManager, AmfManager] = [new AmfManager(), new AmfManager()]
   readonly #level: number
   readonly #work = new AmfWork()
@@ -142,7 +142,7 @@ export class AmfWorld {
 
   // Commands.
 
-  /** All replicas get it, and answer the same. */
+  /** Applies the command to all replicas, which must return the same result. */
   submit(command: AmfCommand, owner: AmfOwner = { nodeId: 1, pid: 0 }): AmfAnswer {
     if (command.do === 'load' || command.do === 'replace') this.#work.learn(command.model)
     const bytes = amfCommand(command, START + this.now)
@@ -154,7 +154,7 @@ export class AmfWorld {
     return answer!
   }
 
-  /** What a node says comes in its order, and never if others have heard before that it has gone. */
+  /** Delivers a node's commands in FIFO order, and drops those that would follow its departure. */
   #say(node: WorldNode, command: AmfCommand, done: () => void = () => {}): void {
     const { id: nodeId, pid, session } = node
     if (session === undefined) return
@@ -171,7 +171,7 @@ export class AmfWorld {
     assert.ok(second === first, 'two replicas differ')
   }
 
-  /** A replica gets the state from the other one, and goes on with it. */
+  /** Replaces one replica with a copy restored from the other's snapshot. */
   handOver(): void {
     const late = new AmfManager()
     late.featureLevelChanged(this.#level)
@@ -180,7 +180,7 @@ export class AmfWorld {
     this.#replicas[1] = late
   }
 
-  /** Nodes and timers see what the manager has decided. */
+  /** Passes the manager's decisions to nodes and timers. */
   #settle(): void {
     if (this.#isSettling) return
     this.#isSettling = true
@@ -209,7 +209,7 @@ export class AmfWorld {
 
   // Nodes.
 
-  /** All of them, or some. Nothing runs there any more. */
+  /** Joins the named nodes, or all by default, with no components running. */
   join(...names: readonly string[]): void {
     for (const node of names.length === 0 ? this.#nodes : names.map(name => this.#find(name))) {
       node.running.clear()
@@ -233,7 +233,7 @@ export class AmfWorld {
     this.#after(ALIVE_MS, () => this.#stayAlive(node, session))
   }
 
-  /** The others hear no more of it. Its components go on until it has noticed that. */
+  /** Partitions the nodes. Their components keep running until the node detects the partition. */
   cutOff(...names: readonly string[]): void {
     const lost = names.map(name => this.#find(name)).filter(({ session }) => session !== undefined)
     const owners = lost.map(({ id, pid }) => ({ nodeId: id, pid }))
@@ -242,7 +242,7 @@ export class AmfWorld {
     this.#settle()
   }
 
-  /** Nothing happens there any more, and the others are not told. */
+  /** Freezes a node without notifying the other nodes. */
   freeze(name: string): void {
     this.#lose(this.#find(name), 'freezes')
   }
@@ -255,7 +255,7 @@ export class AmfWorld {
     this.#after(leftMs * this.slowness(), () => this.#end(node, components))
   }
 
-  /** The program that takes the orders of a node ends, and its components with it. */
+  /** Kills the agent of a node, together with its components. */
   killAgent(name: string): void {
     const node = this.#find(name)
     node.running.clear()
@@ -269,7 +269,7 @@ export class AmfWorld {
 
   // Components.
 
-  /** It ends by itself, and its node tells. */
+  /** Crashes a component; its node reports the failure. */
   crash(component: string, recovery: ErrorRecovery = 'no_recommendation'): void {
     const node = this.#nodes.find(({ running }) => running.has(component))
     if (node?.session === undefined) return
@@ -297,7 +297,7 @@ export class AmfWorld {
     const outcome = this.outcomeOf(order)
     this.#after(outcome === 'hangs' ? HANG_MS : this.durationOf(order), () => {
       const isThere = node.running.get(name) === component && component !== undefined
-      // It may have crashed, or another order has ended it.
+      // The component may have crashed, or been stopped by another order.
       const isDone = outcome === undefined && (isThere || order.kind === 'terminate' || order.kind === 'cleanup')
       if (isDone) this.#finish(node, order, component)
       if (node.session !== session) return
@@ -306,7 +306,7 @@ export class AmfWorld {
     })
   }
 
-  /** Work of a component for which it is to become active, too. */
+  /** True if the manager plans to make the component active for this work too. */
   #isToBeActive(component: string, key: string): boolean {
     const plans = [...this.manager.state!.plans.values()].flat()
     return plans.some(
@@ -325,7 +325,7 @@ export class AmfWorld {
     }
   }
 
-  /** Who does it: `one`, or `one+two`. */
+  /** The active units of the instance: `one`, or `one+two`. */
   activeUnits(instance: string): string {
     return this.#unitsOf(instance, 'active').join('+')
   }
@@ -349,7 +349,7 @@ export class AmfWorld {
     }
   }
 
-  /** When nothing happens any more, the manager knows what there is. */
+  /** Checks that the manager's state matches the nodes once the cluster is stable. */
   judgeRest(): void {
     const { components, parts } = this.manager.state!
     const known = [...components].filter(([, { presence }]) => presence === 'instantiated').map(([name]) => name)
@@ -357,7 +357,7 @@ export class AmfWorld {
     const told = this.#nodes.flatMap(({ running }) =>
       [...running.values()].flatMap(({ name, work }) => [...work].map(([key, role]) => `${name} ${key} ${role}`)),
     )
-    // Those that run only while they are active are not told of anything else.
+    // Components that run only while active are not notified of other roles.
     const believed = [...parts.values()].filter(({ component, state }) => state !== 'none' && known.includes(component))
     assert.deepEqual(
       told.sort(),
@@ -367,7 +367,10 @@ export class AmfWorld {
   }
 }
 
-/** Equal for equal data: maps in their order, which decisions may follow, and objects in any. */
+/**
+ * Serializes data for comparison. The order of map entries matters, as decisions may depend on it; that of object keys
+ * does not.
+ */
 function textOf(data: unknown): string {
   return JSON.stringify(data, (_, value: unknown) => {
     if (value instanceof Map) return [...value]

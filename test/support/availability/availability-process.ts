@@ -1,5 +1,5 @@
-// A program with a node inside that is the agent of that node. Arguments: a description of the cluster, and the text of
-// an amf.conf. It says which nodes have an agent whenever that has changed: `agents n1 n2`.
+// A process with an embedded node that also runs the node's agent. Arguments: a description of the cluster, and the
+// text of an amf.conf. Prints the nodes that have an agent after each change: `agents n1 n2`.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { startNode } from '../../../src/index.js'

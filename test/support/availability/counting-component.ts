@@ -13,6 +13,6 @@ component.on('active', async () => {
   tell(`node ${cluster.nodeId} counts ${await counters.update('active', (count = 0) => count + 1)}`)
 })
 await cluster.cpg.join('group').catch((error: Error) => tell(error.message))
-// The fake ring does not tell other nodes that somebody uses the map. It needs both.
+// The fake ring does not announce to other nodes that the map is in use, and the map needs both nodes.
 await counters.get('active')
 await component.ready()

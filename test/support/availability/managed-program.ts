@@ -1,5 +1,5 @@
-// A component that writes what it is told into a file: `u1 active p`, with the values of its work.
-// SIGUSR2 makes it fail, SIGHUP makes it hang.
+// A component that logs its assignments to a file: `u1 active p`, with their attributes. SIGUSR2 makes it fail, SIGHUP
+// makes it hang.
 
 import { appendFileSync } from 'node:fs'
 import { managedComponent } from '../../../src/index.js'

@@ -68,7 +68,7 @@ export class ManagerSide {
   }
 
   /**
-   * Answers orders until there are none. Returns them, such as `n1 instantiate a`; those given together share a line.
+   * Acknowledges orders until none is left. Returns them, such as `n1 instantiate a`; concurrent orders share a line.
    */
   obey(): readonly string[] {
     const lines: string[] = []

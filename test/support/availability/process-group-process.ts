@@ -1,6 +1,6 @@
-// A program that starts another one, names its guard, and waits to be killed. By variables: LEASE_MS, for how long the
-// other one may run after SIGUSR2; AWAKE_MS, after which this one is then taken to hang; LAST_COMMAND, a script for the
-// end.
+// A process that starts a child, prints the id of its guard, and waits to be killed. Environment: LEASE_MS, how long
+// the child may run after SIGUSR2; AWAKE_MS, after which this process counts as hung; LAST_COMMAND, a script to run at
+// the end.
 
 import { hostClock } from '../../../src/library/availability/agent/host-clock.js'
 import { ProcessGroup } from '../../../src/library/availability/agent/process-group.js'

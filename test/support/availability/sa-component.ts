@@ -11,7 +11,7 @@ const unit = /safSu=([^,]+)/.exec(SA_AMF_COMPONENT_NAME)?.[1]
 const tell = (line: string) => appendFileSync(file, `${unit} ${line}\n`)
 const key = { key: 'amfInvoked', keyLen: 10 }
 
-// From the first line on: without a listener, the signal ends the program.
+// Installed first, because without a listener the signal kills the process.
 const finished = new Promise(resolve => process.once('SIGUSR2', resolve))
 
 const { rc, amfHandle: handle = 0n } = await sa.saAmfInitialize(

@@ -1,4 +1,4 @@
-// A component that speaks for others. It writes what they are told into a file: `device set 1`.
+// A proxy component. It logs the callbacks of its proxied components to a file: `device set 1`.
 
 import { appendFileSync } from 'node:fs'
 import * as sa from '../../../src/sa.js'
@@ -8,7 +8,7 @@ const own = process.env.SA_AMF_COMPONENT_NAME ?? ''
 const tell = (component: string, line: string) =>
   appendFileSync(file, `${/safSu=([^,]+)/.exec(component)?.[1]} ${line}\n`)
 
-/** Says that it has done it. */
+/** Logs the callback and reports success. */
 const done = (invocation: bigint, component: string, line: string) => {
   tell(component, line)
   return sa.saAmfResponse(handle, invocation, sa.SA_AIS_OK)

@@ -9,7 +9,7 @@ const [file = '', node] = process.argv.slice(2)
 const component = managedComponent()
 let timer: NodeJS.Timeout | undefined
 
-/** The clock of the machine, which all its processes have. */
+/** The monotonic clock is shared by all processes of the machine. */
 const tick = () => appendFileSync(file, `${process.hrtime.bigint() / 1_000_000n} ${node} ${process.pid}\n`)
 
 component.on('active', () => {

@@ -1,6 +1,6 @@
-// A service that one of three hosts does at a time, under the availability manager on real daemons. Agents are programs
-// with the library (ticking-agent.ts), or those that our daemons start. In: a cluster with daemons. Out: who does it,
-// and when anybody did.
+// A service that is active on one of three hosts at a time, under the availability manager on real daemons. Agents are
+// library clients (ticking-agent.ts), or are started by our daemons. In: a cluster with daemons. Out: which process was
+// active when.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,10 +14,10 @@ const COMPONENT = fileURLToPath(new URL('./ticking-component.js', import.meta.ur
 export const AMF_TOOL = fileURLToPath(new URL('../../../../bin/corosync-amf', import.meta.url))
 const TICKS = 'ticks'
 const CHANGE_MS = 60_000
-/** Longer than from one tick to the next, on a busy machine. */
+/** Longer than the interval between ticks, even on a busy machine. */
 const SILENT_MS = 1000
 
-/** A process while it was active. */
+/** A period in which one process was active. */
 export interface Activity {
   readonly node: number
   readonly pid: number
@@ -37,7 +37,7 @@ export class TickingSite {
     return join(this.#cluster.testbed.directory, TICKS)
   }
 
-  /** For daemons that start their agents: what they need to know. To be written before they start. */
+  /** Writes the configuration for daemons that start their own agents. Call it before they start. */
   static configure(directory: string): string {
     const units = [1, 2, 3].map(
       node => `safSu = on-n${node} {
@@ -81,7 +81,7 @@ saAmfCSTypeName = time
     this.#agents.set(node, this.#cluster.host(node).spawn(process.execPath, args))
   }
 
-  /** In the order in which they began. */
+  /** The active periods, ordered by start time. */
   get activities(): readonly Activity[] {
     const found = new Map<string, Activity>()
     const text = existsSync(this.#file) ? readFileSync(this.#file, 'latin1') : ''
@@ -94,7 +94,7 @@ saAmfCSTypeName = time
     return [...found.values()]
   }
 
-  /** Resolves when another process is active than before. */
+  /** Resolves when a different process has become active. */
   next(before?: Activity): Promise<Activity> {
     return until(
       `another one to be active than ${JSON.stringify(before)}`,
@@ -135,7 +135,7 @@ saAmfCSTypeName = time
     await this.#cluster.host(node).run('kill', ['-KILL', `${agent?.pid}`])
   }
 
-  /** Resolves when nobody is active. */
+  /** Resolves when no process is active. */
   async silent(): Promise<void> {
     let last = this.activities.at(-1)!.toMs
     let since = performance.now()

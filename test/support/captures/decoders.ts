@@ -22,7 +22,7 @@ import * as samples from './wire-samples.js'
 export interface Decoder {
   readonly name: string
   readonly sample: Uint8Array
-  /** From this length on, a part of the sample is accepted, too: what follows is a payload. */
+  /** Prefixes of the sample of at least this length are valid too, because the rest is payload. */
   readonly payloadAt?: number
   /** Whether the bytes were accepted; reads everything in them that a user of the decoder would read. */
   readonly decode: (buf: Uint8Array, off: number, len: number) => boolean
@@ -49,7 +49,7 @@ function decodeTotem(buf: Uint8Array, off: number, len: number): boolean {
   return decodeWith(generation3, buf, off, len)
 }
 
-/** As the ring does it: the header first, then what it says the message is. */
+/** Decodes as the ring does: the header first, then the body for that message type. */
 function decodeWith(wire: WireGeneration, buf: Uint8Array, off: number, len: number): boolean {
   switch (wire.open(buf, off, len)) {
     case MessageType.orfToken:
@@ -69,7 +69,7 @@ function decodeWith(wire: WireGeneration, buf: Uint8Array, off: number, len: num
   }
 }
 
-/** A packet with one piece in it, of one group, and its message if that is of the synchronisation. */
+/** Decodes a packet with one fragment for one group, and its message if that is a sync message. */
 function decodePacket(buf: Uint8Array, off: number, len: number): boolean {
   const count = pg.checkPacket(buf, off, len, LITTLE)
   if (count < 0) return false
@@ -88,7 +88,7 @@ function decodePacket(buf: Uint8Array, off: number, len: number): boolean {
   return true
 }
 
-/** Reads the ends of a part that is named by its place, too. */
+/** Reads both ends of a field that is given as offset and length. */
 function touch(buf: Uint8Array, off: number, len: number): void {
   if (len > 0) buf.subarray(off, off + len)
 }

@@ -8,7 +8,7 @@ const DATA = new URL('../../../../test/data/flight-data/', import.meta.url)
 
 export interface FlightSample {
   readonly file: Uint8Array
-  /** Without the first line, which names the file. */
+  /** The output of qb-blackbox, without the first line, which names the file. */
   readonly printed: string
 }
 

@@ -1,6 +1,5 @@
-// Bytes that complain when a decoder looks beside its range: a stand-in for a Uint8Array in which (off, len) has been
-// placed, surrounded by bytes that belong to others. A plain array cannot show this, because reading past its end gives
-// undefined, and reading into a neighbour gives a number.
+// A Uint8Array substitute that throws when a decoder reads outside its (off, len) range. A plain array cannot detect
+// this: reading past its end gives undefined, and reading adjacent data gives a number.
 
 export class OutOfRange extends Error {}
 
@@ -13,7 +12,7 @@ export interface Guarded {
   readonly off: number
 }
 
-/** A copy of `bytes` that may only be read at its own places. */
+/** A copy of `bytes` that throws on out-of-range reads. */
 export function guard(bytes: Uint8Array): Guarded {
   const off = GUARD_LENGTH
   const end = off + bytes.length

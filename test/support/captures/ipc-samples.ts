@@ -35,7 +35,7 @@ export function readIpcSamples(file: string, section: string): IpcSample[] {
   return samples
 }
 
-/** From, to: the bytes that mean something. */
+/** The [from, to] ranges of the significant bytes of a message. */
 export type Ranges = readonly (readonly [number, number])[]
 
 export const HEADER_RANGES: Ranges = [

@@ -25,7 +25,7 @@ function keyOfRekeying(frame: number): 128 | 200 | undefined {
   return frame <= 178 || frame === 180 || frame === 181 ? 128 : 200
 }
 
-/** Each with the packets that its key seals. */
+/** The encrypted captures, each with the packets that its key protects. */
 export function sealedCaptures(): SealedCapture[] {
   const packets = (name: string, wanted: (frame: number) => boolean = () => true) =>
     loadCapture(name)

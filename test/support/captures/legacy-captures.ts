@@ -23,7 +23,7 @@ export function securedDatagrams(capture: string): SecuredDatagram[] {
   }))
 }
 
-/** What opening a copy leaves: the message, or why there is none. */
+/** Decrypts a copy of the datagram. Returns the message, or the reason for rejecting it. */
 export function openCopy(security: DatagramSecurity, datagram: Uint8Array): Uint8Array | string {
   const bytes = datagram.slice()
   const failure = security.open(bytes, 0, bytes.length)

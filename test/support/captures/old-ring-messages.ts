@@ -23,7 +23,7 @@ export const NODES: Readonly<Record<OldGeneration, readonly number[]>> = {
   '2.4': [0x0a4e0001, 0x0a4e0002, 0x0a4e0003],
 }
 
-/** Of a node that knows those of the captures. One with another id N has the address 10.78.0.N. */
+/** The wire codec for a node that knows the captured nodes. Any other node N has the address 10.78.0.N. */
 export function oldGeneration(name: OldGeneration, nodeId: number): WireGeneration {
   const addressOf = (id: number) => Uint8Array.of(10, 78, 0, NODES[name].indexOf(id) + 1 || id)
   const generation = createLegacyGeneration({ name, nodeId, own: [addressOf(nodeId)], littleEndian: true })
@@ -36,7 +36,7 @@ export interface OldRing {
   readonly id: string
   /** Family and address of the representative, as in its ring id. */
   readonly address: Buffer
-  /** A message that the capture missed is left out. */
+  /** The packets of the ring, except those that the capture missed. */
   readonly packets: readonly Packet[]
 }
 

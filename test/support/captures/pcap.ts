@@ -29,7 +29,7 @@ export interface Frame {
 }
 
 export interface Datagram {
-  /** Of the frame that completed it. */
+  /** The number of the frame that completed the datagram. */
   readonly frame: number
   readonly timeMs: number
   readonly from: string
@@ -154,7 +154,7 @@ function ipv6Text(ip: Buffer, at: number): string {
 
 interface FragmentedPacket {
   readonly parts: { readonly offset: number; readonly bytes: Buffer }[]
-  /** Known once the last fragment is there. */
+  /** The total length, known once the last fragment has arrived. */
   length: number | undefined
 }
 

@@ -14,9 +14,9 @@ import { LEAVE, type Sent, SentReader } from './sent-messages.js'
 const FRAME_ROOM = 2000
 
 export interface RecordedRing {
-  /** Without the envelope that a generation has around its messages. */
+  /** The capture, with the version-specific envelope removed from each message. */
   readonly capture: Capture
-  /** Makes a generation as the replaced node has it. */
+  /** Creates the wire codec that the replaced node used. */
   readonly createWire: () => WireGeneration
   readonly parameters: TotemParameters
   /** The node that ours replaces. Its start has to be in the capture. */
@@ -27,11 +27,11 @@ export interface RecordedRing {
 export interface Comparison {
   /** Messages of the recorded node by kind, and how many of them ours sent with the same content. */
   readonly equal: Readonly<Record<string, number>>
-  /** What ours sent otherwise or not at all, in the order of the capture. */
+  /** The messages that our node sent differently or not at all, in capture order. */
   readonly differences: readonly string[]
 }
 
-/** Our node: a bare ring, and what comes back to it of its own. */
+/** Our node: a bare ring with a loopback for its own messages. */
 class StandIn {
   readonly ring: SingleRing
   now = 0
@@ -163,7 +163,7 @@ export function playRecordedPeers(recording: RecordedRing): Comparison {
 }
 
 interface Start {
-  /** In the node's first join. */
+  /** The ring sequence number in the node's first join message. */
   readonly ringSeq: number
   /**
    * The ring that the node formed alone before it read what others sent, and the number of messages it had there; these

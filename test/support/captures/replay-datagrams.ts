@@ -1,11 +1,11 @@
-// A program that sends again what a host once sent: the datagrams of a capture that came from its address, to where
-// they went, from another port. Told `damaged`, it turns one bit of each.
+// A process that replays the datagrams that one address sent in a capture, to their original destinations, from another
+// port. With the argument `damaged`, it flips one bit in each.
 
 import { createSocket } from 'node:dgram'
 import { pause } from '../testbed/testbed.js'
 import { readCapture } from './pcap.js'
 
-/** Sent between two looks at the clock, so that buffers of sockets take them. */
+/** The datagrams sent per burst; few enough to fit into socket buffers. */
 const BURST = 20
 
 const [file, address, way] = process.argv.slice(2) as [string, string, 'whole' | 'damaged']

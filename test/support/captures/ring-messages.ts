@@ -1,6 +1,5 @@
-// The multicasts of a capture, ring by ring in total order, down to the messages of services; and those messages in a
-// form that can be compared: written anew, so that padding and what else the C engine leaves as it was in memory is
-// gone.
+// Extracts the multicasts of a capture, ring by ring in total order, and decodes them to service messages. Messages are
+// re-encoded for comparison, which removes padding and the C engine's uninitialized memory.
 
 import { readCmapMcast, writeCmapMcast } from '../../../src/base/wire/cmap.js'
 import * as cpg from '../../../src/base/wire/cpg.js'
@@ -29,7 +28,7 @@ export function packetsByRing(messages: readonly TotemMessage[]): Map<string, Pa
     const key = `${header.ring.rep}.${header.ring.seq}`
     const packets = rings.get(key) ?? []
     rings.set(key, packets)
-    // Every other node got one, and some got it again.
+    // Each message appears once per receiver, and again when retransmitted.
     const payload = bytes.subarray(wire.mcastHeaderLength)
     packets[header.seq - 1] ??= { origin: header.systemFrom, bytes: payload, little: true }
   }
@@ -71,7 +70,7 @@ function canonicalSync(bytes: Buffer): Buffer {
     return out.subarray(0, sync.writeBarrier(barrier, out, 0, LITTLE))
   }
   if (!sync.readServiceBuild(bytes, 0, bytes.length, LITTLE, build)) throw new Error('a strange message of sync')
-  // Only nodes of this program set it.
+  // Only our nodes set this flag.
   build.longLists = false
   return out.subarray(0, sync.writeServiceBuild(build, out, 0, LITTLE))
 }

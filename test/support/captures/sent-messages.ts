@@ -20,9 +20,9 @@ export const LEAVE = ' leave'
 export interface Sent {
   readonly key: string
   readonly text: string
-  /** The node has sent it before. */
+  /** True if the node has sent this message before. */
   readonly repeated: boolean
-  /** Of an ordinary multicast that the node sends for the first time. */
+  /** The payload, present only for the first transmission of an ordinary multicast. */
   readonly payload?: Uint8Array
 }
 

@@ -1,5 +1,5 @@
-// Service messages of captures, decoded and encoded back. What C nodes leave in padding is nothing anyone means; all
-// other bytes have to be the same.
+// Decodes and re-encodes the service messages of captures. All bytes must match, except the padding that C nodes leave
+// uninitialized.
 
 import assert from 'node:assert/strict'
 import * as cfg from '../../../src/base/wire/cfg.js'
@@ -78,7 +78,7 @@ const CPG: Record<number, Encode> = {
     const list = cpg.readCpgDownList(body, 0, body.length, LITTLE)
     assert.ok(list)
     assert.equal(cpg.writeCpgDownList(list, out, 0, LITTLE), body.length)
-    // Behind the ids in use stand those of earlier rounds.
+    // Stale ids of earlier rounds follow the ids in use.
     return [
       [20, 24],
       [28, 32],
@@ -131,7 +131,7 @@ function encodeEvtCommand(body: Uint8Array, out: Uint8Array): Range[] {
   return []
 }
 
-/** Of votequorum 7. */
+/** Encoders for the messages in section 7 of the votequorum specification. */
 const VOTES: Record<number, Encode> = {
   0: (body, out) => {
     votes.writeVotesInfo(votes.readVotesInfo(body, 0, LITTLE), out, 0, LITTLE)
@@ -172,7 +172,10 @@ function encodeSource(fn: number, body: Uint8Array, out: Uint8Array): Range[] {
   return [[20, 24]]
 }
 
-/** Whether it has an encoder here, by which it has been checked. `id`: as in 3.x, as is the header in `body`. */
+/**
+ * Checks the message by re-encoding it; returns false if it has no encoder. `id` and the header in `body` use the 3.x
+ * format.
+ */
 export function checkServiceEncoding(id: number, body: Uint8Array, oldMessages = false): boolean {
   const encode = encoderOf(serviceOf(id), functionOf(id), oldMessages)
   if (encode === undefined) return false

@@ -24,7 +24,7 @@ export const MCAST = bytes(`
   0100 0400 73796e63
   0000000000000000 2000000000000000 0100000005000000 0000000000000000`)
 export const MCAST_HEADER_LENGTH = 45
-/** Of the payload: packet header and one length, then the group header. */
+/** The offset of the barrier in MCAST: after the packet header, one length and the group header. */
 export const BARRIER_OFFSET = MCAST_HEADER_LENGTH + 10 + 8
 
 /** Node 1 on ring 1.9, residue in the target. */
@@ -36,7 +36,7 @@ export const JOIN = bytes(`
   01000000 03000000 00000000 0900000000000000
   01000000 02000000 03000000`)
 
-/** The same from a big-endian node. */
+/** JOIN as a big-endian node sends it. */
 export const JOIN_BIG_ENDIAN = bytes(`
   c070030300 00000001 00000000
   00000001 00000003 00000000 0000000000000009
@@ -73,25 +73,25 @@ const NAME = `03000000 00000000 677270 ${'00'.repeat(125)}`
 /** Process 0x5143 joins "grp". */
 export const CPG_PROC_JOIN = bytes(`00000200 00000000 a8000000 00000000 ${NAME} 43510000 00000000 01000000 00000000`)
 
-/** It is the only one of its node. */
+/** A join list with that process as the only one on its node. */
 export const CPG_JOIN_LIST = bytes(`02000200 00000000 a8000000 00000000 00000000 00000000 43510000 00000000 ${NAME}`)
 
-/** It says "hello-wire". */
+/** A multicast with the payload "hello-wire". */
 export const CPG_MCAST = bytes(`
   03000200 00000000 c2000000 00000000 ${NAME} 0a000000 00000000 43510000 00000000
   01000000 00000000 10c49c02b1550000 68656c6c6f2d77697265`)
 
-/** The last three of its nine bytes. */
+/** A fragment with the last three bytes of a nine-byte message. */
 export const CPG_PARTIAL_MCAST = bytes(`
   06000200 00000000 cb000000 00000000 ${NAME} 09000000 00000000 03000000 00000000 43510000 00000000
   03000000 00000000 01000000 00000000 10c49c02b1550000 616263`)
 
-/** Node 3 has gone, of three. */
+/** A down list: node 3 of three has left. */
 export const CPG_DOWN_LIST = bytes(
   `05000200 00000000 20060000 00000000 03000000 00000000 01000000 00000000 03000000 ${'00000000'.repeat(383)}`,
 )
 
-/** The same in the form of old. */
+/** The same down list in the old format. */
 export const CPG_DOWN_LIST_OLD = bytes(
   `04000200 00000000 18060000 00000000 01000000 00000000 03000000 ${'00000000'.repeat(383)}`,
 )

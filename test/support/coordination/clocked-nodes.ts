@@ -28,7 +28,7 @@ export class ClockedNodes {
   readonly #clients: Cluster[] = []
   readonly #servers: CoordinationServer[] = []
 
-  /** The connections of clients pass through it. */
+  /** A relay that carries the client connections. */
   readonly #relay = createServer(client => {
     const server = connect(join(this.#folder, 'server'))
     for (const socket of [client, server]) socket.on('error', () => {})
@@ -109,7 +109,7 @@ export class ClockedNodes {
     }
   }
 
-  /** Its process gets no events and no timers. Its node stays in the ring. */
+  /** Blocks the node's process: it gets no events or timers, but the node stays in the ring. */
   block(nodeId: number): void {
     this.#backlogs.set(nodeId, new Set())
   }
@@ -120,7 +120,7 @@ export class ClockedNodes {
     for (const act of backlog) act()
   }
 
-  /** Its process runs, and hears nothing. */
+  /** Freezes the node's daemon: the process keeps running, but receives nothing. */
   freezeDaemon(nodeId: number): void {
     this.#frozen.add(nodeId)
   }

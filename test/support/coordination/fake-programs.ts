@@ -1,4 +1,4 @@
-// Three nodes on a fake ring, for what programs share.
+// Three nodes on a fake ring, for tests of the coordination services.
 
 import type { Cluster } from '../../../src/library/cluster.js'
 import { keepReplica } from '../../../src/library/services.js'
@@ -12,16 +12,16 @@ export interface Programs {
   readonly c: Cluster
   /** Waits for a promise while the ring works. */
   run<T>(promise: Promise<T>): Promise<T>
-  /** The same, and one node hears nothing meanwhile. */
+  /** Like `run`, but nothing is delivered to that node meanwhile. */
   runWithout<T>(nodeId: number, promise: Promise<T>): Promise<T>
 }
 
-/** Keeps the state of a service of the SA Forum there, and resolves when there is one. */
+/** Starts a replica of an SA Forum service, and resolves when it has the state. */
 export async function hosted(cluster: Cluster, service: string): Promise<void> {
   await (await keepReplica(cluster, service))!.sync()
 }
 
-/** `use`: begins with a service on each of them. */
+/** `use` starts a service on each node. */
 export async function threePrograms(use: (cluster: Cluster) => Promise<unknown>): Promise<Programs> {
   const cpg = new FakeCpg()
   const [a, b, c] = [1, 2, 3].map(id => fakeCluster(cpg, id).cluster) as [Cluster, Cluster, Cluster]

@@ -1,4 +1,4 @@
-// A host of shared services on each of three fake nodes, and programs that have no replica themselves.
+// A coordination server on each of three fake nodes, with clients that hold no replica.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,7 +13,7 @@ import { FakeCpg } from '../library/fake-cpg.js'
 export class CoordinationServers {
   readonly cpg: FakeCpg
   readonly log: string[] = []
-  /** Of the hosts, by node. */
+  /** The options of each node's server. */
   readonly options: readonly CoordinationServerOptions[]
   readonly hosts: readonly CoordinationServer[]
   readonly #folder = mkdtempSync(join(tmpdir(), 'corosync-services-'))
@@ -25,7 +25,7 @@ export class CoordinationServers {
     this.hosts = this.options.map(options => new CoordinationServer(options))
   }
 
-  /** On one ring, until the test ends. `run`: waits for a promise while the ring works. */
+  /** Starts the servers on one ring for the duration of the test. `run` waits for a promise while the ring runs. */
   static async start(t: TestContext) {
     const cpg = new FakeCpg()
     const shared = new CoordinationServers(cpg)

@@ -1,5 +1,5 @@
-// Something outside the cluster that a lock protects: it refuses lower fences than it has seen. Throws when two holders
-// change it all the same, or when it changes between two looks of one that holds the lock with others.
+// An external resource that a lock protects: it rejects fencing tokens below the highest it has seen. Throws if two
+// holders modify it despite that, or if it changes between two reads by a holder of a shared lock.
 
 import assert from 'node:assert/strict'
 
@@ -8,21 +8,21 @@ export class SharedResource {
   #highest = 0
   #last: object | undefined
   #changes = 0
-  /** How often it had changed when a holder looked first. */
+  /** The change count at each holder's first read. */
   readonly #seen = new WeakMap<object, number>()
 
   constructor(name: string) {
     this.#name = name
   }
 
-  /** False: refused. */
+  /** Returns false if the fencing token is rejected. */
   write(fence: number, holder: object): boolean {
     if (!this.#admit(fence, holder)) return false
     this.#changes++
     return true
   }
 
-  /** By one that holds the lock with others. */
+  /** A read by a holder of a shared lock. */
   read(fence: number, holder: object): boolean {
     if (!this.#admit(fence, holder)) return false
     const before = this.#seen.get(holder) ?? this.#changes

@@ -1,6 +1,6 @@
-// Programs on three nodes that lock, count and work through a queue while their ring breaks and merges at random. One
-// of them dies on the way. In: a seed. Throws when two programs have changed something with one fence, a count or a job
-// is lost, or something stays locked.
+// Clients on three nodes lock, count and consume a queue while their ring partitions and merges at random. One client
+// crashes during the run. In: a seed. Throws if two clients write with the same fencing token, an increment or a job is
+// lost, or a lock is never released.
 
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
@@ -30,7 +30,7 @@ export class SharingModel {
   readonly #maybeDone = new Set<number>()
   readonly #done = new Set<number>()
 
-  /** `programs`: others than one with the engine inside on each node. */
+  /** `programs` replaces the default clients, which each have an embedded node. */
   constructor(seed: number, cpg = new FakeCpg(), programs?: readonly Cluster[]) {
     this.#prng = new Prng(seed, 'sharing')
     this.#cpg = cpg
@@ -71,13 +71,13 @@ export class SharingModel {
     }
   }
 
-  /** What a program had when it died is for others, and another one starts on its node. */
+  /** Crashes a client, whose locks and jobs must pass to others, and starts a new one on its node. */
   async #replaceOne(): Promise<void> {
     const at = this.#prng.int(this.#clusters.length)
     const dying = this.#nodes.get(this.#clusters[at]!)
     if (dying === undefined) return
     this.#cpg.reconfigure([NODES])
-    // Two that lose their memory would be too many.
+    // At most one node may lose its state at a time.
     await this.#used(this.#clusters)
     const { cluster, node, listener } = dying
     this.#nodes.delete(cluster)
@@ -153,7 +153,7 @@ export class SharingModel {
     const job = await cluster.queue<number>('q').take({ waitMs: 5 })
     assert.ok(!this.#done.has(job.value), `job ${job.value} was done, and comes again`)
     if (this.#prng.chance(0.2)) return job.putBack()
-    // If the answer is lost, the job may be done or come again.
+    // If the reply is lost, the job may be either done or redelivered.
     this.#maybeDone.add(job.value)
     await job.done()
     this.#done.add(job.value)
@@ -175,7 +175,7 @@ export class SharingModel {
   }
 }
 
-/** Errors of the library are part of a program's life. */
+/** Ignores ClusterError, which clients must expect. */
 function tolerate(error: unknown): void {
   if (!(error instanceof ClusterError)) throw error
 }

@@ -1,5 +1,5 @@
-// A program that wants the lock 'printer' all the time. It says `has FENCE COUNT` and `lost`; COUNT is how often
-// anybody had the lock. A program that hangs loses it after some seconds. For test/interop/sharing.test.ts.
+// A process that keeps acquiring the lock 'printer'. It prints `has FENCE COUNT` and `lost`; COUNT is the total number
+// of acquisitions. A hung process loses the lock after a few seconds. Used by test/interop/sharing.test.ts.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect, NoQuorumError } from '../../../src/index.js'
@@ -19,7 +19,7 @@ console.log('ready')
 await counts.entries()
 for (;;) {
   const lock = await cluster.lock('printer', { ttlMs: TTL_MS }).catch(error => {
-    // The node is cut off.
+    // The node is partitioned.
     if (error instanceof NoQuorumError) return undefined
     throw error
   })

@@ -1,5 +1,5 @@
-// The program `corosync` with its real executive, whose main thread does something rash once the ring has formed, or
-// whose executive is given a setup that it trips over (ACT=break).
+// `corosync` with its real executive, whose main thread exits or fails once the ring has formed. With ACT=break, the
+// executive gets a setup that makes it fail.
 // Run as: ACT=exit|throw|reject|break node real-corosync.js ARGUMENTS OF COROSYNC
 
 import { parseCommandLine } from '../../../src/daemon/options.js'

@@ -22,7 +22,7 @@ const Word = { HEARTBEAT: 0, LEAVE: 1, STOP: 2, STOPPED: 3, STALL: 4 } as const
 const WAIT_MS = 50
 const STALL_MS = 900
 const FREEZE_MS = 600_000
-/** When it begins. */
+/** The delay before the scripted stall starts. */
 const STALL_AFTER_MS = 200
 
 function executive(): void {

@@ -22,7 +22,7 @@ export class SingleDaemon {
     this.#prefix = prefix
   }
 
-  /** Of programs that use this daemon, and a host of shared services beside it. */
+  /** The environment for clients of this daemon and for its coordination server. */
   get environment(): NodeJS.ProcessEnv {
     return {
       PATH: process.env.PATH,
@@ -31,14 +31,17 @@ export class SingleDaemon {
     }
   }
 
-  /** A tool of the package, until it ends. */
+  /** Runs one of the package's tools until it exits. */
   async run(tool: string, ...args: readonly string[]) {
     const child = new Child(process.execPath, [tool, ...args], { env: this.environment })
     const { code } = await child.ended
     return { code, stdout: child.stdout, stderr: child.stderr }
   }
 
-  /** Started, not yet ready. `totem`, `node`: further lines of these sections, `more`: further sections. */
+  /**
+   * Starts the daemon without waiting for readiness. `totem` and `node` add lines to those sections; `more` adds
+   * sections.
+   */
   static async start(prefix: string, { totem = '', node = '', more = '', env = {} } = {}): Promise<SingleDaemon> {
     const folder = mkdtempSync(join(tmpdir(), prefix))
     mkdirSync(join(folder, 'state'))

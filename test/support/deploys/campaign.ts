@@ -113,7 +113,7 @@ class Deployment {
     return Promise.all([...this.#nodes.values()].map(act))
   }
 
-  /** Resolves when its `startNode` has. */
+  /** Resolves when the node's `startNode` has resolved. */
   async start(nodeId: number, library = THIS_RELEASE): Promise<void> {
     const stateDir = this.#hasDisks ? join(this.folder, `state-${nodeId}`) : undefined
     if (stateDir !== undefined) mkdirSync(stateDir, { recursive: true })

@@ -31,7 +31,7 @@ export interface NodeEvent {
 const MAP_WRITERS = 4
 const FILL_WRITERS = 64
 const WRITE_PAUSE_MS = 20
-/** Longer than that of the writers, so that jobs pile up. */
+/** Longer than the writers' pause, so that jobs pile up. */
 const WORKER_PAUSE_MS = 100
 const WAIT_MS = 1000
 

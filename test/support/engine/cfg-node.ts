@@ -1,5 +1,4 @@
-// A node on the fake ring with the configuration service, a map, and surroundings that only write down what they are
-// asked.
+// A node on the fake ring with the configuration service, a map, and a stub environment that records its calls.
 
 import type { LogLevel } from '../../../src/base/log-types.js'
 import { CfgService } from '../../../src/engine/services/cfg/service.js'
@@ -15,9 +14,9 @@ const NO_LINKS: LinkStatusSource = { ringStatus: () => [], nodeStatus: () => und
 export interface CfgNodeOptions {
   readonly links?: LinkStatusSource
   readonly littleEndian?: boolean
-  /** Without surroundings, as in a simulation. */
+  /** True to run without an environment, as in a simulation. */
   readonly bare?: boolean
-  /** Others than the node itself. */
+  /** Creates an environment to use instead of the node itself. */
   readonly host?: (cfg: () => CfgService) => CfgEnvironment
 }
 
@@ -54,11 +53,11 @@ export class CfgNode extends FakeNode implements CfgEnvironment {
   readonly cfg: CfgService
   readonly map = new LiveMap()
   readonly logged: string[] = []
-  /** What the surroundings were asked, in order. */
+  /** The calls to the environment, in order. */
   readonly asked: string[] = []
   readonly applied: ValidConfiguration[] = []
   readonly links: LinkStatusSource
-  /** What `refuses` answers. */
+  /** The value that `refuses` returns. */
   refusal: string | undefined
 
   constructor(id: number, options: CfgNodeOptions = {}) {

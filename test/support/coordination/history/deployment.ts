@@ -28,19 +28,19 @@ export class Client {
   readonly host: Host
   readonly process: SimulatedProcess
   readonly cluster: Cluster
-  /** Its ring lacks a majority, or its daemon, its server or the state that it knew is gone. */
+  /** Periods in which the client's ring lacks a majority, or its daemon, its server or its known state is gone. */
   readonly cutOff: Periods
-  /** Its commands cannot be committed, for a cause other than its own event loop. */
+  /** Periods in which its commands cannot be committed, for a cause other than its own event loop. */
   readonly stalled: Periods
-  /** Its daemon or its coordination server is frozen. */
+  /** Periods in which its daemon or its coordination server is frozen. */
   readonly unserved: Periods
   readonly serverBlocked: Periods
   readonly blocked: Periods
-  /** Its daemon or server is frozen, or its ring is stalled or lacks a majority. */
+  /** Periods in which its daemon or server is frozen, or its ring is stalled or lacks a majority. */
   readonly unreachable: Periods
-  /** Differs for all clients of a history, unlike the process id. */
+  /** A number that is unique among the clients of a history, unlike the process id. */
   readonly number: number
-  /** It closes its cluster, or its daemon has exited. */
+  /** True once the client is closing its cluster, or its daemon has exited. */
   isEnding = false
   /** When its process exited, if its node was running. */
   exitedAt: number | undefined
@@ -75,7 +75,7 @@ interface Keeper {
   readonly process: SimulatedProcess
   readonly cluster: Cluster
   readonly server: CoordinationServer | undefined
-  /** It has the state of all services, and has not lost it since. */
+  /** True if the process has the state of all services, and has not lost it since. */
   isSettled: boolean
 }
 
@@ -85,7 +85,7 @@ export class Host implements SimulatedHost {
   readonly listed: ListedNodesMap
   readonly disks = new Map<string, SimulatedFiles>()
   clockStartMs = START_OF_TIME
-  /** Until then, its processes may not have noticed that their monotonic clocks have stood still. */
+  /** Until this time, the host's processes may not have noticed that their monotonic clocks were suspended. */
   suspendedUntil = Number.NEGATIVE_INFINITY
   daemon: SimulatedDaemon | undefined
   /** The nodes of its last ring. A node that has restarted is another one. */
@@ -113,7 +113,7 @@ export class Deployment {
   readonly hosts: readonly Host[]
   readonly ring: SimulatedRing
   readonly sockets: SimulatedSockets
-  /** All that have ever started. */
+  /** Every client that has ever started. */
   readonly clients: Client[] = []
   /** A process is blocked, or a ring is stalled or lacks a node. */
   readonly disturbed: Periods
@@ -148,13 +148,13 @@ export class Deployment {
     return this.hosts.every(({ keeper, client }) => keeper?.isSettled && client !== undefined)
   }
 
-  /** So many nodes include a majority of the voters, of which there are at least three. */
+  /** The number of nodes that is sure to include a majority of the voters, of which there are at least three. */
   get #majority(): number {
     const { nodes, changesVoters } = this.#setup
     return changesVoters ? nodes.length - 1 : Math.floor(nodes.length / 2) + 1
   }
 
-  // Starts.
+  // Starting processes.
 
   /** Starts what does not run on the host. */
   async start(host: Host): Promise<void> {
@@ -244,7 +244,7 @@ export class Deployment {
     this.#options.started(host.client)
   }
 
-  // Stops.
+  // Stopping processes.
 
   killClient(host: Host): void {
     const client = host.client!

@@ -6,7 +6,7 @@ import type { Host } from './deployment.js'
 import type { FaultName } from './setup.js'
 import type { Stage } from './stage.js'
 
-/** One of them may lose its memory, even while another one is added or removed. */
+/** With three voters, one may lose its memory even while another is added or removed. */
 const FEWEST_VOTERS = 3
 /** In this time, the voters become those of the configuration. */
 const VOTERS_MS = 5000
@@ -20,7 +20,7 @@ export class Faults {
   #partitions = 0
   #active = 0
 
-  /** `stoppedAll`: all replicas have stopped. */
+  /** `stoppedAll` is called when all replicas have stopped. */
   constructor(stage: Stage, stoppedAll: () => void) {
     this.#stage = stage
     this.#stoppedAll = stoppedAll
@@ -58,7 +58,10 @@ export class Faults {
     host.clockStartMs += ms
   }
 
-  /** Unnoticed, beyond the timeouts of the ring, near the lease, beyond it, and beyond the time limit of calls. */
+  /**
+   * Picks a duration: too short to notice, beyond the ring's timeouts, near the lease, beyond it, or beyond the call
+   * timeout.
+   */
   #durationMs(): number {
     const { prng, setup } = this.#stage
     const { tokenMs, leaseMs } = setup
@@ -127,7 +130,7 @@ export class Faults {
     await Promise.all([blocking, this.#lasting(ms, () => deployment.ring.setFrozen(daemon, false))])
   }
 
-  /** The monotonic clocks of the host stand still, until the others have noticed. Only fencing protects locks then. */
+  /** Suspends the host's monotonic clocks until the other nodes notice. Only fencing protects locks then. */
   async #suspend(host: Host): Promise<void> {
     const { deployment, scheduler, setup } = this.#stage
     const { daemon, client, keeper, nodeId } = host

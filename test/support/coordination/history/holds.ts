@@ -7,7 +7,7 @@ import type { Client } from './deployment.js'
 import type { Periods } from './periods.js'
 import type { Stage } from './stage.js'
 
-/** For messages in flight. */
+/** Tolerance for messages in flight. */
 const SLACK_MS = 100
 /** A holder renews its lease about once a second. */
 const RENEWAL_MS = 2000
@@ -26,7 +26,7 @@ export interface Grant {
 
 export interface Hold extends Grant {
   readonly grantedAt: number
-  /** Its time to live has begun in this interval. */
+  /** The interval in which the time to live started. */
   ttlStart: { readonly earliest: number; readonly latest: number }
 }
 
@@ -38,7 +38,7 @@ export class Holds {
     this.#stage = stage
   }
 
-  /** What the client has neither released nor lost. */
+  /** The grants that the client has neither released nor lost. */
   of(client: Client): readonly Hold[] {
     return [...this.#holds].filter(hold => hold.client === client)
   }
@@ -117,7 +117,7 @@ export class Holds {
     return msOf(unreachable) + msOf(blocked) >= leaseMs - RENEWAL_MS
   }
 
-  /** A grant that was overtaken on its way to a paused client may have expired, but only by its time to live. */
+  /** A grant that was superseded while in flight to a paused client may have expired, but only by its time to live. */
   #checkExclusion(held: Hold, granted: Hold): void {
     if (held.name !== granted.name || (held.isShared && granted.isShared) || !held.client.process.isAlive) return
     const isOvertaken = granted.fence === undefined || granted.fence < held.fence!

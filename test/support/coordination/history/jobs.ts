@@ -43,12 +43,12 @@ export class JobWorkload implements Workload {
   ]
   readonly #stage: Stage
   readonly #holds: Holds
-  /** By value. */
+  /** The jobs, indexed by value. */
   readonly #jobs: Tracked[] = []
   /** Jobs before this one were lost with the memory of all nodes. */
   #first = 0
   #highestId = 0
-  /** The time of day has measured a downtime, and it may be wrong. */
+  /** False once a downtime was measured with the wall clock, which may be wrong. */
   #areTimesExact = true
 
   constructor(stage: Stage) {
@@ -134,7 +134,7 @@ export class JobWorkload implements Workload {
     }
   }
 
-  /** `mayBeOvertaken`: the job may have expired on its way to a blocked worker. */
+  /** `mayBeOvertaken`: the job may have expired while in flight to a blocked worker. */
   #delivered({ value, id, attempts }: Job<number>, mayBeOvertaken = false): Tracked {
     const job = this.#jobs[value]!
     this.#stage.count(attempts > 1 ? 'redeliveries' : 'deliveries')

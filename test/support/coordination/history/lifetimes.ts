@@ -1,5 +1,5 @@
-// Entries with a time to live, and ephemeral entries. The first end neither early nor late, whatever restarts and
-// whatever the time of day says. The second last while their client runs and is in the majority.
+// Checks entries with a time to live, and ephemeral entries. The former must expire on time, despite restarts and wall
+// clock changes. The latter must exist while their client runs and is in the majority.
 
 import assert from 'node:assert/strict'
 import type { Client } from './deployment.js'
@@ -29,7 +29,7 @@ export class Lifetimes {
     this.#stage = stage
   }
 
-  /** The time of day has measured a downtime, and it may be wrong. */
+  /** Call this after a downtime was measured with the wall clock, which may be wrong. */
   forgetDeadlines(): void {
     this.#expiring.clear()
     this.#inexactAt = this.#stage.now

@@ -15,7 +15,7 @@ const SHARED_LOCK = 'b'
 const LEAD = 'lead'
 /** An exit frees a lock within this time. */
 const AT_ONCE_MS = 1500
-/** After the lease of a lost holder. */
+/** The time allowed for freeing a lock after its lost holder's lease expires. */
 const MARGIN_MS = 5000
 
 export class LockWorkload implements Workload {

@@ -18,7 +18,7 @@ export class Periods {
     else this.#periods.at(-1)!.to = this.#clock.now
   }
 
-  /** When it last held: now if it still does. */
+  /** The last time at which the condition held; now if it still does. */
   get last(): number {
     return Math.min(this.#clock.now, this.#periods.at(-1)?.to ?? Number.NEGATIVE_INFINITY)
   }
@@ -28,7 +28,7 @@ export class Periods {
     return this.holds && this.#periods.at(-1)!.from <= this.#clock.now - ms
   }
 
-  /** When it has begun or ended since that time. */
+  /** The times since `time` at which the condition became true or false. */
   changesSince(time: number): readonly number[] {
     return this.#periods.flatMap(({ from, to }) => [from, to]).filter(at => at > time && at < this.#clock.now)
   }

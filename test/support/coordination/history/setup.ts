@@ -26,11 +26,11 @@ export interface Setup {
   readonly reusesPids: boolean
   readonly tokenMs: number
   readonly consensusMs: number
-  /** As documented. */
+  /** The documented lease duration. */
   readonly leaseMs: number
 }
 
-/** The choices that a search for one fault makes itself. */
+/** Setup values that a search for one specific fault fixes in advance. */
 export type Focus = Partial<Omit<Setup, 'consensusMs' | 'leaseMs'>>
 
 export function chooseSetup(prng: Prng, focus: Focus = {}): Setup {

@@ -22,7 +22,7 @@ const CALL_LIMIT_MS = 10_000
 /** For timers that check once a second. */
 const CALL_SLACK_MS = 2500
 
-/** What a client does again and again. A ClusterError ends only one round. */
+/** An action that a client repeats. A ClusterError aborts only one iteration. */
 export type Act = (client: Client) => Promise<void>
 
 export interface Workload {
