@@ -1,4 +1,4 @@
-// A program that talks to the configuration map, as bytes.
+// A client of the configuration map that speaks the binary IPC protocol.
 
 import type { LibraryInterface } from '../../../src/engine/services/library.js'
 import { errorOf, LibraryClient } from './library-client.js'
@@ -95,14 +95,14 @@ export class CmapClient {
     return checked(answer, 3, 24)
   }
 
-  /** The handle. */
+  /** Starts an iteration, and returns its handle. */
   iterInit(prefix: string): number {
     const answer = this.client.request(4, 280, (view, bytes) => putKey(view, bytes, prefix))!
     const error = checked(answer, 4, 32)
     return error === 1 ? Number(answer.getBigUint64(24, true)) : -error
   }
 
-  /** A key, or an error. */
+  /** Returns the next key, or an error code. */
   iterNext(handle: number): { readonly key: string; readonly length: number; readonly type: number } | number {
     const answer = this.client.request(5, 24, view => view.setBigUint64(16, BigInt(handle), true))!
     const error = checked(answer, 5, 304)
@@ -119,14 +119,14 @@ export class CmapClient {
     )
   }
 
-  /** Keys from a handle to the end. */
+  /** Returns the remaining keys of an iteration. */
   rest(handle: number): string[] {
     const keys: string[] = []
     for (let next = this.iterNext(handle); typeof next !== 'number'; next = this.iterNext(handle)) keys.push(next.key)
     return keys
   }
 
-  /** The handle; negative: the error. */
+  /** Returns the track handle, or the negated error code. */
   trackAdd(key: string, type: number, instance = 1n): number {
     const answer = this.client.request(7, 296, (view, bytes) => {
       putKey(view, bytes, key)
@@ -150,7 +150,7 @@ export class CmapClient {
     )
   }
 
-  /** Events since the last look. */
+  /** Returns the events received since the last call. */
   look(): ReadEvent[] {
     return this.client.look().map(readEvent)
   }
@@ -188,7 +188,7 @@ function keyAt(bytes: Uint8Array, at: number): string {
   return String.fromCharCode(...bytes.subarray(at + 8, at + 8 + length))
 }
 
-/** The error of an answer that has this id and is exactly this long. */
+/** Asserts the id and length of a reply, and returns its error code. */
 function checked(answer: DataView | undefined, id: number, length: number): number {
   const error = errorOf(answer)
   const found = [answer?.getInt32(0, true), answer?.getInt32(8, true), answer?.byteLength]

@@ -1,5 +1,5 @@
-// A host for configurations: its addresses are the loopback ones, its only user and group is root, its resolver knows
-// what the test tells it. No test of a configuration depends on the machine it runs on.
+// A fake host for configuration tests, so that they do not depend on the machine. It has only loopback addresses, root
+// as its only user and group, and a resolver that the test fills.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import type { HostInfo, LoadOptions, LoadResult } from '../../../src/engine/config/index.js'
@@ -31,7 +31,7 @@ export function fakeHost(options: FakeHostOptions = {}): HostInfo {
   }
 }
 
-/** What the tests of configurations hand in when nothing else is said. */
+/** The default load options of configuration tests. */
 export function optionsFor(path: string, host: HostInfo = fakeHost()): LoadOptions {
   return { path, read: file => readFileSync(file), list: listDirectory, host, environment: {} }
 }
@@ -51,14 +51,14 @@ export function loadText(text: string, host: HostInfo = fakeHost(), more: Partia
   })
 }
 
-/** The configuration of a text that has to be good. */
+/** Loads a configuration that must be valid. */
 export function configured(text: string, host: HostInfo = fakeHost()): Configuration {
   const result = loadText(text, host)
   if (!result.ok) throw new Error(`unexpected: ${result.problems.map(problem => problem.message).join('; ')}`)
   return result.configuration
 }
 
-/** The first problem of a text that has to be bad. */
+/** Loads a configuration that must be invalid, and returns its first problem. */
 export function firstProblem(text: string, host: HostInfo = fakeHost(), more: Partial<LoadOptions> = {}) {
   const result = loadText(text, host, more)
   const [problem] = result.ok ? [] : result.problems

@@ -1,4 +1,4 @@
-// A local process on a node: what it is told, as short lines.
+// A local CPG client that records its callbacks as short lines.
 
 import type { CsErrorCode } from '../../../src/base/cs-errors.js'
 import type {
@@ -32,13 +32,13 @@ export class CpgClient implements CpgListener {
     return this.connection.leave(Buffer.from(group), pid)
   }
 
-  /** `answered`: a line says when every node has it. */
+  /** With `answered`, a line is recorded once every node has the message. */
   mcast(data: string | Uint8Array, answered = false): CsErrorCode {
     const bytes = Buffer.from(data)
     return this.connection.mcast(bytes, 0, bytes.length, answered)
   }
 
-  /** The lines since the last look. */
+  /** Returns the lines recorded since the last call. */
   look(): string[] {
     return this.lines.splice(0)
   }

@@ -1,6 +1,6 @@
-// A wire generation that exists nowhere, to prove the seam: processors are named by 44 bytes, interned in another order
-// on every node, and ordered otherwise than their node ids; ring ids have 60 bytes; headers, their fields and their
-// sizes differ from 3.x; a leave is a flag. Whatever the single-ring machine assumed beyond WireGeneration breaks here.
+// An invented wire format that checks that the single-ring state machine assumes nothing beyond WireGeneration.
+// Processors have 44-byte names, are interned in a different order on every node, and do not sort by node id. Ring ids
+// have 60 bytes, the headers differ from 3.x, and a leave is a flag.
 
 import { HOST_LITTLE_ENDIAN, readS32, readU32, readU64, writeU32, writeU64 } from '../../../src/base/wire/cursor.js'
 import {
@@ -55,11 +55,11 @@ const ENTRY_LENGTH = 12 + RING_LENGTH
 
 export interface DummyOptions {
   readonly littleEndian?: boolean
-  /** The order in which this node comes to know the others: their handles differ from node to node. */
+  /** The order in which this node interns the other nodes, so that handles differ from node to node. */
   readonly acquaintances?: readonly number[]
 }
 
-/** Bits of the node id back to front: a good order that is not that of the node ids. */
+/** Reverses the bits of the node id, giving a total order that differs from that of the ids. */
 export function dummyOrder(nodeId: number): number {
   let reversed = 0
   for (let bit = 0; bit < 32; bit++) if ((nodeId >>> bit) & 1) reversed |= 1 << (31 - bit)
@@ -213,7 +213,7 @@ class DummyGeneration implements WireGeneration {
     into.ringSeq = readU64(buf, at + 8, little)
     into.systemFrom = this.#readIdentity(buf, at + 16)
     if (into.ringSeq < 0 || into.systemFrom === 0) return false
-    // The lists the other way round than in 3.x.
+    // The two lists are in the opposite order to 3.x.
     return (
       this.#readList(buf, off + JOIN_LISTS, failed, into.failedList) &&
       this.#readList(buf, off + JOIN_LISTS + failed * IDENTITY_LENGTH, procs, into.procList)
@@ -362,7 +362,7 @@ class DummyGeneration implements WireGeneration {
     return FIRST_HANDLE + this.#identities.length - 1
   }
 
-  /** Zeros are nobody. */
+  /** An all-zero identity means no processor. */
   #readIdentity(buf: Uint8Array, off: number): Processor {
     return readU32(buf, off + IDENTITY_NODE_ID, false) === 0 ? 0 : this.#intern(buf, off)
   }

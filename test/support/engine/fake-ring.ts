@@ -1,7 +1,6 @@
-// A totally ordered ring in memory, without Totem: what a node's queue holds when its turn comes is delivered to all
-// members of its ring in one order. Membership changes are made by the test; they follow the order of an installation
-// (spec: totem 4.6). Stands below process groups, synchronisation and services where the ring itself is not the
-// subject.
+// A totally ordered ring in memory, without Totem. On its turn, a node's queued frames are delivered to all members of
+// its ring in one order. The test makes membership changes, which follow the order of a ring installation (spec: totem
+// 4.6). Used below process groups, synchronisation and services when the ring itself is not under test.
 
 import type { FrameQueue } from '../../../src/engine/pg/types.js'
 import { type Frame, FramePool } from '../../../src/engine/totem/frame.js'
@@ -15,7 +14,7 @@ const RUN_VISITS_MAX = 100_000
 
 export interface Packet {
   readonly origin: number
-  /** Behind the multicast header. */
+  /** The payload after the multicast header. */
   readonly bytes: Uint8Array
   /** The byte order in which its origin writes. */
   readonly little: boolean
@@ -24,20 +23,20 @@ export interface Packet {
 export interface Ring {
   readonly identity: RingIdentity
   readonly members: readonly number[]
-  /** In total order. */
+  /** The packets of the ring, in total order. */
   readonly packets: Packet[]
 }
 
-/** A frame queue whose frames go nowhere by themselves. */
+/** A frame queue that only the test drains. */
 export class FakeQueue implements FrameQueue {
   readonly pool = new FramePool(NET_MTU)
   readonly headerLength = HEADER_LENGTH
-  /** May be set before anything stands on the queue. */
+  /** The byte order; may be changed until a layer is built on the queue. */
   littleEndian = true
   readonly queueSize: number
   readonly normal: Frame[] = []
   readonly transitional: Frame[] = []
-  /** As a node that has not been on any ring yet. */
+  /** Initially true, as on a node that has not joined a ring yet. */
   waitingTransAck = true
   tokenRequested = false
   position = 0
@@ -81,12 +80,12 @@ export class FakeQueue implements FrameQueue {
 export class FakeNode {
   readonly id: number
   readonly queue = new FakeQueue()
-  /** Set by whoever makes the node, before the first change. */
+  /** The upper layer. The node's creator sets it before the first configuration change. */
   upper!: TotemUpper
   ring: Ring | null = null
   /** How many packets of the ring have been delivered here. */
   delivered = 0
-  /** Receives nothing until set back. */
+  /** While true, the node receives nothing. */
   deaf = false
 
   constructor(id: number) {
@@ -96,13 +95,13 @@ export class FakeNode {
   /** A packet is about to be delivered. */
   packetBegins(): void {}
 
-  /** Delivers what of the ring is still to come. */
+  /** Delivers the ring's remaining packets. */
   catchUp(): void {
     const { ring } = this
     if (ring === null || this.deaf) return
     while (this.ring === ring && this.delivered < ring.packets.length) {
       const { origin, bytes, little } = ring.packets[this.delivered++]!
-      // Each node has its own copy, with something in front of it, as behind a header.
+      // Each node gets its own copy at a nonzero offset, as if after a header.
       const copy = new Uint8Array(bytes.length + 3)
       copy.set(bytes, 3)
       this.queue.position++
@@ -149,8 +148,8 @@ export class FakeCluster {
   }
 
   /**
-   * Gives the token to the members in ring order, from `first` on, until nobody has anything more to send. The second
-   * member is the first who can send on a new ring: the representative installs it with a visit that sends nothing.
+   * Passes the token around the ring, starting at `first`, until no member has anything to send. On a new ring the
+   * second member sends first, because the representative's installing visit sends nothing.
    */
   run(ring: Ring, first = ring.members[1] ?? ring.members[0]!): void {
     const order = [...ring.members]
@@ -184,7 +183,7 @@ export class FakeCluster {
     return sent > 0 || requested || node.queue.tokenRequested
   }
 
-  /** A packet of a node that is only played, in total order after what has been sent. */
+  /** Appends a packet from a simulated sender to the total order. */
   inject(ring: Ring, packet: Packet): void {
     ring.packets.push(packet)
     for (const node of this.nodes.values()) if (node.ring === ring) node.catchUp()

@@ -1,4 +1,4 @@
-// What tests of the single-ring machine begin with: a ring that has formed, and what its members and strangers say.
+// Fixtures for tests of the single-ring state machine: a formed ring, and messages from members and non-members.
 
 import assert from 'node:assert/strict'
 import { createJoin, type Join } from '../../../src/base/wire/generation.js'

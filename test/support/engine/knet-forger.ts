@@ -1,6 +1,6 @@
-// An attacker on a cable between two endpoints of knet that seal their packets. It hears every datagram, has no key,
-// and sends one of them what it likes, in virtual time, while both go on talking. Nothing of it may have any effect but
-// a few lines in the log.
+// A simulated attacker between two knet endpoints that authenticate their packets. It sees every datagram, has no key,
+// and sends forged packets to one endpoint in virtual time while both keep communicating. The only permitted effect is
+// a few log lines.
 
 import assert from 'node:assert/strict'
 import { createPacketSecurity } from '../../../src/runtime/crypto/packet-security.js'
@@ -8,7 +8,7 @@ import { SALT_BYTES } from '../../../src/runtime/crypto/salts.js'
 import { Prng } from '../../../src/sim/prng.js'
 import { addressOf, type Datagram, KnetNet, message } from './knet-net.js'
 
-/** Sealed alike: the cipher and digest of `secauth`, an older choice, and a digest alone. */
+/** The algorithms under test: those of `secauth`, an older pair, and a digest alone. */
 const ALGORITHMS = [
   { cipher: 'aes256', hash: 'sha256' },
   { cipher: 'aes128', hash: 'sha1' },
@@ -16,17 +16,17 @@ const ALGORITHMS = [
 ]
 const VICTIM = 2
 const FORMATION_MS = 300
-/** Forged packets between one look at the victim and the next, and in each millisecond. */
+/** The number of forged packets between two checks of the victim, and per millisecond. */
 const PACKETS_PER_ROUND = 10_000
 const PACKETS_PER_MS = 100
-/** The last datagrams heard are those that are forged from. */
+/** Forgeries are derived from this many recently captured datagrams. */
 const HEARD_MAX = 256
 const DATAGRAM_MAX = 2048
 const FLIPS_MAX = 8
 /** Causes for which a datagram may be refused, each with a line per second at most. */
 const CAUSES = 6
 
-/** Made once: bytes drawn one by one take longer than all the rest. */
+/** Generated once, because drawing random bytes would dominate the run time. */
 const NOISE = noise(64 * 1024)
 
 export const FORGERIES = ['flipped', 'cut', 'grown', 'spliced', 'noise', 'clear', 'other key', 'replayed'] as const
@@ -38,7 +38,7 @@ export interface Attack {
   readonly byForgery: Readonly<Record<Forgery, number>>
 }
 
-/** Throws an AssertionError that names the round, which follows from the seed, when anything had an effect. */
+/** Throws an AssertionError that names the round if a forged packet had an effect. The seed determines the rounds. */
 export function attackKnet(seed: number, packets: number, tell: (packets: number) => void = () => {}): Attack {
   const byForgery = Object.fromEntries(FORGERIES.map(forgery => [forgery, 0])) as Record<Forgery, number>
   let sent = 0
@@ -104,13 +104,13 @@ class Round {
     assert.ok(lines <= CAUSES * (seconds + 1), `${lines} lines in the log, seed ${this.#seed}`)
   }
 
-  /** Packets that the victim took for those of the other node. */
+  /** The number of packets that the victim accepted as coming from its peer. */
   #accepted(): number {
     const { stats } = this.#net.endpoint(VICTIM).hosts()[0]!.links[0]!
     return stats.rx_ping_packets + stats.rx_pong_packets + stats.rx_pmtu_packets + stats.rx_data_packets
   }
 
-  /** What was sent; undefined when there was nothing to forge it from. */
+  /** Sends one forgery and returns its kind, or undefined if there was no suitable source packet. */
   #send(): Forgery | undefined {
     const forgery = this.#chance.pick(FORGERIES)
     const length = this.#forge(forgery)
@@ -120,7 +120,7 @@ class Round {
     return forgery
   }
 
-  /** Its length; 0 when there was nothing to forge it from. */
+  /** Builds a forgery and returns its length, or 0 if there was no suitable source packet. */
   #forge(forgery: Forgery): number {
     const chance = this.#chance
     const packet = this.#packet
@@ -128,7 +128,7 @@ class Round {
     packet.set(bytes)
     switch (forgery) {
       case 'flipped':
-        // One of each byte at most, so that no two undo each other.
+        // Flip at most one bit per byte, so that flips cannot cancel out.
         for (let i = 0, at = chance.int(bytes.length); i <= chance.int(FLIPS_MAX) && at < bytes.length; i++) {
           packet[at]! ^= 1 << chance.int(8)
           at += 1 + chance.int(bytes.length)
@@ -145,7 +145,7 @@ class Round {
         const other = chance.pick(this.#heard).bytes
         const at = 1 + chance.int(Math.min(bytes.length, other.length) - 1)
         packet.set(other.subarray(at), at)
-        // Where they begin or end alike, this may be one of the two as it was.
+        // If two packets share a prefix or suffix, the splice may equal one of them.
         const isUnchanged = (of: Uint8Array) => of.length === other.length && of.every((byte, i) => byte === packet[i])
         return isUnchanged(bytes) || isUnchanged(other) ? 0 : other.length
       }
@@ -156,7 +156,7 @@ class Round {
       }
       case 'clear':
       case 'other key': {
-        // What the other node might say, from somebody who knows all but the key.
+        // A plausible packet of the peer, built without the right key.
         const { headroom } = this.#outsider
         const length = 7 + chance.int(1400)
         this.#noise(headroom, headroom + length)

@@ -67,9 +67,9 @@ export class KnetNet {
   readonly received: { at: number; from: string; bytes: Uint8Array }[] = []
   readonly log: string[] = []
   readonly sent: Datagram[] = []
-  /** False loses the datagram. */
+  /** Return false to drop the datagram. */
   pass: (datagram: Datagram) => boolean = () => true
-  /** What the kernel of every node knows of paths. */
+  /** The path MTU that every node's kernel reports. */
   mtu = 1500
   readonly #endpoints = new Map<number, KnetEndpoint>()
   readonly #underWay: { readonly at: number; readonly datagram: Datagram }[] = []
@@ -139,7 +139,7 @@ export class KnetNet {
     this.#endpoints.delete(nodeId)
   }
 
-  /** Puts a datagram on the network that nobody sent. */
+  /** Injects a datagram into the network. */
   inject(datagram: Datagram): void {
     this.#underWay.push({ at: this.now, datagram })
   }
@@ -172,7 +172,7 @@ export class KnetNet {
     return (host?.links ?? []).map(link => link.connected)
   }
 
-  /** What a node got, as lengths. */
+  /** The lengths of the messages that a node received. */
   lengthsAt(nodeId: number): number[] {
     return this.received.filter(({ at }) => at === nodeId).map(({ bytes }) => bytes.length)
   }

@@ -1,4 +1,4 @@
-// A program connected to a service, without IPC: requests as bytes go through the gate, answers and events are kept.
+// A service client without IPC: it passes binary requests through the gate, and records replies and events.
 
 import { type GatePort, type GateResult, LibraryGate } from '../../../src/engine/services/gate.js'
 import type { Client, LibraryInterface, SharedBuffer } from '../../../src/engine/services/library.js'
@@ -15,7 +15,7 @@ export class LibraryClient implements Client {
   readonly answers: Uint8Array[] = []
   readonly events: Uint8Array[] = []
   dropped: string | undefined
-  /** Memory that the program can share, by path. What has been shared is not here any more. */
+  /** The memory that the client can share, by path. An entry is removed once it is shared. */
   readonly files = new Map<string, Uint8Array>()
   /** Shared memory that the service has not released. */
   shared = 0
@@ -59,12 +59,12 @@ export class LibraryClient implements Client {
     this.dropped = reason
   }
 
-  /** Hands in a request as it is. */
+  /** Submits a raw request. */
   send(bytes: Uint8Array): GateResult {
     return this.#gate.request(this.#library, this, bytes, 0, bytes.length)
   }
 
-  /** Hands in a request with this id; `fill` writes behind the header. The answer, if it came at once. */
+  /** Submits a request with this id; `fill` writes the body. Returns the reply if it is immediate. */
   request(
     id: number,
     length: number,
@@ -81,7 +81,7 @@ export class LibraryClient implements Client {
     return answer === undefined ? undefined : new DataView(answer.buffer)
   }
 
-  /** Events since the last look. */
+  /** Returns the events received since the last call. */
   look(): Uint8Array[] {
     return this.events.splice(0)
   }

@@ -1,6 +1,6 @@
-// One machine of redundant rings that writes down what it does, and a ring of several that hand a token round over two
-// networks, which a test may cut or make lossy. There is no protocol above, but every node sends
-// its last token again if none comes back.
+// Fixtures for redundant rings: one state machine that records its actions, and several that pass a token over two
+// networks, which a test may cut or make lossy. No protocol runs above them, but every node retransmits its last token
+// if none returns.
 import { RedundantRings } from '../../../src/engine/rrp/redundant-rings.js'
 import type { RedundantRingsOptions, RrpEvent, RrpMode, RrpParameters } from '../../../src/engine/rrp/types.js'
 import { Prng } from '../../../src/sim/prng.js'
@@ -14,7 +14,7 @@ export const RRP_PARAMETERS: RrpParameters = {
   autorecoveryCheckTimeoutMs: 1000,
 }
 
-/** Type, byte order, node id, seq, token_seq: as far as the machine reads. */
+/** A token with only the fields that the state machine reads: type, byte order, node id, seq and token_seq. */
 export function tokenPacket(tokenSeq: number, littleEndian = true): Buffer {
   const packet = Buffer.alloc(70)
   if (littleEndian) {
@@ -109,7 +109,7 @@ export class TokenRing {
   readonly networks: readonly RingNetworkFaults[]
   /** Every event of every node, as 'time node kind ring'. */
   readonly events: { readonly now: number; readonly node: number; readonly event: RrpEvent }[] = []
-  /** Visits of the token in all. */
+  /** The total number of token visits. */
   visits = 0
   /** The longest time between two visits to one node. */
   longestRotationMs = 0
@@ -148,7 +148,7 @@ export class TokenRing {
     )
   }
 
-  /** The share of the packets to every node, or to one of them, that this ring loses. */
+  /** Sets the packet loss rate of a ring, towards all nodes or one. */
   lose(ring: number, share: number, node?: number): void {
     const { loss } = this.networks[ring]!
     if (node === undefined) loss.fill(share)

@@ -1,5 +1,5 @@
-// A handful of single-ring machines on a lossless network in virtual time: enough to watch the protocol itself.
-// The laboratory (src/sim) does the rest; this keeps unit tests of totem free of everything above it.
+// A few single-ring state machines on a lossless network in virtual time, so that Totem unit tests need no upper
+// layers. The simulator (src/sim) covers the rest.
 
 import type { WireGeneration } from '../../../src/base/wire/generation.js'
 import { createGeneration3 } from '../../../src/base/wire/generation3.js'
@@ -29,23 +29,23 @@ export class Member {
   readonly ring: SingleRing
   /** Deliveries and changes in order, as short texts. */
   readonly story: string[] = []
-  /** What the layer above was told, in order, deliveries aside. */
+  /** The calls to the upper layer, in order, except deliveries. */
   readonly calls: string[] = []
   readonly events: TotemEvent[] = []
-  /** The layer below was told of joins of these nodes; 0: of leave messages. */
+  /** The nodes whose join messages were reported to the transport; 0 stands for a leave message. */
   readonly joins: number[] = []
   readonly changes: ConfigurationChange[] = []
   persisted: number
   up = true
-  /** What a drain of the sockets would find. */
+  /** The amount of unread input that the sockets report. */
   waitingInput = 0
   /** Called when a token has come, before anything is sent. */
   onToken: () => void = () => {}
   /** Position up to which every member has the messages. */
   safe = 0
-  /** Nothing that this member sends changes how it sends. */
+  /** True if this member's messages never change how it sends, so that it can deliver them early. */
   deliversEarly = true
-  /** Somebody here waits for safe messages. */
+  /** True if a local client waits for safe delivery. */
   awaitsSafe = false
 
   constructor(network: RingNetwork, nodeId: number, persisted: number, options: Required<RingNetworkOptions>) {
@@ -111,7 +111,7 @@ export class Member {
     this.ring.requestToken()
   }
 
-  /** As what was packed while the token was not held yet. */
+  /** Queues a frame as if it had been packed before the token was held. */
   queue(text: string): void {
     const bytes = Buffer.from(text)
     const frame = this.ring.pool.take()
@@ -126,14 +126,14 @@ export interface RingNetworkOptions {
   readonly parameters?: TotemParameters
   /** Whether broken invariants throw. */
   readonly strict?: boolean
-  /** What a node speaks; 3.x when absent. */
+  /** Each node's wire format. Defaults to 3.x. */
   readonly wire?: (nodeId: number) => WireGeneration
-  /** What a node's transport knows of other nodes; nothing when absent. */
+  /** The liveness information from each node's transport. Defaults to none. */
   readonly signs?: (nodeId: number) => LifeSigns | undefined
 }
 
 export class RingNetwork {
-  /** What the members are told about their transport. */
+  /** Whether the members may assume that link failures are symmetric. */
   cutsAreMutual = false
   readonly members = new Map<number, Member>()
   now = 0
@@ -169,7 +169,7 @@ export class RingNetwork {
     this.members.delete(nodeId)
   }
 
-  /** A datagram out of nowhere to one member, or to all when `to` is 0. */
+  /** Injects a datagram for one member, or for all if `to` is 0. */
   inject(bytes: Uint8Array, to = 0, delayMs = 0): void {
     for (const member of this.members.values()) {
       if (to === 0 || member.nodeId === to)

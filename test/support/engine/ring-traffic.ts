@@ -1,4 +1,4 @@
-// What passes on a RingNetwork, decoded: tests of rules that peers see read the wire, not the machine.
+// Decodes the traffic of a RingNetwork, so that tests of externally visible rules inspect the wire, not internal state.
 
 import {
   type CommitToken,
@@ -35,7 +35,7 @@ export class Traffic {
   readonly holdCancels: Passed<TokenHoldCancel>[] = []
   readonly #wire = createGeneration3()
 
-  /** Reads along on `network` from now on; `pass` decides as usual which datagrams arrive. */
+  /** Starts recording the traffic of `network`; `pass` decides which datagrams arrive. */
   constructor(network: RingNetwork, pass: RingNetwork['pass'] = () => true) {
     network.pass = (from, to, bytes) => {
       this.#note(network.now, from, to, bytes)

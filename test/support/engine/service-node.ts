@@ -18,7 +18,7 @@ export interface ServiceNodeOptions {
   readonly configVersion?: bigint
   readonly reusableHandles?: boolean
   readonly littleEndian?: boolean
-  /** Left out: 3.x. */
+  /** The ring generation. Defaults to 3.x. */
   readonly generation?: RingGeneration
   readonly compatibility?: Compatibility | undefined
   /** The configuration map; with quorum.provider in it there is votequorum. */
@@ -31,7 +31,7 @@ export class ServiceNode extends FakeNode {
   readonly cmap: CmapService
   readonly quorum: QuorumService
   readonly votequorum: VotequorumService | undefined
-  /** Instead of it on rings of 1.4. */
+  /** Replaces votequorum on 1.4 rings. */
   readonly votequorum7: Votequorum7Service | undefined
   readonly map: LiveMap
   now = 0
@@ -87,7 +87,7 @@ export class ServiceNode extends FakeNode {
       this.layer.register(this.votequorum)
     }
     if (provider === 'ykd') this.layer.useYkd({ nodeId: id, log, report })
-    // Not in the order of their ids: the barrier has to sort.
+    // Registered out of id order, to check that the barrier sorts the services.
     this.layer.register(this.quorum)
     this.layer.register(this.cpg)
     this.layer.register(this.cmap)

@@ -7,7 +7,7 @@ import { type Member, RingNetwork } from './ring-network.js'
 export interface Port {
   readonly mbit: number
   readonly queueBytes: number
-  /** One way; that of a LAN when absent. */
+  /** The one-way delay. Defaults to that of a LAN. */
   readonly delayMs?: number
 }
 
@@ -32,7 +32,7 @@ export class SlowPorts {
   readonly #frameBytes: number
   #dropped = 0
 
-  /** `offers`: of each node; 0 behaves as a C node. */
+  /** `offers` is the window that each node offers; a node with 0 behaves as a C node. */
   constructor(offers: readonly number[], portOf: (nodeId: number) => Port, netMtu = DEFAULT_TOTEM_PARAMETERS.netMtu) {
     const parameters = { ...DEFAULT_TOTEM_PARAMETERS, netMtu }
     const network = new RingNetwork({ parameters })

@@ -1,5 +1,5 @@
-// Replays a recorded transcript of CPG clients (test/data/services) on nodes of the fake ring, and gives back what its
-// clients see, in the same words.
+// Replays a recorded transcript of CPG clients (test/data/services) on nodes of the fake ring, and returns what the
+// clients see, in the transcript's format.
 
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -29,7 +29,7 @@ export function loadTranscript(name: string): Transcript {
   return JSON.parse(readFileSync(path, 'utf8')) as Transcript
 }
 
-/** What a transcript says its clients saw, without what is not the service's doing. */
+/** The client observations in a transcript, without those that the service does not cause. */
 export function expectedSteps(transcript: Transcript): { do: string; seen: Seen }[] {
   return transcript.steps.map(step => {
     const seen: Seen = {}
@@ -58,7 +58,7 @@ export class Replay {
   readonly #cluster = new FakeCluster()
   readonly #clients = new Map<string, Client>()
   readonly #lines: [string, string][] = []
-  /** Sequence numbers of rings that clients were told of. */
+  /** The sequence numbers of the rings that were reported to clients. */
   readonly #told = new Set<number>()
   readonly #transcript: Transcript
 
@@ -66,7 +66,6 @@ export class Replay {
     this.#transcript = transcript
   }
 
-  /** Runs all steps. */
   run(): { do: string; seen: Seen }[] {
     for (let id = 1; id <= this.#transcript.nodes; id++) startNode(this.#cluster, id, { reusableHandles: false })
     this.#form([...this.#cluster.nodes.keys()])
@@ -147,7 +146,7 @@ export class Replay {
         this.#see(name, `LEAVE ${argument} rc=${connection.leave(group, pid)}`)
         break
       case 'mcast':
-        // The library has no answer to a multicast and says 1 whatever becomes of it.
+        // The C library gets no reply to a multicast, and always returns 1.
         connection.mcast(group, 0, group.length)
         this.#see(name, `MCAST ${argument} rc=1`)
         break
@@ -206,7 +205,7 @@ export class Replay {
         this.#form([...others, id])
         break
       case 'SIGSTOP':
-        // It stays on its old ring, and receives nothing.
+        // The stopped node stays on its old ring, and receives nothing.
         this.#cluster.node(id).deaf = true
         this.#form(others)
         break
@@ -228,7 +227,7 @@ export class Replay {
     for (const part of parts) this.#cluster.run(this.#cluster.form(part, seq))
   }
 
-  /** Lets every ring that is in use come to rest. */
+  /** Runs every active ring until it is idle. */
   #rest(): void {
     const rings = new Set([...this.#cluster.nodes.values()].filter(node => !node.deaf).map(node => node.ring))
     for (const ring of rings) if (ring !== null) this.#cluster.run(ring)

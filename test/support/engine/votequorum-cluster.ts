@@ -1,5 +1,5 @@
-// A cluster of nodes with votequorum on the fake ring, for tests that tell what happens to hosts: start, stop, kill,
-// split, and a clock that the test moves.
+// A cluster of nodes with votequorum on the fake ring. Tests start, stop, kill and partition hosts, and advance the
+// clock.
 
 import { NodeFlag } from '../../../src/base/wire/votequorum.js'
 import type { VotequorumService } from '../../../src/engine/services/votequorum/service.js'
@@ -32,24 +32,24 @@ export class VoteCluster {
     }
   }
 
-  /** Each list becomes a ring; who is in none stays as it is. */
+  /** Forms one ring from each list. Unlisted nodes are unaffected. */
   rings(...lists: readonly (readonly number[])[]): void {
     const rings = lists.map(members => this.cluster.form(members))
     for (const ring of rings) this.cluster.run(ring)
   }
 
-  /** All of the configuration start and find each other. */
+  /** Starts all configured nodes, and merges them into one ring. */
   startAll(): void {
     this.start(...this.config.nodes)
     this.rings(this.config.nodes)
   }
 
-  /** Dies; the others are told with the next ring. */
+  /** Kills the nodes; the others notice with the next ring. */
   kill(...ids: readonly number[]): void {
     for (const id of ids) this.cluster.nodes.delete(id)
   }
 
-  /** Leaves in order: its services say their last words on the ring. */
+  /** Shuts a node down cleanly, so that its services send their final messages. */
   stop(id: number): void {
     const node = this.node(id)
     node.layer.exit()
@@ -58,12 +58,12 @@ export class VoteCluster {
     this.kill(id)
   }
 
-  /** Lets all rings work off what is waiting. */
+  /** Runs all rings until they are idle. */
   rest(): void {
     for (const ring of this.#rings()) this.cluster.run(ring)
   }
 
-  /** Time passes; timers go off where they stand, and rings do what follows. */
+  /** Advances the clock, firing each timer at its deadline and running the rings afterwards. */
   advance(ms: number): void {
     const end = this.#now + ms
     for (;;) {
@@ -98,7 +98,7 @@ export class VoteCluster {
     return `${state.us.expected}/${total}/${state.quorum}${state.quorate ? ' Q' : ''}`
   }
 
-  /** Of several nodes that must agree. */
+  /** The status of several nodes; differing statuses are joined with "and". */
   statusOf(...ids: readonly number[]): string {
     const all = new Set(ids.map(id => this.status(id)))
     return [...all].join(' and ')

@@ -1,4 +1,4 @@
-// Configuration maps for votequorum: a node list and what stands in the quorum section.
+// Configuration maps for votequorum: a node list and the keys of the quorum section.
 
 import type { MapValue } from '../../../src/engine/config/map.js'
 import { LiveMap } from '../../../src/engine/services/cmap/live-map.js'

@@ -24,7 +24,7 @@ const LASTING_MS = 18_000
 interface Fault {
   readonly text: string
   begin(): Promise<unknown>
-  /** The service can only return when this fault ends. */
+  /** True if the service cannot return until this fault ends. */
   readonly stopsAll?: true
 }
 

@@ -22,7 +22,7 @@ const IPADDR2 = '/usr/lib/ocf/resource.d/heartbeat/IPaddr2'
 export type SiteKind = 'three nodes' | 'quorum device' | 'two_node'
 export type ProcessRole = 'component' | 'guard' | 'agent' | 'daemon'
 
-/** Arguments of pgrep. */
+/** The pgrep arguments that find each role. */
 const ROLES: Readonly<Record<ProcessRole, string>> = {
   component: '-x redis-server',
   guard: "-f '[g]uard-program'",
@@ -135,7 +135,7 @@ export class RedisSite {
   startMissing(node: number): void {
     const host = this.host(node)
     if (!this.power.isOn(node)) return
-    // Its agent and its guard may outlive it, and keep its pipes open.
+    // The daemon's agent and guard may outlive it, and keep its pipes open.
     const isRunning = host.daemon?.child.exitCode === null && host.daemon.child.signalCode === null
     if (!isRunning) host.daemon = host.spawn(process.execPath, [join(BIN, 'corosync'), '-f'])
     if (this.kind !== 'quorum device' || this.#devices.get(node)?.running) return
@@ -152,7 +152,7 @@ export class RedisSite {
       `kill -${signal} ${some.map(role => `$${role}`).join(' ')}`
     // A standby has no component, so there may be nothing to signal.
     await this.sh(node, [...find, `${kill('STOP', roles)} || :`, `${kill('KILL', killed)} || :`].join('\n'))
-    // The wrapper of the daemon has stopped with it, and has to collect it.
+    // The daemon's wrapper was stopped too, and must resume to reap it.
     if (signals.daemon === 'KILL') this.host(node).daemon?.child.kill('SIGCONT')
   }
 

@@ -50,7 +50,7 @@ export function fakeCluster(cpg: FakeCpg, nodeId: number, options: FakeClusterOp
 /** Turns of the event loop without any progress after which nothing more will happen. */
 const IDLE_TURNS = 3
 
-/** Lets the ring and everybody's event loop work for a turn. False when there was nothing to do. */
+/** Runs the ring and the event loop for one turn. Returns false if there was nothing to do. */
 export async function turn(cpg: FakeCpg): Promise<boolean> {
   let worked = false
   for (const node of cpg.alive) {
@@ -64,7 +64,7 @@ export async function turn(cpg: FakeCpg): Promise<boolean> {
   return worked
 }
 
-/** The same until nothing happens any more. */
+/** Runs turns until the ring is idle. */
 export async function quiesce(cpg: FakeCpg): Promise<void> {
   for (let idle = 0; idle < IDLE_TURNS; idle++) if (await turn(cpg)) idle = -1
 }

@@ -1,7 +1,7 @@
-// Closed process groups without a ring: nodes in one process, a total order per component that a test drives step by
-// step. It keeps what extended virtual synchrony promises and no more: members that move together deliver the same
-// messages; at a partition the sides may deliver different ends of the order, each its own messages always, with holes.
-// In: requests of CpgConnections, and what the test lets happen. Out: calls of their listeners.
+// Closed process groups without a ring: nodes in one process, with a total order per component that a test drives step
+// by step. It provides exactly the guarantees of extended virtual synchrony: members that move together deliver the
+// same messages; at a partition the sides may deliver different tails of the order, with gaps, but always their own
+// messages. In: requests of CpgConnections, and the test's events. Out: calls of their listeners.
 
 import { CsError, type CsErrorCode } from '../../../src/base/cs-errors.js'
 import {
@@ -57,7 +57,7 @@ export class FakeConnection implements CpgConnection {
     this.listener = listener
   }
 
-  /** What a member is told, all nodes of its ring have. */
+  /** Enables safe delivery: a message is delivered only when all nodes of the ring have it. */
   deliverSafely(): void {
     this.isSafe = true
     this.node.isSafe = true
@@ -144,7 +144,7 @@ export class FakeConnection implements CpgConnection {
 
 export class FakeNode {
   readonly id: number
-  /** Accepted, without a place in the order yet. */
+  /** Accepted items that have not been ordered yet. */
   readonly queue: Item[] = []
   connections: FakeConnection[] = []
   records: MemberRecord[] = []
@@ -152,9 +152,9 @@ export class FakeNode {
   /** How much of the component's order has been delivered here. */
   cursor = 0
   alive = true
-  /** What it has delivered, all others get, also when its members have gone. */
+  /** If true, all other nodes also get what this node has delivered, even after its members have left. */
   isSafe = false
-  /** Requests are refused with TRY_AGAIN from this many in the queue. */
+  /** Requests are refused with TRY_AGAIN once the queue has this length. */
   queueLimit = 1000
   ring: RingIdentity = { nodeId: 0, seq: 0 }
   ringMembers: readonly number[] = []
@@ -163,7 +163,7 @@ export class FakeNode {
     this.id = id
   }
 
-  /** The service as LocalMembers wants it. */
+  /** Implements the service interface that LocalMembers uses. */
   connect(listener: CpgListener): FakeConnection {
     const connection = new FakeConnection(this, listener)
     this.connections.push(connection)
@@ -225,7 +225,7 @@ export class FakeNode {
     for (const c of [...this.connections]) c.listener.ringChanged(ring, members)
   }
 
-  /** Of members with safe delivery. */
+  /** Calls the listeners of the members that use safe delivery. */
   tellSafe(tell: (listener: CpgListener) => void): void {
     for (const c of [...this.connections]) if (c.isSafe && this.#listens(c)) tell(c.listener)
   }
@@ -259,7 +259,7 @@ export class FakeNode {
   }
 }
 
-/** All nodes, and what can happen to them. Every choice is made by the caller's `random` (below n). */
+/** All nodes, and the faults that can be applied to them. The caller's `random` (below n) makes every choice. */
 export class FakeCpg {
   readonly nodes = new Map<number, FakeNode>()
   #seq = 0
@@ -329,7 +329,7 @@ export class FakeCpg {
     for (const set of sets) if (set.length > 0) this.#install(set)
   }
 
-  /** What those who move together still deliver of the old ring. */
+  /** Delivers the rest of the old ring to the nodes that move to a new ring together. */
   #finishOldRing(together: FakeNode[], component: Component, below: (n: number) => number): void {
     const safe = component.nodes.filter(({ isSafe }) => isSafe)
     const reached = Math.max(...[...together, ...safe].map(node => node.cursor))

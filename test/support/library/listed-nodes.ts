@@ -16,7 +16,7 @@ export class ListedNodesMap {
     this.reload(nodes)
   }
 
-  /** The file has changed. */
+  /** Simulates a reload of the configuration file. */
   reload(nodes: ListedNodes): void {
     this.set(
       Object.entries(nodes).flatMap(([nodeId, shared], i) => [

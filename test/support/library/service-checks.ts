@@ -1,6 +1,5 @@
-// What a program may expect of a node's services, whichever node it is: checks of every call, for a node inside the
-// program and for daemons alike. In: a cluster handle that is the only user of keys under `test.`. Out: failed
-// assertions.
+// Checks every call of a node's services, for embedded nodes and daemons alike. In: a cluster handle that is the only
+// user of keys under `test.`. Out: failed assertions.
 
 import assert from 'node:assert/strict'
 import { type Cluster, ClusterError, type MapChange, type MapValue } from '../../../src/index.js'
@@ -88,7 +87,7 @@ export const serviceChecks: Readonly<Record<string, (cluster: Cluster) => Promis
     const below: string[] = []
     for await (const key of cmap.keys('test.it.b')) below.push(key)
     assert.deepEqual(below, ['test.it.b', 'test.it.b.c'])
-    // Leaving in the middle, and a map that is not the first one.
+    // Abandon an iteration midway, and iterate over a map other than the default one.
     for await (const key of cmap.keys()) {
       assert.notEqual(key, '')
       break

@@ -22,7 +22,7 @@ const REAL = {
 export class VirtualTime {
   now = 0
   #timers: VirtualTimer[] = []
-  /** Of the clock on the wall at time 0. */
+  /** The wall clock time at virtual time 0. */
   readonly #startMs: number
 
   constructor(startMs = Date.UTC(2026, 0, 1)) {
@@ -63,7 +63,7 @@ export class VirtualTime {
     this.#timers = []
   }
 
-  /** Calls what is due by then, in order. */
+  /** Advances the clock, firing due timers in order. */
   advance(ms: number): void {
     const until = this.now + ms
     for (;;) {

@@ -13,14 +13,14 @@ export interface BrokenRule {
   readonly words: string
   readonly change: Change
   readonly fault: RegExp
-  /** For histories of the coordination services: those in which to look. */
+  /** Restricts which histories of the coordination services are searched. */
   readonly focus?: Focus
 }
 
 const WORKER = fileURLToPath(new URL('./history-mutant-worker.js', import.meta.url))
-/** Much more than the slowest needs on a busy machine. */
+/** Far longer than the slowest rule needs on a busy machine. */
 const TIMEOUT_MS = 300_000
-/** Most are found by the first ones, and one by the hundredth. */
+/** Most mutants are caught by the first few seeds; one needs about a hundred. */
 const SEEDS = 500
 
 export function testBrokenRules(histories: HistoryMutantTask['histories'], rules: readonly BrokenRule[]): void {

@@ -1,5 +1,5 @@
-// Many random histories on all processors. In: how many seeds, and from which one on; or `story` and a seed. Out: a
-// line for each seed that breaks a promise, then sums, and an exit status; or what happens in that history.
+// Runs many random histories on all CPUs. In: the number of seeds and the first seed, or `story` and one seed. Out: a
+// line for each seed that violates a guarantee, totals and an exit status; or the event log of that history.
 
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
@@ -9,7 +9,7 @@ const PROGRESS_SEEDS = 1000
 const WORKER_OPTIONS = ['--max-semi-space-size=64']
 
 export interface CampaignHistory {
-  /** How often something has happened. */
+  /** The number of occurrences of each kind of event. */
   readonly counts: Readonly<Record<string, number>>
   run(): Promise<void> | void
 }
@@ -18,7 +18,7 @@ export type HistoryMaker = (seed: number, tell?: (line: string) => void) => Camp
 
 type Answer = { readonly counts: Readonly<Record<string, number>>; readonly fault?: string }
 
-/** `program`: the file that calls this. */
+/** `program` is the path of the calling file. */
 export async function runCampaign(program: string, seeds: number, create: HistoryMaker): Promise<void> {
   const [role, ...numbers] = process.argv.slice(2)
   if (role === 'work') {

@@ -1,5 +1,5 @@
-// A process that runs random histories with a mutant of a rule: told one mutation, it says what is found in the
-// histories up to a seed.
+// A worker process that runs random histories on a mutant. It receives one mutation and the highest seed, and reports
+// the first fault.
 
 import { AssertionError } from 'node:assert/strict'
 import { register } from 'node:module'
@@ -12,7 +12,7 @@ interface History {
 
 type HistoryClass = new (seed: number, tell?: undefined, focus?: Focus) => History
 
-/** Loaded when the mutation is made. */
+/** Imported lazily, after the mutation is installed. */
 const HISTORIES: Readonly<Record<'amf' | 'sharing', () => Promise<HistoryClass>>> = {
   amf: async () => (await import('../availability/amf-history.js')).AmfHistory,
   sharing: async () => (await import('../coordination/sharing-history.js')).SharingHistory,
@@ -25,7 +25,7 @@ export interface HistoryMutantTask {
   readonly focus?: Focus | undefined
 }
 
-/** No fault: nothing was found. */
+/** `fault` is absent if no fault was found. */
 export interface HistoryMutantAnswer {
   readonly fault?: string
   readonly seed?: number
@@ -38,7 +38,7 @@ async function run({ histories, mutation, seeds, focus }: HistoryMutantTask): Pr
     try {
       await new History(seed, undefined, focus).run()
     } catch (error) {
-      // Any other error would only say that the mutant is broken code.
+      // Any other error only shows that the mutant is invalid code.
       if (error instanceof AssertionError) return { fault: `seed ${seed}: ${error.message}`, seed }
       throw error
     }

@@ -1,6 +1,6 @@
-// A process that runs scenarios on a mutant of the engine: told one mutation (or none) and the scenarios, it says what
-// each run violated. One process per mutant, for modules are loaded once; and whoever started it can end it if it does
-// not end.
+// A worker process that runs scenarios on a mutant of the engine. It receives one mutation (or none) and the scenarios,
+// and reports each run's violations. Each mutant has its own process, because modules are loaded once and a hung mutant
+// must be killable.
 
 import { register } from 'node:module'
 import type { Violation } from '../../../src/sim/checker/model.js'
@@ -10,13 +10,13 @@ import type { MutatedModule } from './mutant-hooks.js'
 export interface MutantTask {
   readonly mutation?: MutatedModule
   readonly scenarios: readonly Scenario[]
-  /** No further run once this property has been found violated in so many. */
+  /** Stop once this property has been violated in `seeds` runs. */
   readonly until?: { readonly property: string; readonly seeds: number }
 }
 
 export interface MutantFinding {
   readonly seed: number
-  /** All that was violated by the event at which the run stopped. */
+  /** All violations caused by the event at which the run stopped. */
   readonly violations: readonly Violation[]
 }
 

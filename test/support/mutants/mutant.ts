@@ -1,4 +1,4 @@
-// Runs a mutant of the engine in a process of its own, within a time.
+// Runs a mutant of the engine in its own process, with a timeout.
 
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -6,7 +6,7 @@ import type { MutantFinding, MutantTask } from './mutant-worker.js'
 
 const WORKER = fileURLToPath(new URL('./mutant-worker.js', import.meta.url))
 
-/** What the runs of the task violated, in their order. */
+/** Returns the violations of each run of the task, in order. */
 export async function runMutant(task: MutantTask, timeoutMs: number): Promise<MutantFinding[]> {
   const { findings } = await askMutant<{ findings: MutantFinding[] }>(WORKER, task, timeoutMs)
   return findings

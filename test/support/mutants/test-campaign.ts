@@ -9,7 +9,7 @@ import { mutate } from './mutate.js'
 /** Longer than the timeouts of the tests themselves. */
 const TIMEOUT_MS = 300_000
 const HOOK = new URL('./mutated-import.js', import.meta.url).href
-/** These only say that the mutant is broken code. */
+/** These errors only show that the mutant is invalid code. */
 const CODE_ERRORS = /\b(TypeError|ReferenceError|SyntaxError)\b/
 
 interface Outcome {

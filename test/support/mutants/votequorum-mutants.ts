@@ -1,4 +1,4 @@
-// Votequorum broken on purpose, one way each: what the reference model has to notice.
+// Deliberately broken variants of votequorum, one fault each, which the reference model must detect.
 
 import { NodeFlag } from '../../../src/base/wire/votequorum.js'
 import { VotequorumService, type VotequorumServiceOptions } from '../../../src/engine/services/votequorum/service.js'
@@ -46,7 +46,7 @@ const without =
       ) as unknown as VotequorumServiceOptions,
     )
 
-/** Ways that can be told apart on whole nodes, too. */
+/** The faults that are also detectable on whole nodes. */
 export const BREAKS: Readonly<Record<string, Break>> = {
   'the quorum falls whenever votes go': ({ state }) => {
     replace(

@@ -1,11 +1,11 @@
-// A program under test as a child process: its output as it comes, a bounded wait for lines and for the end.
+// A program under test as a child process, with its collected output and bounded waits for output and exit.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 
 export interface Ended {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** From the start of the process. */
+  /** The time from the start of the process to its exit. */
   readonly afterMs: number
 }
 
@@ -43,7 +43,7 @@ export class Child {
     })
   }
 
-  /** Until something like this has been written to either stream. */
+  /** Waits until stdout or stderr matches the pattern. */
   async until(pattern: RegExp, timeoutMs = 10_000): Promise<void> {
     const deadline = performance.now() + timeoutMs
     while (!pattern.test(this.stdout) && !pattern.test(this.stderr)) {
@@ -59,7 +59,7 @@ export class Child {
     this.process.kill(signal)
   }
 
-  /** For the end of a test, whatever happened. */
+  /** Kills the process if it is still running. Use it for cleanup. */
   async stop(): Promise<void> {
     if (this.process.exitCode === null && this.process.signalCode === null) this.process.kill('SIGKILL')
     await this.ended

@@ -1,4 +1,4 @@
-// Ports that nobody uses right now, for tests on the loopback interface.
+// Finds unused ports for tests on the loopback interface.
 
 import dgram from 'node:dgram'
 import { createServer } from 'node:net'

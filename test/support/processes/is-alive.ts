@@ -1,4 +1,4 @@
-// Whether a process runs. One that has ended and that nobody waits for is still there, and dead.
+// Checks whether a process is running. A zombie counts as dead.
 
 import { readFileSync } from 'node:fs'
 

@@ -1,4 +1,4 @@
-// A replicated machine for tests: it keeps a text, to which each command adds.
+// A replicated state machine for tests: each command is appended to a text.
 
 import type { StateMachine } from '../../../src/library/replication/machine/types.js'
 

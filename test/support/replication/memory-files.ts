@@ -41,14 +41,14 @@ const TEARS: readonly ((i: number, count: number) => boolean)[] = [
 export class MemoryFiles implements StorageFiles {
   readonly path = '/memory'
   readonly #files: Map<string, MemoryFile>
-  /** Names that are on disk. */
+  /** The directory entries that have been synced to disk. */
   #names: Map<string, MemoryFile>
   #isLocked = false
   calls = 0
   syncs = 0
-  /** That call fails. `isForEver`: so do all later ones, as if the process had died there. */
+  /** The call that fails. With `isForEver`, all later calls fail too, as if the process had died there. */
   failsAt: { readonly call: number; readonly isForEver: boolean } | undefined
-  /** No file can grow. */
+  /** If true, no file can grow. */
   isFull = false
 
   constructor(files: ReadonlyMap<string, Uint8Array> = new Map()) {
@@ -56,7 +56,7 @@ export class MemoryFiles implements StorageFiles {
     this.#names = new Map(this.#files)
   }
 
-  /** As they are now. Copy them before a change. */
+  /** The current file contents. Copy them before modifying them. */
   get contents(): Map<string, Uint8Array> {
     return new Map([...this.#files].map(([name, { bytes }]) => [name, bytes]))
   }

@@ -1,5 +1,5 @@
-// Histories of an operator that need one rule each of the built-in services. A script fixes the steps, and a seed the
-// timing. The judge checks every step; a script adds only what the judge cannot know.
+// Scripted operator histories that each depend on one rule of the built-in services. A script fixes the steps, and a
+// seed the timing. The judge checks every step; a script adds only the checks that the judge cannot make.
 
 import { EntryKind } from '../../../src/library/replication/consensus/log.js'
 import { decodeGroupMessage, GroupMessage } from '../../../src/library/replication/consensus/messages.js'
@@ -19,7 +19,7 @@ type Nodes = readonly [OperatedNode, OperatedNode, OperatedNode]
 interface Script {
   readonly plan: Partial<ClusterPlan>
   readonly createDisk?: DiskFactory
-  /** It starts the nodes itself. Otherwise they run, and have each written. */
+  /** True if the script starts the nodes itself. Otherwise they are already running, and each has written. */
   readonly startsNodes?: true
   play(operator: Operator, nodes: Nodes): Turns
 }
@@ -392,7 +392,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       yield* operator.wait(TURNS_PER_SECOND / 2)
       cluster.renewRing(two)
       yield* operator.expectWrites([two])
-      // It opens a term, and cannot commit it.
+      // Node 1 opens a term, but cannot commit it.
       yield* operator.start([one])
       yield* operator.expect('1 opens a term', () => one.process!.replica.established.length > 0)
       one.diskStalledUntil = cluster.turns + TURNS_PER_SECOND
@@ -442,7 +442,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       cluster.renewRing(two)
       cluster.start(one)
       cluster.stop(two)
-      // It reads the end of the old ring, and the next one takes a while.
+      // Node 2 processes the end of the old ring; the next ring takes a while to form.
       const { inbox } = two.process!
       while (inbox.length > 0) two.process!.handleEvent()
       if (two.process!.replica.handover === 'done') throw new CommitViolation('2 would stop with the only copy')
@@ -458,7 +458,7 @@ export const OPERATOR_SCRIPTS: Readonly<Record<string, Script>> = {
       cluster.start(one)
       yield* operator.wait(operator.prng.int(8))
       cluster.kill(three)
-      // Its timeout for replies may expire at any moment.
+      // Node 1's reply timeout may expire at any moment.
       for (let turn = 0; turn < TURNS_PER_SECOND / 4; turn++) {
         one.process?.handleEvent()
         one.process?.replica.repliesTimedOut()

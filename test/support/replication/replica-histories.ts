@@ -1,12 +1,12 @@
-// Histories in which a careless choice loses an answered command. Each is played on a stage and says what must come
-// out.
+// Scripted histories in which a wrong protocol decision would lose an acknowledged command. Each runs on a ReplicaStage
+// and asserts the outcome.
 
 import assert from 'node:assert/strict'
 import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
 import { ReplicaStage } from './replica-stage.js'
 import { WITNESS_HISTORIES } from './witness-histories.js'
 
-/** In each message: the sender, and its term. */
+/** The offsets of the sender's incarnation and of its term in each message. */
 const INCARNATION_AT = 4
 const ERA_AT = 8
 
@@ -14,7 +14,9 @@ function durable(nodes: number): ReplicaStage {
   return new ReplicaStage(nodes, nodes, true, true)
 }
 
-/** 2 is busy when 1 opens a term, and wants to do the same later. Of the replicas, only 3 has not heard 1. */
+/**
+ * Node 2 is busy when node 1 opens a term, and later tries to open one too. Only node 3 has missed node 1's message.
+ */
 function openTwice(stage: ReplicaStage, era: number): ReplicaStage {
   let opening: Uint8Array = new Uint8Array()
   const [first, second] = [stage.program(1), stage.program(2)]
@@ -53,7 +55,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     for (let i = 0; i < 5; i++) stage.rings([1])
     stage.submit(1, 'x').submit(2, 'b')
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a b'])
-    // Its command was never sent, so it is now.
+    // The command was never sent, so it is sent now.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2 3: a b x'])
   },
@@ -79,7 +81,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a b'])
     stage.kill(2).kill(3).settle().start(2).start(3)
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: nothing, waits for nodes 1'])
-    // 1 cannot know what the others had. An administrator has to decide.
+    // Node 1 cannot know what the others had, so a forced recovery is needed.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1: a, waits for memory 2 3', '2 3: nothing, waits for memory 2 3'])
     assert.ok(stage.order(3).submit(3, 'c').shown.includes('1 2 3: a c'))
@@ -87,14 +89,14 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'an order to continue, and those that come back': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').rings([1], [2, 3]).submit(2, 'b', 'c', 'd').order(1).submit(1, 'e')
-    // The order counts, though the others are a majority and have a longer log.
+    // The forced recovery wins, although the others are a majority and have a longer log.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2 3: a e'])
   },
 
   'three voters that become five': () => {
     const stage = new ReplicaStage(5, 3).submit(1, 'a').voters(1, 1, 2, 3, 4).voters(1, 1, 2, 3, 4, 5)
-    // 1 and 2 were a majority.
+    // Nodes 1 and 2 were a majority of the three original voters.
     stage.rings([1, 2], [3, 4, 5]).submit(3, 'b').submit(1, 'x')
     assert.deepEqual(stage.shown, ['1 2: a, waits for voters 3 4 5', '3 4 5: a b'])
     assert.throws(() => stage.voters(3, 3, 4), /cannot change/)
@@ -110,7 +112,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'a replica that dies while it gives its state to the others': () => {
     const stage = new ReplicaStage(4, 3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3], [4])
-    // 1 has the best log, for 'b' is in it. Nobody else has that, and it was not answered.
+    // Node 1 has the best log, because only it contains 'b', which was not acknowledged.
     stage.reform([1, 2, 3]).until(() => stage.program(2).core.isReceiving && stage.program(3).core.isReceiving)
     stage.kill(1).settle()
     assert.deepEqual(stage.shown, ['2 3: a', '4: a, waits for voters 1 2 3'])
@@ -123,7 +125,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
       .start(3, { backlogBytes: 0 })
       .start(2, { pid: 2, backlogBytes: 0 })
     stage.submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2], [3])
-    // The state is on its way to three, and commands come meanwhile. Only one can keep so many.
+    // Commands arrive while the state transfer to three replicas is in flight. Only one replica can buffer them all.
     let count = 0
     stage.reform([1, 2, 3]).until(
       () => stage.program(2).content.index > 8,
@@ -149,12 +151,12 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   'a command that reaches only its sender': () => {
     const stage = new ReplicaStage(3).submit(1, 'a').reach(1).submit(1, 'b').rings([1], [2, 3]).submit(2, 'c')
     assert.deepEqual(stage.shown, ['1: a, waits for voters 2 3', '2 3: a c'])
-    // The others have declared 1 gone since. What it wanted may be out of date, such as a lock, so it is told.
+    // The others have since removed node 1. Its pending command, such as a lock request, may be stale, so it fails.
     stage.rings([1, 2, 3])
     assert.deepEqual(stage.shown, ['1 2 3: a c'])
     assert.equal(stage.program(1).core.pending.count, 0)
     stage.submit(1, 'd').reach(1).submit(1, 'e').rings([1], [2], [3]).rings([1, 2, 3])
-    // Nobody has gone on without it this time.
+    // This time, the others did not continue without node 1.
     assert.deepEqual(stage.shown, ['1 2 3: a c d e'])
   },
 
@@ -184,7 +186,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     const stage = new ReplicaStage(3, 3, false)
     stage.until(() => stage.isSending(1, GroupMessage.OPEN))
     stage.reach(1).settle().rings([1], [2, 3])
-    // The others have to know when it begins again, for the founder may be cut off once more.
+    // The others must notice when the transfer restarts, because the founder may be partitioned again.
     stage.reform([1, 2, 3]).until(() => stage.isSending(1, GroupMessage.CHUNK))
     stage.rings([1], [2, 3]).rings([1, 2, 3]).submit(2, 'a')
     assert.deepEqual(stage.shown, ['1 2 3: a'])
@@ -201,7 +203,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   'a new state that its founder has given to nobody': () => {
     const stage = new ReplicaStage(3, 3, false).kill(3)
     stage.until(() => stage.program(1).core.follows).rings([1], [2, 3])
-    // No replica of the others has seen the beginning any more.
+    // None of the other nodes' current replicas witnessed the creation of the state.
     stage.restart(2).start(3).rings([1, 2, 3]).submit(2, 'a')
     assert.deepEqual(stage.shown, ['1 2 3: a'])
   },
@@ -235,7 +237,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'a power cut, and disks that are slow': () => {
     const stage = durable(3).submit(1, 'a').stopDisks(2, 3).submit(1, 'b')
-    // All have it, but only one on disk.
+    // All nodes have the command, but only one has it on disk.
     assert.deepEqual(stage.shown, ['1 2 3: a'])
     stage.stopDisks(3).settle()
     assert.deepEqual(stage.shown, ['1 2 3: a b'])
@@ -258,7 +260,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
   },
 
   'a replica that comes when a term is open, and hears a second opening of it': () => {
-    // 3 has the log of before, without 'b'.
+    // Node 3 has the earlier log, without 'b'.
     const stage = durable(3).submit(1, 'a').cutPower(3).kill(3)
     assert.deepEqual(openTwice(stage, 0).submit(1, 'c').shown, ['1 2 3: a b c'])
   },
@@ -272,7 +274,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
     const stage = new ReplicaStage(4, 3, true, true).submit(1, 'a').kill(4).settle()
     stage.program(1).finishSnapshot = () => {}
     stage.start(4, { isEmpty: true }).kill(2).kill(3).settle().start(2).start(3)
-    // They have opened a term of their own, for 1 has nothing for them yet.
+    // They have opened their own term, because node 1 has nothing for them yet.
     assert.deepEqual(stage.submit(2, 'b').submit(1, 'c').shown, ['1 2 3 4: a b c'])
   },
 
@@ -301,7 +303,7 @@ export const REPLICA_HISTORIES: Readonly<Record<string, () => void>> = {
       () => core.memory.log.voters.length === 2,
       () => core.changeVoters([1, 2]),
     )
-    // Two voters could not agree on another directory of one of them.
+    // With two voters, a replaced directory could not be agreed on.
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2: a b'])
   },
 

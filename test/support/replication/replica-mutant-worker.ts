@@ -1,6 +1,6 @@
-// A process that runs replicas on a mutant of their core: told one mutation and where it shows, it says what is found.
-// That is a history by hand, by name, or the simulator's up to a seed. One process per mutant, for modules are loaded
-// once.
+// A worker process that runs replicas on a mutant of their core, and reports the fault that it finds. It receives one
+// mutation, and either the name of a scripted history or the highest simulator seed. Each mutant has its own process,
+// because modules are loaded once.
 
 import { AssertionError } from 'node:assert/strict'
 import { register } from 'node:module'
@@ -13,9 +13,9 @@ const TIMINGS = 500
 export interface ReplicaMutantTask {
   readonly mutation: MutatedModule
   readonly shown: string | number
-  /** Of the programs in the simulator's histories, and in those by hand; without them, what these choose. */
+  /** The delivery modes of the replicas, in simulated and scripted histories. By default each history chooses. */
   readonly deliveries?: readonly SimDelivery[] | undefined
-  /** `shown` is a script of the operator. */
+  /** True if `shown` names an operator script. */
   readonly isScript?: true | undefined
   /** Where a search among seeds starts. */
   readonly firstSeed?: number | undefined
@@ -53,7 +53,7 @@ async function run({
     try {
       play(firstSeed)
     } catch (error) {
-      // Any other error would only say that the mutant is broken code.
+      // Any other error only shows that the mutant is invalid code.
       if (error instanceof AssertionError || error instanceof CommitViolation) return { fault: String(error) }
       throw error
     }

@@ -1,6 +1,6 @@
-// Hosts of a testbed that run programs with replicas under faults: with the engine inside the program, as clients of
-// our daemon, and C daemons that are only members of the ring. Goes in: a kind per host. Comes out: hosts whose
-// programs can be killed and frozen, asked to settle, and judged.
+// Testbed hosts that run replica processes under faults: with an embedded node or as clients of our daemon, beside C
+// daemons that are only ring members. In: a kind per host. Out: hosts whose processes can be killed, frozen, asked to
+// settle, and checked.
 
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,20 +10,20 @@ import { type Host, type HostProcess, type RingConfig, Testbed, until } from '..
 import { type Judgement, judgeRecords } from './replica-process-judge.js'
 import { readRecords } from './replica-process-records.js'
 
-/** `client`: of our daemon. `c`: a C daemon without a program. */
+/** `client` is a client of our daemon. `c` is a C daemon without a replica process. */
 export type ReplicaHostKind = 'inside' | 'client' | 'c' | 'c client'
 
 const PROGRAM = fileURLToPath(new URL('./replica-process.js', import.meta.url))
 const DAEMON = fileURLToPath(new URL('../../../../bin/corosync', import.meta.url))
 
-/** For anything that a program is asked, on a machine that is busy with other things. */
+/** The timeout for any request to a process, long enough for a busy machine. */
 const ANSWER_MS = 120_000
 
 export class ReplicaHost {
   readonly host: Host
   readonly kind: ReplicaHostKind
   program: HostProcess | undefined
-  /** The replica has had a state since it began. */
+  /** True if the replica has obtained the state since it started. */
   remembers = false
   readonly #cluster: ReplicaCluster
 
@@ -49,7 +49,7 @@ export class ReplicaHost {
     const args = ['--enable-source-maps', PROGRAM, engine, this.host.configFile, file, String(start)]
     if (this.#cluster.isOnDisk) args.push(join(this.host.directory, 'state'))
     this.program = this.host.spawn(process.execPath, args)
-    // Its log, of which the process object keeps the tail only.
+    // Save the whole log, because the process object keeps only its tail.
     this.program.child.stderr!.on('data', (text: string) => appendFileSync(`${file}.log`, text))
     createInterface({ input: this.program.child.stdout! }).on('line', line => {
       if (line === 'lost') this.remembers = false
@@ -90,14 +90,14 @@ export class ReplicaHost {
 
 export interface ReplicaClusterOptions {
   readonly isOnDisk?: boolean
-  /** A directory for what the programs write down, if that is to stay. */
+  /** A directory for the processes' records, if they are to be kept. */
   readonly records?: string | undefined
 }
 
 export class ReplicaCluster {
   readonly testbed: Testbed
   readonly hosts: readonly ReplicaHost[]
-  /** Replicas that are killed have lost nothing. */
+  /** True if the state is on disk, so that a killed replica loses nothing. */
   readonly isOnDisk: boolean
   readonly #files: string[] = []
   readonly #directory: string
@@ -110,7 +110,7 @@ export class ReplicaCluster {
     this.#directory = options.records ?? testbed.directory
   }
 
-  /** Resolves when every program has had an answer. */
+  /** Resolves when every process has had a command acknowledged. */
   static async create(
     kinds: readonly ReplicaHostKind[],
     ring: RingConfig,
@@ -151,12 +151,12 @@ export class ReplicaCluster {
     await Promise.all(this.hosts.map(({ program }) => program?.stop('SIGKILL')))
   }
 
-  /** Every program has an answer to a command that it calls from now on. */
+  /** Resolves when every process has had a new command acknowledged. */
   async settle(): Promise<void> {
     await Promise.all(this.hosts.map(host => host.ask('settle')))
   }
 
-  /** Ends all calls, and judges them. The network has to be whole. */
+  /** Stops all calls, and checks them. The network must not be partitioned. */
   async judge(): Promise<Judgement> {
     await this.settle()
     for (const word of ['quiet', 'end'] as const) await Promise.all(this.hosts.map(host => host.ask(word)))

@@ -1,9 +1,9 @@
-// Random faults, from a seed, on hosts that run programs with replicas: cables pulled, directions and halves of the
-// network cut, programs and daemons killed and frozen. Several last at a time, and strike while the replicas still deal
-// with the last ones. Now and then all are undone, and every program has to get an answer.
+// Seeded random faults on hosts that run replica processes: pulled cables, one-way cuts, partitions, and killed or
+// frozen processes and daemons. Faults overlap, and strike while the replicas still recover from earlier ones.
+// Periodically all are repaired, and every process must get a command acknowledged.
 //
-// A kill takes the memory of a replica, so it happens only while more than half of the nodes remember without it. If
-// the state is on disk, it happens at any time, and to all programs at once.
+// A kill erases a replica's memory, so it happens only while a majority keeps the state without it. If the state is on
+// disk, kills happen at any time, even to all processes at once.
 
 import { randomFrom } from '../testbed/faults.js'
 import { type HostProcess, pause, type Way } from '../testbed/testbed.js'
@@ -11,7 +11,7 @@ import type { ReplicaCluster, ReplicaHost } from './replica-process-cluster.js'
 
 export interface StormOptions {
   readonly seed: number
-  /** How many cables are pulled, ways cut, and processes killed or frozen. */
+  /** The number of faults to inject. */
   readonly count: number
   readonly say: (line: string) => void
 }
@@ -26,13 +26,13 @@ const FAULTS_PER_CALM = 6
 
 interface Fault {
   readonly what: string
-  /** Where no other fault may strike meanwhile. */
+  /** The hosts that no other fault may affect meanwhile. */
   readonly hosts?: readonly ReplicaHost[]
   begin(): Promise<void> | void
   end(): void
 }
 
-/** Throws when a program ends unasked, or gets no answer after all faults are undone. */
+/** Throws if a process exits unexpectedly, or gets no acknowledgement after all faults are repaired. */
 export async function raiseStorm(cluster: ReplicaCluster, { seed, count, say }: StormOptions): Promise<void> {
   const random = randomFrom(seed)
   const faults = new FaultChoice(cluster, random)
@@ -46,7 +46,7 @@ export async function raiseStorm(cluster: ReplicaCluster, { seed, count, say }: 
     const over = suffer(fault, holdMs).then(() => {
       open.delete(fault)
     })
-    // What goes wrong is thrown below.
+    // Errors are rethrown below.
     over.catch(() => {})
     open.set(fault, over)
     if (done % FAULTS_PER_CALM === 0 || done === count) {
@@ -77,7 +77,7 @@ class FaultChoice {
     return list[Math.floor(this.#random() * list.length)]!
   }
 
-  /** Undefined when the one that the seed proposes is not possible now. */
+  /** Returns undefined if the fault that the seed selects is not possible now. */
   next(busy: readonly ReplicaHost[]): Fault | undefined {
     const { hosts } = this.#cluster
     const kind = this.#pick(['cable', 'way', 'halves', 'kill', 'kill', 'freeze', 'freeze', 'power'] as const)

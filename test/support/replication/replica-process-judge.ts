@@ -1,9 +1,9 @@
-// Judges what programs with replicas have written down under faults. In: the records of each program. Out: violations.
+// Checks the records that replica processes wrote under faults. In: the records of each process. Out: violations.
 //
-// All replicas write down which entry they apply at which place, so there is one history, or a violation. The answers
-// are then judged without it: there must be an order of the calls that explains them, object by object
-// (src/sim/checker/linearizable.ts). The history only says which calls without an answer have happened, and which order
-// to try first. Programs leave their objects after a while, so each is decided in little time.
+// Replicas record which entry they apply at which position, and all must agree on one history. The results are then
+// checked for linearizability independently of it, object by object (src/sim/checker/linearizable.ts). The history only
+// shows which unacknowledged calls took effect, and which order to try first. Processes move on to new objects
+// regularly, which keeps each check fast.
 
 import { checkLinearizable, type Operation } from '../../../src/sim/checker/linearizable.js'
 import { type ObjectCommand, stepOf } from '../../../src/sim/checker/objects.js'
@@ -15,18 +15,18 @@ export interface Judgement {
   readonly replicas: number
   readonly entries: number
   readonly answers: number
-  /** Calls without an answer, by what the error said of the command. */
+  /** The number of failed calls, by the outcome that the error reported. */
   readonly errors: Readonly<Record<string, number>>
   readonly reads: number
   readonly objects: number
-  /** Objects with too many calls at a time. */
+  /** The number of objects that had too many concurrent calls to check. */
   readonly undecided: number
 }
 
 type Call = Extract<ReplicaRecord, { is: 'call' }>
 type Answer = Extract<ReplicaRecord, { is: 'answer' }>
 
-/** A run that goes wrong has no end of them. */
+/** Limits the report, because a failed run produces very many violations. */
 const MAX_VIOLATIONS = 20
 
 export function judgeRecords(programs: readonly (readonly ReplicaRecord[])[]): Judgement {
@@ -37,7 +37,7 @@ class Judge {
   readonly #violations: string[] = []
   readonly #programs: readonly (readonly ReplicaRecord[])[]
   readonly #all: readonly ReplicaRecord[]
-  /** By place, from 1. */
+  /** The entries by position, starting at 1. */
   readonly #entries: string[] = []
   /** Per command: its places in the history. */
   readonly #places: Map<string, number> = new Map()
@@ -87,11 +87,11 @@ class Judge {
     this.#violations.push(text)
   }
 
-  /** One entry at each place, whoever has applied it, and each command once. */
+  /** Checks that all replicas applied the same entry at each position, and each command once. */
   #collectHistory(): void {
     for (const program of this.#programs) {
       let node = 0
-      // What comes after the first difference is another history anyway.
+      // After the first divergence, further differences are not reported.
       let hasParted = false
       for (const record of program) {
         if (record.is === 'replica') {
@@ -118,7 +118,7 @@ class Judge {
     }
   }
 
-  /** What a replica shows never gets older. */
+  /** Checks that a replica's visible state never goes backwards. */
   #checkProgress(program: readonly ReplicaRecord[]): void {
     let node = 0
     let last = 0
@@ -141,7 +141,7 @@ class Judge {
     }
   }
 
-  /** An error says what became of the command. */
+  /** Checks that each error reports the true outcome of its command. */
   #checkErrors(): void {
     for (const record of this.#all) {
       if (record.is !== 'error') continue

@@ -1,13 +1,13 @@
-// The state machine of the programs that run under faults: registers and queues by name. In: commands as JSON. Out:
-// their outputs, in the words of the simulator's checker (src/sim/checker/objects.ts). The state counts every entry of
-// its history and has a digest of them all, so two replicas with the same last entry have had the same ones.
+// The state machine of the processes that run under faults: named registers and queues. In: commands as JSON. Out:
+// their outputs, in the format of the simulator's checker (src/sim/checker/objects.ts). The state includes a count and
+// a digest of all entries, so equal final states imply equal histories.
 
 import { createHash } from 'node:crypto'
 import type { CommandMeta, ReplicasChange, StateMachine } from '../../../src/index.js'
 import { type KeyValueCommand, QUEUE_LENGTH, type QueueCommand } from '../../../src/sim/workload/machines.js'
 
 export interface ProgramCommand {
-  /** No two commands have the same. */
+  /** A name that is unique among all commands. */
   readonly name: string
   /** The register or queue. */
   readonly object: string

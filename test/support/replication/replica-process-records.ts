@@ -1,13 +1,12 @@
-// What programs with replicas write down while they run under faults: one JSON text per line, written before the
-// program does anything else, so that a killed program has lost nothing. Times are nanoseconds of the machine's
-// monotonic clock, which all its processes share.
+// The records that replica processes write under faults: one JSON text per line, written synchronously so that a kill
+// loses nothing. Times are nanoseconds of the machine's monotonic clock, which all processes share.
 
 import { readFileSync, writeSync } from 'node:fs'
 import type { CommandFate } from '../../../src/index.js'
 import type { ProgramCommand } from './replica-process-machine.js'
 
 export type ReplicaRecord =
-  /** A replica begins, without a state. What follows is about this one. */
+  /** A replica starts, without a state. The following records refer to it. */
   | { readonly is: 'replica'; readonly node: number }
   /** The replica has applied an entry of the history. */
   | { readonly is: 'entry'; readonly place: number; readonly entry: string }
@@ -21,7 +20,7 @@ export type ReplicaRecord =
     }
   | { readonly is: 'error'; readonly name: string; readonly applied: CommandFate | undefined; readonly error: string }
   | RegisterRead
-  /** At the end, when no program writes any more. */
+  /** The final state, recorded after all writes have stopped. */
   | { readonly is: 'end'; readonly place: number; readonly digest: string }
 
 export interface RegisterRead {
@@ -32,7 +31,7 @@ export interface RegisterRead {
   readonly object: string
   readonly value: string
   readonly place: number
-  /** After `sync`. */
+  /** True if the read followed a `sync`. */
   readonly current: boolean
 }
 
@@ -44,7 +43,7 @@ export function writeRecord(file: number, record: ReplicaRecord): void {
   writeSync(file, `${JSON.stringify(record)}\n`)
 }
 
-/** Of a program that has ended, or waits. */
+/** Reads the records of a process that has exited or is idle. */
 export function readRecords(path: string): ReplicaRecord[] {
   const lines = readFileSync(path, 'utf8').split('\n')
   // A killed program may have left the last line unfinished.

@@ -1,12 +1,11 @@
-// A program with a replica, to be run under faults. Arguments: 'inside' (with the engine in the program) or 'client'
-// (of the daemon of its host), a configuration file, a file for its records, the number of this start, which no other
-// program has, and a directory if the state is to be on disk. Its clients call what comes to mind: compare-and-set on
-// registers, queues, reads. When the replica ends with its daemon, the program connects and joins again, without a
-// state.
+// A replica process to be run under faults. Arguments: 'inside' (embedded node) or 'client' (of its host's daemon), a
+// configuration file, a file for its records, a unique start number, and a directory if the state is to be on disk. Its
+// clients make random calls: compare-and-set on registers, queue operations and reads. If the replica closes with its
+// daemon, the process reconnects and rejoins without a state.
 //
-// It says on standard output 'holds' when the replica has a state, and 'lost' when it has ended. It is asked with a
-// word and a number on standard input, and repeats them when done: 'settle' when a command that was called after that
-// is answered, 'quiet' when all its clients have ended, 'end' when it has written down its last state.
+// It prints 'holds' when the replica has a state, and 'lost' when the replica has closed. It reads a word and a number
+// on standard input, and echoes them when done: 'settle' when a later command is acknowledged, 'quiet' when all its
+// clients have stopped, 'end' when it has recorded its final state.
 
 import { openSync } from 'node:fs'
 import { createInterface } from 'node:readline'
@@ -20,7 +19,7 @@ const [engine, configFile, recordsFile, start, directory] = process.argv.slice(2
   [string, string, string, string]
 
 const WRITERS = 2
-/** Commands that a writer has under way at a time. */
+/** The number of commands that a writer has in flight. */
 const BURST = 4
 const THINK_MS = 30
 const REGISTERS = 3
@@ -37,7 +36,7 @@ const random = (below: number): number => Math.floor(Math.random() * below)
 let clients = 0
 let commands = 0
 let isQuiet = false
-/** The replica of now, with its machine. */
+/** The current replica, with its state machine. */
 let current: Life | undefined
 
 class Life {
@@ -63,7 +62,7 @@ class Life {
     }
   }
 
-  /** One command; false if it was not answered. */
+  /** Submits one command. Returns false if it was not acknowledged. */
   async call(client: number): Promise<boolean> {
     const name = `${start}.${++commands}`
     const [object, step] = this.#choose(name)
@@ -103,7 +102,7 @@ class Life {
         const value = this.store.read(object)
         write({ is: 'read', client, called, answered: monotonicNs(), object, value, place, current: isCurrent })
       } catch {
-        // Without a quorum nothing is current.
+        // Without a quorum, no linearizable read is possible.
       }
       await pause(random(THINK_MS))
     }
@@ -142,7 +141,7 @@ async function openCluster(): Promise<Cluster> {
   }
 }
 
-/** From the first connection to the end of the replica. */
+/** Runs one replica, from connecting until it closes. */
 async function live(): Promise<void> {
   const cluster = await openCluster()
   write({ is: 'replica', node: cluster.nodeId })
@@ -179,7 +178,7 @@ async function settle(): Promise<void> {
   while (!(await current?.call(client))) await pause(RETRY_MS)
 }
 
-/** The replica with everything that was answered. */
+/** Returns the replica once it has applied every acknowledged command. */
 async function currentState(): Promise<Life> {
   for (;;) {
     const life = current

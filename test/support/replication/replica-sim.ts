@@ -18,7 +18,7 @@ const GROUP = new TextEncoder().encode('replicas')
 export interface Outcome {
   readonly id: string
   state: 'pending' | 'applied' | 'rejected'
-  /** Answered by a core that commits. */
+  /** True if the command was acknowledged by a core that waits for commits. */
   isCommitted?: boolean
   error?: Error
 }
@@ -41,9 +41,9 @@ export interface SimReplicaOptions {
   readonly incarnation: number
   readonly quorum: number
   readonly chunkBytes: number
-  /** Nodes of the cluster, for a replica that answers when commands are committed. */
+  /** The configured nodes, for a replica that acknowledges commands only when they are committed. */
   readonly configured?: readonly number[]
-  /** Its node has a C daemon, which does not deliver safely. */
+  /** True if the node has a C daemon, which lacks safe delivery. */
   readonly isAgreed?: boolean
 }
 

@@ -24,7 +24,7 @@ export class ReplicaSite {
     return settled(this.cpg, joined)
   }
 
-  /** The node runs without a replica. */
+  /** Adds a node without a replica. */
   join(nodeId: number, configured: readonly number[] = []): Cluster {
     const { cluster, node } = fakeCluster(this.cpg, nodeId, { configured })
     this.#prepare(cluster)
@@ -44,7 +44,7 @@ export class ReplicaSite {
     return settled(this.cpg, witness(this.join(nodeId, configured), 'diary'))
   }
 
-  /** The nodes that run form these rings; without any, one. */
+  /** Forms these rings from the running nodes. By default, all form one ring. */
   async rings(...rings: readonly number[][]): Promise<void> {
     this.cpg.reconfigure(rings.length === 0 ? [[...this.#nodes.keys()]] : rings)
     await quiesce(this.cpg)
