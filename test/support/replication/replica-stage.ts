@@ -1,5 +1,5 @@
-// Replicas that answer when committed, on the simulator's idealised ring, moved by hand: rings, programs, commands.
-// What each of them has is shown as text, so that a history reads as one.
+// Replicas that acknowledge on commit, on the simulator's idealised ring. A test scripts rings, processes and commands
+// step by step, and compares each replica's state as text.
 
 import { FIRST_WITNESS, type ReplicaAddress } from '../../../src/library/replication/consensus/replica-id.js'
 import { Prng } from '../../../src/sim/prng.js'
@@ -8,9 +8,9 @@ import { SimDirectory } from '../../../src/sim/replicas/disk.js'
 import { CommitJudge } from '../../../src/sim/replicas/judge.js'
 import { CommittingProgram, type SimDelivery } from '../../../src/sim/replicas/replica.js'
 
-/** Turns in which everything that can happen has happened. */
+/** Enough turns for all pending work to finish. */
 const TURNS = 300
-/** So few that a state takes some turns on its way. */
+/** Small enough that a state transfer takes several turns. */
 const CHUNK_BYTES = 20
 const TURNS_PER_SECOND = 50
 const TURNS_PER_COMMAND = 5
@@ -20,13 +20,13 @@ interface StartOptions {
   readonly pid?: number
   readonly backlogBytes?: number
   readonly stateBytes?: number
-  /** On a durable stage: in another directory than the last one. */
+  /** On a durable stage, start in a new, empty directory. */
   readonly isEmpty?: boolean
   readonly delivery?: SimDelivery
 }
 
 export class ReplicaStage {
-  /** Of programs that are started without saying so. */
+  /** The default delivery mode of new processes. */
   static delivery: SimDelivery = 'direct'
   readonly judge = new CommitJudge(() => this.#programs)
   readonly #bus: SafeBus
@@ -35,13 +35,13 @@ export class ReplicaStage {
   readonly sent = new Map<number, number>()
   #incarnations = 0
   #turns = 0
-  /** Nodes that lack some messages, and the first that they get again. */
+  /** The nodes that miss some messages, with the first message that they receive again. */
   readonly #skipped = new Map<BusHost, number>()
-  /** Nodes that get what is sent. */
+  /** The nodes that currently receive messages. */
   #reached: readonly number[]
   readonly #isDurable: boolean
   readonly #witness: number
-  /** By node, the last one at the end. */
+  /** The directories of each node, newest last. */
   readonly #directories = new Map<number, readonly SimDirectory[]>()
   #stoppedDisks: readonly number[] = []
 
@@ -110,7 +110,7 @@ export class ReplicaStage {
     return this
   }
 
-  /** Of a durable stage: these nodes die with all that is not on disk, and come back. */
+  /** On a durable stage, kills these nodes, discards their unsynced data, and restarts them. */
   cutPower(...nodes: readonly number[]): this {
     for (const node of nodes) {
       const host = this.#host(node)
@@ -134,13 +134,13 @@ export class ReplicaStage {
     return this
   }
 
-  /** The program does not run, or does again. Its node does not know. */
+  /** Suspends or resumes the process, without its node noticing. */
   stop(node: number, isStopped = true): this {
     this.program(node).isStopped = isStopped
     return this
   }
 
-  /** A program joins that never says anything. */
+  /** Joins a process that never sends anything. */
   listen(node: number, pid: number): this {
     this.#join(node, { pid })
     this.program(node, pid).isStopped = true
@@ -158,7 +158,7 @@ export class ReplicaStage {
     return this.reform(...groups).settle()
   }
 
-  /** The same, and nothing else yet. */
+  /** Like `rings`, but without letting the replicas settle. */
   reform(...groups: readonly (readonly number[])[]): this {
     this.#bus.reform(groups.map(nodes => nodes.map(node => this.#host(node))))
     this.#reached = this.#bus.hosts.map(({ nodeId }) => nodeId)
@@ -166,14 +166,14 @@ export class ReplicaStage {
     return this
   }
 
-  /** An administrator wants to continue with what is there. */
+  /** Forces a recovery with the replicas that are reachable. */
   order(node: number): this {
     this.judge.ordered()
     if (!this.program(node).core.begin()) throw new Error('the replicas continue already')
     return this.settle()
   }
 
-  /** The files with the numbers of rings are lost, on these nodes or all. */
+  /** Deletes the ring sequence files of these nodes, or of all nodes. */
   forgetRings(...nodes: readonly number[]): this {
     for (const host of this.#bus.hosts) if (nodes.length === 0 || nodes.includes(host.nodeId)) host.ringSeq = 1
     return this
@@ -210,7 +210,7 @@ export class ReplicaStage {
     return this
   }
 
-  /** Moves until something holds. `meanwhile` is called every few turns. */
+  /** Runs turns until the condition holds. `meanwhile` is called every few turns. */
   until(condition: () => boolean, meanwhile: () => void = () => {}): this {
     for (let i = 0; i < TURNS; i++) {
       if (condition()) return this
@@ -247,7 +247,7 @@ export class ReplicaStage {
     if (++this.#turns % TURNS_PER_SECOND === 0) for (const program of this.#programs) program.timeOut()
   }
 
-  /** A message of that type waits at the node for its place in the order. */
+  /** True if a message of that type is queued at the node, not yet ordered. */
   isSending(node: number, type: number): boolean {
     return this.#host(node).queue.some(message => message.kind === 'message' && message.bytes[3] === type)
   }

@@ -44,7 +44,7 @@ class Inode {
 }
 
 interface PendingCall {
-  /** Its effect if the power fails meanwhile. */
+  /** Applies the call's effect if the power fails while it is pending. */
   readonly interrupt: () => void
   readonly finish: () => void
 }
@@ -55,7 +55,7 @@ export class SimulatedFiles {
   /** The names on disk, and after each change since. */
   #versions = [new Map<string, Inode>()]
   #pending: PendingCall[] = []
-  /** Rises with each crash. Calls of an earlier process never return. */
+  /** Incremented by each crash. Calls of an earlier process never return. */
   #process = 0
 
   constructor(prng: Prng) {

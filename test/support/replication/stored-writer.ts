@@ -19,13 +19,13 @@ export const TERM = { ...NO_TERM, seq: 4, nodeId: 1 }
 export class Writer implements StoredCore {
   directory!: ReplicaDirectory
   log = new ReplicaLog()
-  /** Of the entries that are appended next. */
+  /** The term of the entries that are appended next. */
   term: Term = TERM
   #number = 0
   /** Length of the log that is on disk for certain, and what was promised. */
   storedLength = 0
   promised: Term = NO_TERM
-  /** As they were told; 'none' when the disk works again. */
+  /** The disk problems reported so far; 'none' marks a recovery. */
   readonly troubles: string[] = []
   #logNumber = 0
 
@@ -111,7 +111,7 @@ export async function open(files: StorageFiles, options: Partial<DirectoryOption
   return { writer, commands, found }
 }
 
-/** Of files in memory: all that can be done is done. */
+/** Waits until all pending operations on in-memory files have finished. */
 export async function settle(): Promise<void> {
   await new Promise(resolve => setImmediate(resolve))
 }

@@ -1,21 +1,21 @@
-// Replicas of the older version that are replaced by new ones, on the fake ring: nodes with one replica each, moved at
-// random, with commands all the time. In: a seed, and how rough it is. Out: what is wrong at the end.
+// A randomized rolling upgrade on the fake ring: each node's older replica is replaced by a new one, under continuous
+// load. In: a seed, and whether faults occur. Out: the violations at the end.
 
 import { Prng } from '../../../src/sim/prng.js'
 import type { FakeCpg } from '../library/fake-cpg.js'
 import type { Outcome, SimReplica } from './replica-sim.js'
 import { UpgradeStage } from './upgrade-stage.js'
 
-/** A turn takes as long as a few messages; so many are a second for replicas that wait. */
+/** The turns in one second of replica timeouts. A turn lasts as long as a few messages. */
 const TURNS_PER_SECOND = 60
 const TURNS = 1500
 const SECONDS_TO_SETTLE = 40
 
 export interface UpgradeOptions {
   readonly nodes: number
-  /** Rings break at any time. Otherwise one replica after the other is replaced, when all are active. */
+  /** If true, rings may break at any time. Otherwise replicas are replaced one by one, when all are active. */
   readonly isRough: boolean
-  /** So many of the nodes have C daemons. */
+  /** The number of nodes that have C daemons. */
   readonly agreed?: number
 }
 
@@ -81,7 +81,7 @@ export class UpgradeHistory {
     return this.#open.length === this.#ids.length && this.#open.every(({ core }) => core.state === 'active')
   }
 
-  /** A program ends, and the new version of it starts; its node may be inside of it. */
+  /** Stops a process and starts its replacement. An embedded node restarts with it. */
   #replace(id: number, isNew: boolean): void {
     const replica = this.#stage.replica(id)
     if (this.#prng.chance(0.5)) {
@@ -90,7 +90,7 @@ export class UpgradeHistory {
     } else {
       this.#note(`node ${id} ends`)
       replica.leave()
-      // What older replicas have answered, others may not have yet.
+      // Commands that older replicas have acknowledged may not have reached the others yet.
       if (!this.#options.isRough) this.#stage.settle()
       replica.kill()
       this.#cpg.crash(this.#cpg.nodes.get(id)!)
@@ -114,13 +114,13 @@ export class UpgradeHistory {
     )
   }
 
-  /** Above all while the last replicas change from the older way to the new one, which takes a few turns. */
+  /** Injects faults, mostly during the few turns in which the last replicas switch to the new protocol. */
   #disturb(): void {
     const open = this.#open
     const isChanging = this.#stage.outdated.length === 0 && open.some(({ commits }) => !commits)
     if (this.#prng.chance(isChanging ? 0.1 : 0.01)) this.#breakRing()
     if (this.#isWhole && this.#areActive) this.#mayForget = true
-    // One at a time loses its memory, wherever the others are.
+    // At most one replica at a time loses its memory.
     if (this.#stage.outdated.length > 0 || !this.#mayForget || !this.#prng.chance(0.01)) return
     const id = this.#ids[this.#prng.int(this.#ids.length)]!
     this.#note(`end ${id}`)
@@ -129,7 +129,7 @@ export class UpgradeHistory {
     this.#start(id, true)
   }
 
-  /** Returns what is wrong. */
+  /** Returns the violations. */
   run(): string[] {
     const { isRough } = this.#options
     for (let i = 0; i < TURNS; i++) {

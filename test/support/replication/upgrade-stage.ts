@@ -13,7 +13,7 @@ export class UpgradeStage {
   readonly #agreed: number
   #made = 0
 
-  /** `agreed`: so many of the nodes have C daemons. */
+  /** `agreed` is the number of nodes that have C daemons. */
   constructor(nodes: number, agreed = 0) {
     this.#agreed = agreed
     this.ids = Array.from({ length: nodes }, (_, i) => i + 1)
@@ -25,7 +25,7 @@ export class UpgradeStage {
     return [...this.#replicas.values()].filter(replica => replica.open)
   }
 
-  /** The last one that was started on that node. */
+  /** The most recently started replica of that node. */
   replica(id: number): SimReplica {
     const replica = this.#replicas.get(id)
     if (replica === undefined) throw new Error(`node ${id} has no replica`)
@@ -58,7 +58,7 @@ export class UpgradeStage {
     return settle(this.cpg, this.open)
   }
 
-  /** Replicas that wait for others lose patience; older ones have none to lose. */
+  /** Advances one second, firing the timeouts of new replicas. Older replicas have none. */
   second(): void {
     const known = this.open.filter(replica => this.#new.has(replica))
     // Older replicas are not in the group of replicas.

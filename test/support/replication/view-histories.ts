@@ -1,4 +1,5 @@
-// Histories in which careless confirmations by message lose an answered command, for replicas with agreed delivery.
+// Histories in which a mistake in message-based confirmation would lose an acknowledged command, for replicas with
+// agreed delivery.
 
 import assert from 'node:assert/strict'
 import { ViewMessage } from '../../../src/library/replication/consensus/confirmed/messages.js'
@@ -6,11 +7,11 @@ import { GroupMessage } from '../../../src/library/replication/consensus/message
 import { ReplicaStage } from './replica-stage.js'
 import { ViewModel } from './view-model.js'
 
-/** As many as it takes to show each rule of views. */
+/** Enough random models to exercise each rule of views. */
 const MODELS = 500
-/** In calls for the next message. A replica that says nothing for so long is left out. */
+/** A delay, counted in requests for the next message, after which a silent replica is excluded. */
 const DELAY = 200
-/** Time for a slow replica to be left out and come back, with more patience each time. */
+/** Enough rounds for a slow replica to be excluded and to return, with a longer timeout each time. */
 const ROUNDS = 20
 
 export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number) => void>> = {
@@ -88,7 +89,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number) => voi
     assert.deepEqual(stage.shown, ['1 2: a b c', '3: a'])
     stage.kill(1).kill(2).settle().start(1).start(2).settle()
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for nodes 3', '3: a'])
-    // It cannot know what the others have done without it.
+    // Node 3 cannot know what the others did without it.
     stage.stop(3, false).settle()
     assert.deepEqual(stage.shown, ['1 2: nothing, waits for memory 1 2', '3: a b, waits for memory 1 2'])
   },
@@ -97,7 +98,7 @@ export const VIEW_HISTORIES: Readonly<Record<string, (firstSeed?: number) => voi
     const stage = new ReplicaStage(3).start(2, { pid: 2 }).submit(1, 'a').stop(2).rings([1, 2], [3]).settle()
     assert.deepEqual(stage.submit(1, 'b').shown, ['1 2/2: a b', '2: a', '3: a, waits for voters 1 2'])
     stage.kill(2, 2).restart(1).stop(2, false).rings([1, 2, 3]).settle()
-    // With 3 it would be a majority that does not know of 'b'.
+    // Together with node 3, node 1 would form a majority that lacks 'b'.
     assert.deepEqual(stage.shown, ['1: nothing, waits for memory 1 2', '2 3: a, waits for memory 1 2'])
   },
 }

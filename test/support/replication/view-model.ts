@@ -1,6 +1,6 @@
-// Views without replicas behind them: processes that join, leave, stop and continue, and see one order of messages,
-// each at its own pace. Checked at each message that a process takes for safe: all members of its view have it, and, in
-// the end, have passed it on in the same view. In: a seed. Throws at the first violation.
+// A model of views without replicas: processes join, leave, stop and resume, and each consumes one message order at its
+// own pace. Whenever a process treats a message as safe, all members of its view must have it, and must eventually
+// deliver it in the same view. In: a seed. Throws at the first violation.
 
 import assert from 'node:assert/strict'
 import { ConfirmedDelivery } from '../../../src/library/replication/consensus/confirmed/delivery.js'
@@ -15,11 +15,11 @@ import { Prng } from '../../../src/sim/prng.js'
 
 const STEPS = 600
 const NODES = 4
-/** How often processes come and go, and time passes. */
+/** The rates at which processes come and go, and time passes. */
 const HURRIES = [0.002, 0.005, 0.02]
-/** Sent just before a ring ends. */
+/** The limit on messages sent just before a ring ends. */
 const LAST_MESSAGES = 12
-/** Turns in which all get on, of some messages each, with a tick at the end. */
+/** Fault-free turns of a few messages each, followed by a tick. */
 const CALM_TURNS = 40
 const CALM_SECONDS = 12
 
@@ -28,14 +28,14 @@ type Ordered =
   | { readonly kind: 'members'; readonly members: readonly Process[]; readonly newcomer?: Process }
   | { readonly kind: 'ring'; readonly seq: number; readonly apart: Apart | undefined }
 
-/** Nodes that were apart from the others, and lack what these had sent last. */
+/** Nodes that were partitioned from the others, and lack their last messages. */
 interface Apart {
   readonly processes: readonly Process[]
   /** The first place that they may lack. */
   readonly from: number
 }
 
-/** Stands for the core: says something when a ring begins, and notes what it gets. */
+/** A stand-in for the core: it sends a message when a ring starts, and records what it receives. */
 class Process {
   readonly options: { readonly self: ReplicaId }
   /** There is no log here. */
@@ -46,11 +46,11 @@ class Process {
   readonly #model: ViewModel
   /** Sent, without a place in the order yet. */
   readonly queue: Uint8Array[] = []
-  /** Place of its first event, and of the next one. */
+  /** The positions of the process's first event and of its next one. */
   readonly since: number
   next: number
   isStopped = false
-  /** Of safe delivery: the place from which on things are uncertain. */
+  /** With safe delivery, the position from which delivery is uncertain. */
   endsAt = Number.POSITIVE_INFINITY
   ring = ''
   isCertain = false
@@ -106,7 +106,7 @@ export class ViewModel {
   #messages = 0
   #incarnations = 0
   #ringSeq = 4
-  /** By ring and message: who has passed it on, and who was to. */
+  /** By ring and message: the processes that delivered it, and those that had to. */
   readonly #passed = new Map<string, { readonly by: Set<Process>; wanted: readonly Process[]; members: string }>()
 
   constructor(seed: number) {
@@ -196,7 +196,7 @@ export class ViewModel {
     this.#order.push({ kind: 'ring', seq: this.#ringSeq, apart })
   }
 
-  /** A process that was apart gets what the others with it have sent, and nothing else. */
+  /** A partitioned process receives only the messages of its own side. */
   #isLost(process: Process, place: number): boolean {
     const event = this.#order[place]!
     if (event.kind !== 'message') return false
@@ -222,7 +222,7 @@ export class ViewModel {
     this.#order.push({ kind: 'members', members: this.#processes })
   }
 
-  /** The process hears of the next events, and sends what it has to say. */
+  /** Delivers the next events to the process, and sends its output. */
   #advance(process: Process, events: number): void {
     if (process.isStopped) return
     const { delivery } = process
@@ -245,7 +245,7 @@ export class ViewModel {
     for (let bytes = delivery.take(); bytes !== undefined; bytes = delivery.take()) process.queue.push(bytes)
   }
 
-  /** The ring has ended, and a process with safe delivery has not heard of all that came before. */
+  /** Reports the end of the ring to a process with safe delivery that has missed earlier messages. */
   #tellEnd(process: Process): void {
     process.endsAt = Number.POSITIVE_INFINITY
     if (!process.isSafe) return
@@ -259,7 +259,7 @@ export class ViewModel {
     return this.#processes.filter(other => (apart?.processes.includes(other) ?? false) === isApart)
   }
 
-  /** Those that were elsewhere have gone, and have come back. */
+  /** Reports that partitioned processes have left and rejoined. */
   #tellChange(process: Process, seq: number, apart: Apart | undefined): void {
     if (apart !== undefined) {
       const place = this.#order.findIndex(event => event.kind === 'ring' && event.seq === seq)

@@ -1,5 +1,5 @@
-// A replica of a count that rises all the time. It says `voters ID ...` whenever these are others, and `count N` for
-// each change that was answered. For test/interop/voters.test.ts.
+// A replica of a counter that it keeps incrementing. It prints `voters ID ...` when the voters change, and `count N`
+// for each acknowledged increment. Used by test/interop/voters.test.ts.
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect, replicate } from '../../../src/index.js'

@@ -1,4 +1,4 @@
-// Histories in which a careless choice loses what a witness knows, or waits for what nobody has.
+// Histories in which a wrong protocol decision would lose what a witness knows, or wait for data that no node has.
 
 import assert from 'node:assert/strict'
 import { GroupMessage } from '../../../src/library/replication/consensus/messages.js'
@@ -40,7 +40,7 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
 
   'a witness that has more than was committed': () => {
     const stage = withWitness(3).submit(1, 'a').reach(3).submit(1, 'b').rings([1], [2], [3]).rings([2, 3])
-    // If 'b' had been answered, 2 would have it, too.
+    // If 'b' had been acknowledged, node 2 would have it too.
     assert.deepEqual(stage.submit(2, 'c').shown, ['1: a, waits for voters 2 3', '2 3: a c'])
   },
 
@@ -56,7 +56,7 @@ export const WITNESS_HISTORIES: Readonly<Record<string, () => void>> = {
       return undefined
     }
     stage.reform([1, 2, 3]).until(() => opening !== undefined)
-    // What 3 says reaches nobody. So 1 lacks something before its own opening, and does not hear that.
+    // Node 3's message reaches no other node, so node 1 has an undetected gap before its own opening.
     stage.reach(3).program(3).core.reportStatus()
     stage.settle()
     first.take = () => {

@@ -1,5 +1,5 @@
-// A process that touches a file behind its end, for the test of the guard. Argument: what to do. Prints 'alive' and the
-// number of faults counted when it gets that far.
+// A process that accesses a mapped file beyond its end, to test the guard. Argument: the scenario. If it survives, it
+// prints 'alive' and the number of faults.
 
 import { closeSync, ftruncateSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

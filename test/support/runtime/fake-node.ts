@@ -10,7 +10,7 @@ export class FakeNode implements DrivenNode {
   interfaceChanges = 0
   left = 0
   expirations = 0
-  /** What the driver's clock said at the last of them. */
+  /** The driver's clock at the last expiration. */
   expiredAt = 0
   deadline = Number.POSITIVE_INFINITY
   onReceive: (buf: Uint8Array, off: number, len: number, from: string, now: number) => void = () => {}

@@ -18,14 +18,14 @@ export interface EchoEvent {
   readonly name?: string
   readonly level?: string
   readonly message?: string
-  /** Of one connection, or in a report of all. */
+  /** The statistics of one connection or, in a report, of all. */
   readonly statistics?: IpcStatistics | readonly IpcStatistics[]
 }
 
 export interface EchoReport extends EchoEvent {
   readonly active: number
   readonly closed: number
-  /** In the loop, and in the process. */
+  /** The number of descriptors in the loop; `openFiles` counts those of the process. */
   readonly descriptors: number
   readonly openFiles: number
   readonly rss: number
@@ -57,14 +57,14 @@ export class EchoProcess {
     })
   }
 
-  /** `command`: a program, with arguments, that starts the process in its turn. */
+  /** `command` is a wrapper program, with arguments, that starts the process. */
   static async start(options: EchoOptions, command: readonly string[] = []): Promise<EchoProcess> {
     const echo = new EchoProcess(options, command)
     await echo.until(event => event.event === 'listening')
     return echo
   }
 
-  /** The first event like this, past ones included. */
+  /** Waits for the first matching event, including past ones. */
   async until(wanted: (event: EchoEvent) => boolean, from = 0): Promise<EchoEvent> {
     const deadline = performance.now() + EVENT_MS
     for (;;) {
@@ -96,7 +96,7 @@ export class EchoProcess {
     return this.events.flatMap(({ event, message }) => (event === 'log' && message !== undefined ? [message] : []))
   }
 
-  /** Ends it in order; throws when it had died of something. */
+  /** Stops the process cleanly; throws if it had crashed. */
   async stop(): Promise<void> {
     if (!this.#over) this.say('stop')
     const { code, signal } = await this.ended

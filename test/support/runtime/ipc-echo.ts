@@ -1,10 +1,10 @@
-// A process that serves one service over libqb's transport, for tests against real programs. Arguments: a JSON object,
-// see Options. On its standard output one JSON object per line: what happened. On its standard input single words:
-// 'stop', 'rate <name>', 'busy', 'resume', 'report'.
+// A process that serves one service over libqb's transport, for tests against real clients. Argument: EchoOptions as
+// JSON. It prints one JSON event per line, and reads these commands on standard input: 'stop', 'rate <name>', 'busy',
+// 'resume', 'report'.
 //
-// Requests: id 0 is answered with its own payload behind an answer's header; id 1 is not answered, only counted; id 2
-// asks for events: u32 how many, u32 payload bytes; each carries its number and is answered at the end; id 3 is
-// answered with the number of requests with id 1 until now; id 4 ends the connection.
+// Requests: id 0 echoes its payload after a response header; id 1 is only counted; id 2 asks for numbered events (u32
+// count, u32 payload bytes), and gets its response after them; id 3 returns the number of id 1 requests so far; id 4
+// closes the connection.
 
 import { readdirSync } from 'node:fs'
 import { createInterface } from 'node:readline'
@@ -20,7 +20,7 @@ export interface EchoOptions {
   readonly directory?: string
   readonly socketDirectory?: string
   readonly maxWaitingEventBytes?: number
-  /** What `admit` answers. */
+  /** The value that `admit` returns. */
   readonly admit?: number
   readonly quiet?: boolean
 }

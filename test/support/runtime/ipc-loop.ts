@@ -32,7 +32,7 @@ export class ServerLoop implements IpcLoop {
     this.#handlers.delete(tag)
   }
 
-  /** Descriptors listened to. */
+  /** The number of watched descriptors. */
   get size(): number {
     return this.#handlers.size
   }

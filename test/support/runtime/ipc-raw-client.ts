@@ -1,5 +1,5 @@
-// A program at the other end of the IPC server that does whatever a test wants, wrong things included. It maps nothing:
-// rings are read and written as files, so it survives what it does to them. Slow, and for one thing at a time.
+// A raw IPC client that can also misbehave on request. It accesses the ring buffers as files, without mapping them, so
+// it survives corrupting them. It is slow, and handles one operation at a time.
 
 import { closeSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { connect as connectStream, type Socket } from 'node:net'
@@ -15,7 +15,7 @@ import { pause } from '../testbed/testbed.js'
 const ANSWER_MS = 10_000
 const POLL_MS = 1
 
-/** As programs address a service in the abstract name space: padded to the full length. */
+/** The abstract socket name of a service, padded to full length as C clients do. */
 export function abstractName(name: string): string {
   return `\0${name}`.padEnd(108, '\0')
 }
@@ -33,7 +33,7 @@ function text(bytes: Buffer, at: number): string {
   return bytes.toString('latin1', at, bytes.indexOf(0, at))
 }
 
-/** The first words of a program. */
+/** The handshake request that a client sends first. */
 export function connectionRequest(maxMessage: number): Buffer {
   const request = Buffer.alloc(ConnectionRequest.bytes)
   request.writeInt32LE(AUTHENTICATE_ID, ConnectionRequest.id)
@@ -160,7 +160,7 @@ export class RawRing {
   }
 }
 
-/** What may be wrong with a chunk. */
+/** Overrides that make a chunk invalid. */
 export interface ChunkLies {
   readonly length?: number
   readonly size?: number
@@ -206,7 +206,7 @@ export class RawClient {
     request.setHeaderWord(RingHeader.semaphore, request.headerWord(RingHeader.semaphore) + 1)
   }
 
-  /** The byte that wakes the server. */
+  /** Sends the byte that wakes the server. */
   ring(): void {
     this.stream.socket.write(new Uint8Array(1))
   }

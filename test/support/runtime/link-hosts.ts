@@ -27,7 +27,7 @@ export class LinkHost {
 
   static async create(): Promise<LinkHost> {
     const host = new LinkHost()
-    // It has answered: it is in its namespace.
+    // Once the process replies, it is inside its namespace.
     await host.do({})
     return host
   }

@@ -1,6 +1,6 @@
-// A host for tests of the link: a process in a network namespace of its own that drives a recording node with the real
-// loop. Obeys JSON lines on its standard input ({run: [...]} a program, {open: transport}, {send: size, count},
-// {stats}), answers each with one line, and reports what its node lives through in the answers.
+// A host for link tests: a process in its own network namespace that drives a recording node with the real loop. It
+// reads JSON commands on standard input ({run: [...]} a program, {open: transport}, {send: size, count}, {stats}), and
+// replies to each with one line that includes the node's events.
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -15,12 +15,12 @@ import { FakeNode, MemoryRingId } from './fake-node.js'
 export interface LinkCommand {
   run?: string[]
   open?: TransportConfig
-  /** Around the packets of redundant rings: SHA-1 and AES-256 under a key of such bytes. */
+  /** Protects the packets of redundant rings with SHA-1 and AES-256, using a key filled with this byte. */
   key?: number
   send?: { size: number; count: number }
   /**
-   * Gives the loop time until so many datagrams have been received, or its link is in this state. `echoOf`: the host
-   * of this node is asked until it answers.
+   * Runs the loop until `received` datagrams have arrived, or the link is in `state`. `echoOf` probes that node's host
+   * until it replies.
    */
   until?: { received?: number; state?: string; faulty?: number; echoOf?: number; ms: number }
 }

@@ -19,7 +19,7 @@ if (isMainThread) {
   const worker = new Worker(new URL(import.meta.url), { workerData: { port: Number(port), shared } })
   worker.on('message', text => {
     console.log(text)
-    // Some time into its next wait.
+    // Wait until the worker is some way into its next wait.
     if (text === 'a timer fired in the worker') setTimeout(end, 100)
   })
   const end = async () => {
@@ -58,6 +58,6 @@ if (isMainThread) {
   Atomics.store(shared, STOPPED, 1)
   Atomics.notify(shared, STOPPED)
   parentPort?.postMessage('stopped')
-  // Not before: the main thread may be about to write to the waker of a loop that saw the flag by itself.
+  // Close late: the main thread may be about to write to the waker of a loop that already saw the flag.
   setTimeout(() => loop.close(), 500)
 }

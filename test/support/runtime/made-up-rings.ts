@@ -1,6 +1,6 @@
-// Two nodes of an older generation that exist only as far as a transport needs: they pass a token to and fro, and say a
-// word to each other when told to. Each has a loop with real sockets on loopback addresses, 127.0.RING.NODE. A ring is
-// cut by taking its addresses from both.
+// Two minimal nodes of an older generation, for transport tests: they pass a token back and forth, and multicast on
+// request. Each has a loop with real sockets on the loopback addresses 127.0.RING.NODE. A ring is cut by removing its
+// addresses from both.
 
 import { parseIp } from '../../../src/engine/config/ip.js'
 import type { RrpMode } from '../../../src/engine/rrp/types.js'
@@ -12,7 +12,7 @@ import { FakeNode, keptLog, MemoryRingId, unicastTransport } from './fake-node.j
 const TOKEN = 0
 const MCAST = 1
 const HEADER = [0, 0x22, 0xff] as const
-/** Where nobody listens. */
+/** An address with no listener. */
 const NOWHERE = '127.0.9.9'
 /** A token that does not come back in this time is sent again. */
 const RETRANSMIT_MS = 20
@@ -42,14 +42,14 @@ export const QUICK_RRP = {
 export class MadeUpNode extends FakeNode {
   readonly loop: RingLoop
   readonly lines: string[]
-  /** Multicasts of the other, by their numbers. */
+  /** The numbers of the multicasts received from the other node. */
   readonly heard: number[] = []
-  /** Of the token that came last. */
+  /** The sequence number of the last token received. */
   tokenSeq = -1
   tokens = 0
   /** How many multicasts had been heard when each token came. */
   readonly heardAtTokens: number[] = []
-  /** Multicast before the next token leaves. */
+  /** The messages to multicast before the next token is sent. */
   toSay: number[] = []
   readonly #nodeId: number
   readonly #cut = new Set<number>()

@@ -1,5 +1,5 @@
-// A supervised program for tests. Each instance does what its place in the first argument says, and tells the test its
-// number and the stored data before that.
+// A supervised process for tests. Each instance reports its number and the stored data, and then performs its action
+// from the list in the first argument.
 import { supervised } from '../../../src/library/supervision/child.js'
 
 /** Blocks the event loop. */
@@ -10,18 +10,18 @@ function hang(): never {
 const DEEDS: Readonly<Record<string, () => unknown>> = {
   exit: () => process.exit(3),
   hang,
-  /** As a program that would react to the warning if it could. */
+  /** Installs a handler for the warning signal, but hangs and cannot run it. */
   deaf: () => {
     process.on('SIGTERM', () => {})
     hang()
   },
-  /** Says goodbye when it is warned. */
+  /** Reports the warning signal, and exits. */
   rest: () => {
     process.on('SIGTERM', () => process.send!({ warned: sam.instance }, () => process.exit(0)))
     setInterval(() => {}, 1000)
     process.send!({ resting: sam.instance })
   },
-  /** The same, after it has told its supervisor that it is finished. */
+  /** On the warning signal, reports to its supervisor that it is finished, and exits. */
   close: () => {
     process.on('SIGTERM', async () => {
       await sam.finish()
@@ -30,7 +30,7 @@ const DEEDS: Readonly<Record<string, () => unknown>> = {
     setInterval(() => {}, 1000)
     process.send!({ resting: sam.instance })
   },
-  /** Has nothing to do but to listen. */
+  /** Only echoes messages. */
   listen: () => {
     process.on('message', message => {
       if (typeof message === 'string') process.send!({ heard: message })

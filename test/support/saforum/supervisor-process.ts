@@ -1,4 +1,4 @@
-// A program that supervises another one and ends as that ends. It writes the process id of each process.
+// A process that supervises a child and exits as the child does. It prints the id of each process.
 import { fileURLToPath } from 'node:url'
 import { supervise } from '../../../src/library/supervision/supervise.js'
 

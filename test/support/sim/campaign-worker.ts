@@ -1,4 +1,4 @@
-// A campaign's worker that knows without running anything: seed 13 fails, seed 666 kills the worker.
+// A fake campaign worker that runs nothing: seed 13 fails, and seed 666 kills the worker.
 
 process.on('message', ({ first, last }: { first: number; last: number }) => {
   const failures: { seed: number; line: string }[] = []

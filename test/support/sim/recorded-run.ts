@@ -1,5 +1,5 @@
-// A run of the simulator, recorded as real engines are: one recording per life, through the executive's recorder and
-// the lines of the format. A crash just ends its recording; who runs at the end has settled.
+// A simulator run, recorded as real engines are: one recording per process lifetime, through the executive's recorder
+// and its line format. A crash truncates its recording; nodes that still run at the end have settled.
 
 import { createGeneration3 } from '../../../src/base/wire/generation3.js'
 import type { TotemObserver } from '../../../src/engine/totem/types.js'

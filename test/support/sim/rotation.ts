@@ -1,4 +1,4 @@
-// A ring of two, whose token's way is written by hand: what the checkers of the token's rules are tested with.
+// A ring of two nodes with scripted token visits, for testing the checkers of the token rules.
 
 import { createOrfToken, createRingId, type OrfToken } from '../../../src/base/wire/generation.js'
 import { Checker } from '../../../src/sim/checker/checker.js'

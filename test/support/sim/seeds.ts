@@ -16,7 +16,7 @@ export function runSeeds(first: number, last: number, options: ScenarioOptions =
     delivered += result.packetsDelivered
   }
   assert.equal(failures.join('\n'), '')
-  // A run in which nothing happens finds nothing.
+  // Guard against runs that pass because nothing happened.
   const runs = last - first + 1
   assert.ok(installations > 5 * runs, `only ${installations} installations in ${runs} runs`)
   assert.ok(delivered > 100 * runs, `only ${delivered} deliveries in ${runs} runs`)

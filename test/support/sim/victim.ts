@@ -1,5 +1,5 @@
-// A ring of whole nodes that somebody does something to, with programs that talk and all checkers: for tests that feed
-// nodes what other engines have stumbled over.
+// A ring of whole nodes with active clients and all checkers, for tests that inject input that has broken other
+// engines.
 
 import assert from 'node:assert/strict'
 import { CsError } from '../../../src/base/cs-errors.js'
@@ -12,7 +12,7 @@ import { wireOfHost } from '../../../src/sim/wire.js'
 
 const GROUP = new TextEncoder().encode('victims')
 const FIRST_PID = 100
-/** More than any ring here needs, less than any that loops. */
+/** An event limit that only a livelocked ring reaches. */
 const EVENTS = 2_000_000
 const SETTLED_MS = 2500
 
@@ -20,9 +20,9 @@ export class Victim {
   readonly epoch = new Epoch()
   readonly ring: FuzzRing
   readonly nodeIds: readonly number[]
-  /** Per host: what its program heard. */
+  /** The messages that each host's client has received. */
   readonly heard: string[][]
-  /** Per host: pids in the group, as its program was told last. */
+  /** The group's process ids, as last reported to each host's client. */
   readonly members: number[][]
   readonly #connections: CpgConnection[]
   #messages = 0
@@ -59,7 +59,7 @@ export class Victim {
     assert.deepEqual(this.epoch.violations, [])
   }
 
-  /** To every node. */
+  /** Injects a datagram for one node, or for all by default. */
   inject(bytes: Uint8Array, to?: number): void {
     for (const { index, state } of this.ring.hosts) {
       if (state === 'running' && (to === undefined || to === index)) this.ring.inject(index, bytes, bytes.length)
@@ -103,7 +103,7 @@ export class Victim {
     assert.ok(this.ring.isWhole(), `${text}: ${this.ring.describe()}`)
   }
 
-  /** Everybody hears everybody; `except` need not be heard. */
+  /** Asserts that every node receives the messages of every node, other than those of `except`. */
   assertTalking(text: string, except?: number): void {
     this.assertWhole(text)
     const said = this.nodeIds.flatMap((_, index) => (index === except ? [] : [`${index} ${text} ${this.#messages++}`]))

@@ -1,5 +1,5 @@
-// A simulated cluster with the daemon's default timers that has formed its ring, meets some faults, and is watched
-// while they last. In: its size and kind, the faults. Out: what the nodes did about them.
+// Forms a simulated cluster with the daemon's default timers, injects faults, and observes it while they last. In: its
+// size and kind, and the faults. Out: how the nodes reacted.
 
 import { ClusterNode } from '../../../src/engine/node/node.js'
 import type { TotemEvent } from '../../../src/engine/totem/events.js'
@@ -13,7 +13,7 @@ import { type RunResult, Simulation } from '../../../src/sim/simulation.js'
 import { wireOfHost } from '../../../src/sim/wire.js'
 import { type VotequorumConfig, votequorumMap } from '../engine/votequorum-map.js'
 
-/** So long between two messages that there are none. */
+/** A gap between messages that is long enough that none are sent. */
 export const IDLE = 1e7
 
 export interface Setting {
@@ -38,11 +38,11 @@ export interface Setting {
 
 export interface Seen {
   readonly result: RunResult
-  /** From the first fault until the end of the faults; the times count from the first fault. */
+  /** The events from the first fault until the faults end, timed from the first fault. */
   readonly events: readonly { readonly ms: number; readonly nodeId: number; readonly event: TotemEvent }[]
   /** When the last ring was installed in that time; 0 if none was. */
   readonly lastChangeMs: number
-  /** The most that one node has installed. */
+  /** The highest number of rings that any node has installed. */
   readonly changes: number
   /** The last ring of each node, by node id. */
   readonly rings: ReadonlyMap<number, readonly number[]>
@@ -109,7 +109,7 @@ function scenarioOf(
   const { nodes, seed = 1, links, passive = [], gapMs = IDLE, loss = 0 } = setting
   const totem = { ...defaultTimers(nodes), usesDeathNotices: true, ...setting.totem }
   const roundMs = totem.tokenTimeoutMs + totem.consensusMs
-  // Hosts have their burst of refusals again by then, and the faults meet any moment of a probe's interval.
+  // By then the hosts' burst allowance for refusals has refilled. The seed varies the phase within the probe interval.
   const beginMs = 7000 + 2 * roundMs + ((seed * 37) % 100)
   const priorities = Array.from({ length: links ?? 0 }, () => 0)
   const scenario: Scenario = {

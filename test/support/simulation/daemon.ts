@@ -23,7 +23,7 @@ export interface DaemonOptions {
   readonly nodes: readonly number[]
   /** A C daemon has no safe delivery. */
   readonly isAgreedOnly: boolean
-  /** The node runs inside its only process, which stops it at `close`. */
+  /** True if the node is embedded in its only process, which stops it at `close`. */
   readonly isEmbedded: boolean
   /** The node has something to send. Returns true if it has the token, and has sent everything. */
   readonly wake: (node: FakeNode, mayHaveToken: boolean) => boolean
@@ -190,7 +190,7 @@ export class SimulatedDaemon {
   readonly node: FakeNode
   readonly options: DaemonOptions
   isFrozen = false
-  /** It has not noticed yet that its ring has changed. */
+  /** True while the daemon has not noticed that its ring has changed. */
   isLagging = false
   /** The absent nodes from which it has had a leave message or a death notice. */
   readonly exited = new Set<number>()

@@ -37,7 +37,7 @@ export class SimulatedRing {
     return daemon
   }
 
-  /** `isNoticed`: by a leave message or a death notice, and not by a timeout. */
+  /** `isNoticed` is true if the others learn of it from a leave message or a death notice, not a timeout. */
   kill(daemon: SimulatedDaemon, isNoticed: boolean): void {
     const { node } = daemon
     const notified = isNoticed && !this.isStalled(node) ? node.component.nodes : []

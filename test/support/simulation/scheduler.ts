@@ -28,7 +28,7 @@ export class SimulatedProcess {
   readonly backlog: Task[] = []
   isAlive = true
   isBlocked = false
-  /** The latest time in which it was blocked. */
+  /** The most recent period in which the process was blocked. */
   stall = { from: Number.NEGATIVE_INFINITY, to: Number.NEGATIVE_INFINITY }
 
   constructor(pid: number, host: SimulatedHost, startedAt: number) {
@@ -73,7 +73,7 @@ export class Scheduler {
     process.stall = { from: this.now, to: Number.POSITIVE_INFINITY }
   }
 
-  /** The monotonic clock of this process, which is blocked, stands still for that time. */
+  /** Suspends the monotonic clock of a blocked process for that time. */
   holdClock(process: SimulatedProcess, ms: number): void {
     process.startedAt += ms
     for (const task of this.#later) if (task.process === process && task.isTimer) task.at += ms

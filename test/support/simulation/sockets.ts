@@ -95,7 +95,7 @@ export class SimulatedSockets {
     this.#scheduler = scheduler
   }
 
-  /** The server has more to write to this blocked client than it keeps. */
+  /** Simulates an overflow of the server's write buffer for this blocked client. */
   overflow(client: SimulatedProcess): void {
     for (const socket of this.#clients) if (socket.owner === client) socket.fill()
   }

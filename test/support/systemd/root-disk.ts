@@ -10,7 +10,7 @@ const PACKAGES = [
   ...['util-linux', 'e2fsprogs', 'gawk', 'iproute2', 'kmod', 'perl-base', 'libstdc++6', 'procps', 'psmisc', 'wget'],
   ...['systemd', 'systemd-sysv', 'dbus', 'nginx', 'resource-agents'],
 ]
-/** Of no use in the guest. */
+/** Packages that the guest does not need. */
 const SKIPPED = /^(python3|libpython3|libsnmp|usrmerge)[\w.+-]*$/
 const MERGED = ['bin', 'sbin', 'lib', 'lib64']
 

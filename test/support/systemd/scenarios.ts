@@ -1,4 +1,4 @@
-// The scenarios of the systemd campaign. Each one configures the node anew, and reports what it has verified.
+// The scenarios of the systemd campaign. Each one reconfigures the node, and reports what it has verified.
 
 import assert from 'node:assert/strict'
 import { ADDRESS, DAEMON_PID, GUARD_PID, type GuestNode } from './node.js'
@@ -14,7 +14,7 @@ const WATCHDOG_SECONDS = 20
 const WATCHDOG_STATE = 'cat /sys/class/watchdog/watchdog0/state'
 const SCOPE_DROP_IN = '/etc/systemd/system/corosync-amf-.scope.d/memory.conf'
 
-/** It leaves a child, and does not notice a crash of the daemon. */
+/** A fake pacemakerd that leaves a child behind, and does not notice a crash of the daemon. */
 const PACEMAKERD = `#!/bin/sh
 trap 'sleep 3; corosync-cfgtool -s && event pacemakerd reaches the daemon; exit' TERM
 setsid env -i /bin/sleep 9999 &

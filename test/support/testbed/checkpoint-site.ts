@@ -61,7 +61,7 @@ export class CheckpointSite {
     this.#running.set(node, { server, client, all: [client, server, ...device, cluster.daemon(node)] })
   }
 
-  /** The link goes first, so that no other node is notified. */
+  /** Cuts the link before killing the processes, so that the other nodes get no notice. */
   async cutPower(node: number): Promise<void> {
     this.cluster.host(node).cut()
     await Promise.all(this.#running.get(node)!.all.map(each => each.stop('SIGKILL')))

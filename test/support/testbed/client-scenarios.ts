@@ -1,6 +1,5 @@
-// What a program does with the library as a client of a daemon, to be run on the daemon's host: one scenario per name,
-// which ends with status 0 when everything was as it must be. Run as: node client-scenarios.js SCENARIO [ARGUMENT].
-// Lines on standard output tell the test how far it is.
+// Scenarios for a library client of a daemon, run on the daemon's host. Each exits with status 0 on success, and
+// reports its progress on standard output. Run as: node client-scenarios.js SCENARIO [ARGUMENT].
 
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
@@ -20,14 +19,14 @@ import {
 } from '../../../src/index.js'
 import { pattern, rejects, serviceChecks } from '../library/service-checks.js'
 
-/** Messages of each member. */
+/** The number of messages that each member sends. */
 const CHORUS_MESSAGES = 300
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-/** A line from the test. */
+/** Waits for a line from the test on standard input. */
 async function told(): Promise<string> {
   const [chunk] = (await once(process.stdin, 'data')) as [Buffer]
   return chunk.toString().trim()
@@ -47,7 +46,7 @@ function messages(events: readonly GroupEvent[]): Uint8Array[] {
   return events.flatMap(event => (event.type === 'message' ? [event.data] : []))
 }
 
-/** Sends all the time, and wants to know when every node has each message. The result ends it. */
+/** Keeps sending safe messages, and counts their outcomes. Call the result to stop. */
 async function answered(cluster: Cluster): Promise<() => Promise<{ everywhere: number; unknown: number }>> {
   const group = await cluster.cpg.join('answered', { onEvent: () => {} })
   const count = { everywhere: 0, unknown: 0 }
@@ -55,7 +54,7 @@ async function answered(cluster: Cluster): Promise<() => Promise<{ everywhere: n
   const sender = async (_: unknown, i: number): Promise<void> => {
     for (let n = 0; !isEnding; n++) {
       try {
-        // The others wait behind a long one.
+        // An occasional large message makes the others queue behind it.
         await group.send(new Uint8Array(i === 0 && n % 100 === 0 ? 2_000_000 : 100), { safe: true })
         count.everywhere++
       } catch (error) {
@@ -88,7 +87,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     assert.equal(await cluster.quorum.hasProvider(), true)
   },
 
-  /** A change that somebody else makes arrives while this program does nothing. */
+  /** A change by another client arrives while this one is idle. */
   async overheard(cluster) {
     const changes = await cluster.cmap.track('test.overheard')
     say('listening')
@@ -180,7 +179,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     }
     let sent: Promise<void> | undefined
     for await (const event of group) {
-      // Events before everybody is there differ: who came first has seen more of them.
+      // Events before the group is complete differ, because earlier members see more of them.
       if (event.type === 'membership' && event.members.length === members) sent ??= sending()
       if (event.type !== 'message') continue
       hash.update(`${event.nodeId} `).update(event.data)
@@ -227,7 +226,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     say(`${sent} messages, ${rings} rings`)
   },
 
-  /** More than the daemon's queue holds is sent while the ring stands still. */
+  /** Sends more than the daemon's queue holds while the ring is stalled. */
   async backlog(cluster) {
     const group = await cluster.cpg.join('backlog')
     const sizes = [3_000_000, 1_047_552, 1_047_552, 1_047_552, 10]
@@ -241,7 +240,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     )
   },
 
-  /** Safe delivery, while the ring loses a node and gets it back. A C daemon cannot tell, and goes on as before. */
+  /** Safe delivery while a node leaves and rejoins the ring. A C daemon does not support it, and keeps working. */
   async careful(cluster, daemon) {
     if (daemon === 'the C daemon') {
       await assert.rejects(cluster.cpg.join('careful', { delivery: 'safe' }), /CS_ERR_NOT_SUPPORTED: .*C corosync/)
@@ -339,7 +338,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     await rejects(cfg.kill(99, 'x'.repeat(300)), 'CS_ERR_NAME_TOO_LONG')
   },
 
-  /** The file is wrong now. */
+  /** Reloads a configuration file that is now invalid. */
   async misconfiguration(cluster) {
     await rejects(cluster.cfg.reload(), 'CS_ERR_INVALID_PARAM')
   },
@@ -420,7 +419,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     await rejects(device.unregister('newer'), 'CS_ERR_NOT_EXIST')
   },
 
-  /** Somebody refuses that the daemon ends. */
+  /** Another client vetoes the daemon's shutdown. */
   async veto(cluster) {
     const other = await connect()
     const questions = await cluster.cfg.trackShutdown()
@@ -442,7 +441,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     await other.close()
   },
 
-  /** Everybody agrees. */
+  /** All clients agree to the shutdown. */
   async shutdown(cluster) {
     const other = await connect()
     const questions = await cluster.cfg.trackShutdown()
@@ -459,7 +458,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     assert.ok(error instanceof ConnectionLostError)
   },
 
-  /** Another node's daemon is told to go. */
+  /** Kills another node's daemon through the cfg service. */
   async kill(cluster, argument) {
     const victim = Number(argument)
     const gone = (async () => {
@@ -473,7 +472,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     assert.ok(!cluster.members.includes(victim))
   },
 
-  /** The daemon is killed while everything waits for something. */
+  /** The daemon is killed while calls of every kind are pending. */
   async bereaved(cluster) {
     const group = await cluster.cpg.join('bereaved')
     const changes = await cluster.cmap.track('test.nothing')
@@ -486,7 +485,7 @@ const scenarios: Readonly<Record<string, (cluster: Cluster, argument: string) =>
     const tracking = assert.rejects(changes[Symbol.asyncIterator]().next(), ConnectionLostError)
     const ended = once(cluster, 'end')
     say('ready')
-    // Stopped first: these get no answer.
+    // The daemon is stopped first, so these calls get no reply.
     assert.equal(await told(), 'stopped')
     const calls = [cluster.cmap.get('totem.version'), cluster.stats.get('stats.x'), cluster.quorum.isQuorate()]
     const settled = Promise.all(calls.map(call => assert.rejects(call, ConnectionLostError)))

@@ -1,6 +1,5 @@
-// C programs on the stock libraries, one per library (clients/*.c): they take commands and answer in lines. Here they
-// are compiled, started on a host and spoken with. Every command gives the lines of its results; lines of callbacks are
-// collected beside them, in the order in which the program met both.
+// Compiles, starts and drives line-based C clients of the stock libraries, one per library (clients/*.c). Each command
+// returns its result lines. Callback lines are collected too, in the order in which the client saw both.
 
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -12,12 +11,12 @@ import { type Host, type HostProcess, pause, until } from './testbed.js'
 export const LIBRARIES = ['cpg', 'cmap', 'cfg', 'quorum', 'votequorum'] as const
 export type Library = (typeof LIBRARIES)[number]
 
-/** Longest time of one command; a library waits for its daemon without end. */
+/** The timeout of one command, because a library waits for its daemon forever. */
 const ANSWER_MS = 30_000
 /** Longest time until a daemon that starts accepts programs. */
 const ACCEPT_MS = 20_000
 const TRY_AGAIN = 6
-/** What the libraries say while nobody listens, as when a daemon starts. */
+/** The error that the libraries return while no daemon listens, such as during startup. */
 const NOBODY_THERE = 2
 
 const SOURCES = fileURLToPath(new URL('../../../../test/support/testbed/clients/', import.meta.url))
@@ -76,13 +75,13 @@ export class Client {
     this.process.child.stdout!.on('data', (text: string) => this.#read(text))
   }
 
-  /** What the program said of results and callbacks since the last look. */
+  /** Returns and clears the results and callbacks received so far. */
   look(): string[] {
     this.#callbacks.length = 0
     return this.#lines.splice(0)
   }
 
-  /** As `look`, and leaves them. */
+  /** Like `look`, but does not clear the lines. */
   peek(): readonly string[] {
     return this.#lines
   }
@@ -92,13 +91,13 @@ export class Client {
     return this.#callbacks
   }
 
-  /** Takes a line back, as if nobody had asked. */
+  /** Removes a line from the record. */
   withdraw(line: string): void {
     const at = this.#lines.lastIndexOf(line)
     if (at >= 0) this.#lines.splice(at, 1)
   }
 
-  /** Sends a command; the lines of its results. */
+  /** Sends a command, and returns its result lines. */
   async ask(command: string, timeoutMs = ANSWER_MS): Promise<string[]> {
     if (!this.process.running) throw new Error(`the client has ended (${this.process.result}): ${this.process.stderr}`)
     const answered = new Promise<string[] | undefined>(resolve => {
@@ -115,14 +114,14 @@ export class Client {
     return results
   }
 
-  /** Of a command with one line of result. */
+  /** Sends a command that has exactly one result line, and returns that. */
   async line(command: string): Promise<string> {
     const results = await this.ask(command)
     if (results.length !== 1) throw new Error(`"${command}" gave ${results.length} lines: ${results.join(' / ')}`)
     return results[0]!
   }
 
-  /** Connects, again and again while the daemon starts; the line of the last attempt. */
+  /** Connects, retrying while the daemon starts. Returns the line of the last attempt. */
   async connect(command = 'init'): Promise<string> {
     const began = performance.now()
     for (;;) {
@@ -134,7 +133,7 @@ export class Client {
     }
   }
 
-  /** Waits for lines that a function finds in what is there. */
+  /** Waits until the lines so far satisfy `found`. */
   async waitFor(what: string, found: (lines: readonly string[]) => boolean, timeoutMs = ANSWER_MS): Promise<void> {
     await until(
       what,
@@ -153,7 +152,7 @@ export class Client {
     return this.process.stop('SIGKILL')
   }
 
-  /** Ends with its input, without a word to the daemon. */
+  /** Closes the client's input, so that it exits without notifying the daemon. */
   async end(): Promise<void> {
     this.process.child.stdin!.end()
     await this.process.exited

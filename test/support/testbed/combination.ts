@@ -28,7 +28,7 @@ const LOADS: readonly (readonly [bytes: number, count: number, lossyCount: numbe
 const LOSS_PERCENT = 5
 const LOAD_SECONDS = 40
 const LOAD_ATTEMPTS = 3
-/** A C node's line for a ring without someone who was in the one before. */
+/** Matches a C node's log line for a ring that a previous member has left. */
 const SOMEONE_OUTSIDE = /A new membership .* was formed\. Members.* left: /
 /** Each load has groups of its own, also when it is repeated. */
 let loads = 0
@@ -89,7 +89,7 @@ export function describeCombination(combination: Combination): void {
     it('lists our members in corosync-cpgtool on the C node', async () => {
       const group = 'listed'
       const listening = someOurs.listen({ group, count: 1, seconds: 20 })
-      // Another message makes the listener end.
+      // One more message makes the listener exit.
       await until('our member in the list', 10_000, async () => {
         const { stdout } = await someC.host.run('corosync-cpgtool', [])
         return membersOf(stdout, group).includes(someOurs.node) ? true : undefined
@@ -140,9 +140,9 @@ export function describeCombination(combination: Combination): void {
 }
 
 /**
- * Both directions at once. With loss and a busy machine a ring of such short timers can fall apart for a moment, with C
- * nodes alone as well, and who was outside then cannot have heard everything: that is said and the load repeated. A
- * message that is missing although no node was outside is a failure at once.
+ * Runs the load in both directions at once. With loss on a busy machine, a ring with such short timers can split
+ * briefly, even with C nodes only, and an excluded node misses messages: this is reported, and the load is repeated. A
+ * missing message without such a split fails at once.
  */
 export async function bothDirections(
   someC: Peer,

@@ -1,5 +1,5 @@
-// A crowd of programs on a daemon, of whom some are killed all the time (clients/crowd.c), and what the daemon keeps of
-// them when they have gone: descriptors, mappings, files in shared memory, memory.
+// Runs many clients on a daemon, killing some continuously (clients/crowd.c), and measures what the daemon leaks
+// afterwards: descriptors, mappings, shared memory files and memory.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -15,13 +15,13 @@ const REST_LOOK_MS = 1000
 const GROUPS = 10
 
 export interface CrowdOptions {
-  /** On the first node; the second one has a few of its own in the same groups. */
+  /** The number of steady members on the first node. The second node has a few more in the same groups. */
   readonly steady: number
   readonly victims: number
   /** Kills in that time, at random moments. */
   readonly kills: number
   readonly ms: number
-  /** Messages a second of each, and their size. */
+  /** The messages per second of each member, and their size. */
   readonly rate: number
   readonly bytes: number
 }
@@ -32,14 +32,14 @@ export interface CrowdReport {
   readonly seconds: number
 }
 
-/** What a daemon holds on to. */
+/** The resources that a daemon holds. */
 export interface Holdings {
   readonly descriptors: number
   /** Mappings of files that programs share with it. */
   readonly mappings: number
   readonly files: number
   readonly residentMb: number
-  /** Of that, what is its own: without the rings that it shares with programs. */
+  /** The resident memory without the ring buffers that are shared with clients. */
   readonly privateMb: number
 }
 
@@ -50,7 +50,7 @@ class Crowd {
 
   constructor(host: Host, ...numbers: readonly number[]) {
     compiled ??= compileClient('crowd', ['cpg'])
-    // A daemon would run before all these; here it has no such priority.
+    // Lower the crowd's priority, because the daemon lacks its usual high priority here.
     this.process = host.spawn('nice', ['-n', '19', compiled, ...numbers.map(String)])
   }
 
@@ -58,7 +58,7 @@ class Crowd {
     this.process.child.stdin!.write(`${command}\n`)
   }
 
-  /** Asks, and waits for a line that begins with this; all lines of the answer. */
+  /** Sends a command, and returns all lines of the reply, up to one that starts with `last`. */
   async ask(command: string, last: string, timeoutMs: number): Promise<string[]> {
     const before = this.process.stdout.length
     this.tell(command)
@@ -75,7 +75,7 @@ class Crowd {
     return lines()
   }
 
-  /** Members that fail say so. */
+  /** Throws if a member has reported a failure. */
   check(): void {
     if (this.process.stderr !== '') throw new Error(`members failed: ${this.process.stderr.slice(-1000)}`)
     if (!this.process.running) throw new Error(`a crowd ended: ${this.process.result}`)
@@ -88,7 +88,7 @@ class Crowd {
     })
   }
 
-  /** Sums of the steady members, when each has one. */
+  /** Waits for the checksum reports of all steady members. */
   async reports(count: number): Promise<{ group: string; sum: string; delivered: number; errors: number }[]> {
     let reports: string[] = []
     await until('every member to have heard the end', REST_MS, async () => {
@@ -154,7 +154,7 @@ export function holdings(cluster: ServiceCluster, node: number): Holdings {
   }
 }
 
-/** What a daemon holds that lets go of nothing more. */
+/** Waits until the daemon's resource usage is stable, and returns it. */
 export async function atRest(cluster: ServiceCluster, node: number): Promise<Holdings> {
   for (let last = holdings(cluster, node); ; ) {
     await pause(REST_LOOK_MS)
@@ -164,7 +164,7 @@ export async function atRest(cluster: ServiceCluster, node: number): Promise<Hol
   }
 }
 
-/** Waits until the daemon holds nothing more of programs than before. */
+/** Waits until the daemon holds no more client resources than before. */
 export async function letGo(cluster: ServiceCluster, node: number, before: Holdings): Promise<Holdings> {
   const counts = ({ descriptors, mappings, files }: Holdings) => JSON.stringify({ descriptors, mappings, files })
   await until(

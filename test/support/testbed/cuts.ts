@@ -1,7 +1,7 @@
-// One measurement of a ring under a lasting cut: which datagrams are dropped from where to where, and what becomes of
-// the ring meanwhile and after healing. Goes in: the kinds of nodes, a pattern of cuts, how long. Comes out: every
-// configuration that each node installed and when, and how far messages went on. It reads the two log lines that both
-// engines write for a new ring, and the recordings of a member on each node; it does not know what is good.
+// Measures a ring under a lasting network cut, and after healing. In: the kinds of nodes, a pattern of cuts, and
+// durations. Out: every configuration that each node installed and when, and how well messages flowed. It reads the two
+// log lines that both engines write for a new ring, and the recording of a member on each node. It does not judge the
+// results.
 
 import type { MemberLife } from '../../../src/runtime/recorder/reader.js'
 import { lastMember } from './faults.js'
@@ -20,7 +20,7 @@ export interface CutOptions {
   readonly kinds: readonly PeerKind[]
   readonly ring: RingConfig
   readonly cutMs: number
-  /** The end of the cut, in which a settled ring is quiet. */
+  /** The final part of the cut, in which a settled ring must not change. */
   readonly quietMs: number
   /** How long it is watched after healing. */
   readonly healMs: number
@@ -32,9 +32,9 @@ export interface Change {
   readonly members: readonly number[]
 }
 
-/** How far a node had messages of others, delivered while its ring held a majority of all nodes. */
+/** How continuously a node received other nodes' messages while its ring held a majority. */
 export interface Service {
-  /** Of the slots of SLOT_MS of the time asked about, those in which there was at least one. */
+  /** The fraction of SLOT_MS intervals with at least one such message. */
   readonly share: number
   readonly longestSilenceMs: number
 }
@@ -48,22 +48,20 @@ export interface NodeReport {
   /** Configurations installed after healing; times since then. */
   readonly afterHealing: readonly Change[]
   readonly membersAtLast: readonly number[]
-  /** While the cut stood, and at its end. */
+  /** The service during the whole cut, and during its final part. */
   readonly service: Service
   readonly quietService: Service
-  /** What ended unasked, and how: the engine, or the member that was recorded. */
+  /** Which process exited unexpectedly (the engine or the recorded member), and how. */
   readonly ended: string | undefined
 }
 
-/**
- * With these a member on every node is recorded: small messages at a rate at which a silence of a slot means something.
- */
+/** The load of each node's recorded member: small messages, frequent enough that an empty slot is significant. */
 const TRACE = { group: 'cuts', maxBytes: 64, perSecond: 20 } as const
 const SLOT_MS = 250
 const FORMATION_MS = 60_000
-/** C nodes that start in the same millisecond over udp end themselves now and then. */
+/** C nodes that start in the same millisecond over udp occasionally abort. */
 const START_STEP_MS = 50
-/** From the formation to the cut: the messages flow. */
+/** The warm-up time between forming the ring and cutting it. */
 const WARM_MS = 2000
 
 /** "3 nodes, 1 -> 2 cut" or "3 nodes, 1 - 2 cut both ways". */
@@ -160,7 +158,9 @@ export function changesOf(log: string, year: number): Change[] {
   return changes
 }
 
-/** What a recorded member had of others in rings of a majority, between two times on the clock of its host. */
+/**
+ * Measures the messages that a member received from others in majority rings, between two times on its host's clock.
+ */
 export function serviceOf({ header, events }: MemberLife, nodes: number, fromMs: number, toMs: number): Service {
   const times: number[] = []
   let inMajority = false
@@ -186,8 +186,8 @@ export function lastChangeMs(changes: readonly Change[]): number {
 }
 
 /**
- * Whether, at the end of the cut, whoever a node has for a member has the same members. A node that finds no ring
- * installs nothing, which alone would look like rest.
+ * True if, at the end of the cut, each node's members report the same membership. Without this check, a node that finds
+ * no ring and installs nothing would look stable.
  */
 export function membersAgree(reports: readonly Pick<NodeReport, 'node' | 'members'>[]): boolean {
   const lists = new Map(reports.map(({ node, members }) => [node, members.join(' ')]))

@@ -1,4 +1,4 @@
-// A ring whose configuration files a test edits, and which is told to read them again.
+// A ring whose configuration files a test edits and reloads.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -69,7 +69,7 @@ export class EditedRing {
 
 export const token = (text: string, value: string) => text.replace(/token: \S+/, `token: ${value}`)
 
-/** Without the section of this node in the nodelist. */
+/** Removes this node's section from the nodelist. */
 export function withoutNode(text: string, node: number): string {
   return text.replace(new RegExp(`  node \\{\\n    nodeid: ${node}\\n[^}]*\\}\\n`), '')
 }

@@ -15,7 +15,7 @@ export interface FaultOptions {
   readonly trace: TraceOptions
   /** How long the ring may take to settle after a fault. */
   readonly settleMs: number
-  /** The longest time that a node stands still or a direction is cut. */
+  /** The longest time for which a node is frozen or a direction is cut. */
   readonly holdMs: number
   readonly say: (line: string) => void
 }

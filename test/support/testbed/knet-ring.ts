@@ -9,7 +9,7 @@ import { type Host, type RingConfig, type Testbed, until } from './testbed.js'
 
 export type Crypto = 'none' | 'aes256/sha256' | 'aes128/sha1'
 
-/** Of a ring whose sizes no test looks at. */
+/** Adds an algorithm pair for rings whose packet sizes no test checks. */
 export type Sealing = Crypto | 'aes128/sha256'
 
 export interface KnetRing {
@@ -23,12 +23,12 @@ export interface KnetRing {
   readonly path: 1500 | 9000 | 'shrinking'
 }
 
-/** The path that is left of a shrinking one. */
+/** The path MTU after shrinking. */
 export const SHRUNK = 1300
 
 /**
- * Short, and yet such that links stay: libknet looks at them every 200 ms, and what a token of 400 ms makes of ping
- * timers are 100 and 200 ms, with which links of C daemons go down and up every few seconds.
+ * Short, but long enough for stable links. libknet checks links every 200 ms; a 400 ms token gives ping timers of 100
+ * and 200 ms, with which the links of C daemons flap every few seconds.
  */
 const PING_MS = 200
 const PING_TIMEOUT_MS = 600
@@ -60,7 +60,7 @@ export function writeKey(path: string, seed: number): string {
   return path
 }
 
-/** xz and bzip2 take many milliseconds for a packet of totem, on a busy machine so many that 400 ms are too few. */
+/** xz and bzip2 need many milliseconds per Totem packet, so a 400 ms token is too short on a busy machine. */
 function tokenLines({ compression }: KnetRing): string {
   const token = compression === 'lzma' || compression === 'bzip2' ? 1500 : 400
   return `  token: ${token}\n  token_coefficient: 0\n  consensus: ${token * 1.2}\n`
@@ -95,11 +95,11 @@ export function dataMtu(ring: Pick<KnetRing, 'crypto' | 'ip'>, path: number): nu
   return DATA_MTU[ring.crypto][ring.ip][path]!
 }
 
-/** What C daemons put behind IPv6 addresses, whatever the interface. */
+/** Matches the scope suffix that C daemons append to IPv6 addresses. */
 const SCOPE = /%\d+/g
 
 export interface LinkStates {
-  /** Size of fragments where it is connected. */
+  /** The fragment size of connected links. */
   readonly mtu: number
   /** Links to these nodes that are down, as [node, link]. */
   readonly down?: readonly (readonly [node: number, link: number])[]

@@ -36,11 +36,11 @@ const LOADS: readonly (readonly [bytes: number, count: number])[] = [
   [100_000, 20],
   [1_000_000, 3],
 ]
-/** Clients of 1.4 are told to try again for ever with messages of 700 000 bytes, whoever the other nodes are. */
+/** Clients of 1.4 get TRY_AGAIN forever for messages of 700 000 bytes, whatever the other nodes run. */
 const LARGEST_FROM_14 = 500_000
 const ALL = [1, 2, 3]
 const LOAD_SECONDS = 40
-/** A death is noticed after a second and believed after another. */
+/** A failure is detected after one second, and agreed on after another. */
 const SETTLE_MS = 20_000
 /** Longer than a token timeout and the consensus behind it. */
 const FROZEN_MS = 3000

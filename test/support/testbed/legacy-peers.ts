@@ -16,7 +16,7 @@ export type LegacyVersion = '1.4' | '2.4'
 const VARIABLES = { '1.4': 'COROSYNC_LEGACY_14', '2.4': 'COROSYNC_LEGACY_24' } as const
 /** Both generations take keys of exactly this many bytes. */
 const KEY_LENGTH = 128
-/** Of ring 0. Ring 1 has the next but one, because each ring also sends from the port below. */
+/** The port of ring 0. Ring 1 uses this plus two, because each ring also sends from the port below. */
 const FIRST_PORT = 5405
 /** How long a tool may take to answer; one that asks while its daemon starts can hang, and is asked again. */
 const QUESTION_MS = 2000

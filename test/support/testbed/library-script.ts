@@ -20,11 +20,11 @@ import { type Client, LIBRARIES, type Library } from './clients.js'
 import type { DaemonKind, ServiceCluster } from './service-cluster.js'
 import { pause, until } from './testbed.js'
 
-/** How long callbacks may take that the script has; a ring that forms anew takes two seconds and more. */
+/** The timeout for expected callbacks. Forming a new ring takes two seconds or more. */
 const CALLBACK_MS = 8000
 /** How long a recorder waits for callbacks that it does not know of. */
 const QUIET_MS = 150
-/** A script that has gone astray is not followed to its end. */
+/** A script is abandoned after this number of mismatches. */
 const MAX_MISMATCHES = 4
 
 interface Step {
@@ -91,8 +91,7 @@ export class LibraryScript {
   }
 
   /**
-   * Writes the script anew with what was said, on C daemons. Lines of our daemons stay, and make those of C into
-   * variants.
+   * Rewrites the script with the output of C daemons. Lines for our daemons stay, and turn the C lines into variants.
    */
   async record(): Promise<void> {
     const out: string[] = []
@@ -102,7 +101,7 @@ export class LibraryScript {
       const ours = step.lines.filter(line => line.startsWith('ours|'))
       const said = this.#said(step.action, results)
       const common = step.lines.filter(line => !/^(c|ours)\|/.test(line))
-      // What both daemons say was never marked.
+      // Lines that both daemons print have no variant marker.
       const marked = said.map(line => (ours.length > 0 && !common.includes(line) ? `c|${line}` : line))
       out.push(...step.remarks, step.action, ...marked, ...ours)
     }
@@ -129,7 +128,7 @@ export class LibraryScript {
     return []
   }
 
-  /** What is done to the cluster; over when the daemons that run are synchronised in the rings that follow from it. */
+  /** Applies a change to the cluster, and waits until the running daemons are synchronised in the resulting rings. */
   async #change(what: string): Promise<void> {
     const [verb, ...words] = what.split(' ')
     const node = Number(words[0])
@@ -152,7 +151,7 @@ export class LibraryScript {
         await this.#cluster.stop(node, 'SIGKILL')
         break
       case 'gone':
-        // By something that was asked of it.
+        // The daemon exits because of an earlier request.
         await until(`daemon ${node} to end`, CALLBACK_MS, () => (this.#cluster.daemon(node).running ? undefined : true))
         break
       case 'end':

@@ -10,7 +10,7 @@ import {
 import type { FloodOptions, ListenOptions, LoadReport, TraceOptions } from './peers.js'
 import { pause, until } from './testbed.js'
 
-/** As much of the library as the load needs. */
+/** The part of the library that the load needs. */
 export interface LoadCluster {
   readonly nodeId: number
   readonly cpg: {
@@ -237,10 +237,10 @@ export class Tracer {
   }
 
   #send(): void {
-    // Like the recorder of C nodes, which does without when the ring is busy.
+    // Skip this send while the ring is busy, as the recorder on C nodes does.
     if (this.#outstanding > 0) return
     const message = createLoadMessage(this.#counter, loadMessageBytes(this.#counter, this.#options.maxBytes))
-    // At the hand-over: the message may be back before its acceptance is known.
+    // Record before sending, because the message may be delivered before its acceptance is reported.
     this.#recorder.sent(this.#counter++, message)
     this.#outstanding++
     this.#group!.send(message).then(

@@ -1,6 +1,6 @@
-// A program with an embedded node, for tests: started with a configuration file, the name of an engine and, where the
-// ring is recorded, a file, told by lines of JSON on standard input what to do, answering each with a line of JSON. It
-// leaves the ring in order on SIGTERM or when standard input ends.
+// A test process with an embedded node. Arguments: a configuration file, the name of an engine, and optionally a file
+// to record the ring to. It reads JSON requests on standard input, and replies to each with a JSON line. It leaves the
+// ring cleanly on SIGTERM or at the end of its input.
 
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
@@ -24,7 +24,7 @@ const starting = startNode({
   config: configuration(process.argv[2]!),
   engine: process.argv[3] === 'dgram' ? 'dgram' : 'native',
   ...(process.argv[4] === undefined ? {} : { record: process.argv[4] }),
-  // Where a failed test looks.
+  // Log to stderr, which a failed test shows.
   log: ({ timeMs, level, subsystem, message }) =>
     console.error(`${new Date(timeMs).toISOString()} ${level} [${subsystem}] ${message}`),
 })
@@ -33,7 +33,7 @@ let tracer: Tracer | undefined
 let leaving = false
 
 async function perform(request: Request): Promise<unknown> {
-  // Asked while the node starts, the answer is that there is no ring yet.
+  // While the node is starting, reply that there is no ring yet.
   if (request.do === 'ring') return members
   const cluster = await starting
   switch (request.do) {

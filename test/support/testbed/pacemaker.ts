@@ -59,7 +59,7 @@ export class Pacemaker {
     this.#cib = cib
   }
 
-  /** Starts it on a host, once for each life of the host's daemon: the two end together. */
+  /** Starts Pacemaker on a host. Call it after each start of the host's daemon, because the two exit together. */
   async start(node: number): Promise<void> {
     const host = this.#cluster.host(node)
     if (!this.#daemons.has(node)) {
@@ -79,7 +79,7 @@ export class Pacemaker {
     this.#daemons.set(node, host.spawn('pacemakerd', ['-f']))
   }
 
-  /** Ends in order: resources are moved away first. */
+  /** Stops Pacemaker cleanly, which moves its resources away first. */
   async stop(node: number): Promise<void> {
     await this.#daemon(node).stop('SIGTERM', ACT_MS)
   }
@@ -144,8 +144,7 @@ export class Pacemaker {
   }
 
   /**
-   * Looks at the hosts all the time until told to stop: whether two had the resource at once, and the longest time of
-   * none.
+   * Polls the hosts until stopped. Reports whether two ran the resource at once, and the longest time that none did.
    */
   watch(): { readonly twice: () => boolean; readonly longestGapMs: () => number; stop(): void } {
     let twice = false
@@ -165,7 +164,7 @@ export class Pacemaker {
     await this.#do(node, 'crm_standby', ['-N', `n${node}`, '-v', on ? 'on' : 'off'])
   }
 
-  /** The last of its own log, for messages about failures. */
+  /** The tail of Pacemaker's log, for failure messages. */
   #notable(node: number): string {
     const file = join(this.#cluster.host(node).directory, 'pacemaker/log/pacemaker.log')
     if (!existsSync(file)) return ''

@@ -18,7 +18,7 @@ export interface LoadReport {
   readonly errors: number
   readonly sent?: number
   readonly senders?: number
-  /** Of a listener: the same for all that got the same messages in the same order. */
+  /** A listener's order checksum; equal for listeners that got the same messages in the same order. */
   readonly order?: number
   readonly seconds?: number
   readonly messages_per_s?: number
@@ -54,7 +54,7 @@ export interface TraceOptions {
 
 /** Longest time from the start of a node's program until its ring can be used. */
 const START_MS = 20_000
-/** Longest time a load may take beyond what it was told. */
+/** How long a load may overrun its requested duration. */
 const LOAD_GRACE_MS = 90_000
 
 const LABORATORY = fileURLToPath(new URL('../../../../bin/corosync-sim', import.meta.url))
@@ -84,7 +84,7 @@ export abstract class Peer {
   abstract ping(group: string, bytes: number, count: number): Promise<LoadReport>
   /** Joins, sends at a steady rate, and records everything until told otherwise. */
   abstract startTrace(options: TraceOptions): Promise<void>
-  /** No more sends. */
+  /** Stops sending. */
   abstract quiet(): void
   abstract endTrace(): Promise<void>
   /** All lines that the engine has logged, in its own format. */
@@ -94,7 +94,7 @@ export abstract class Peer {
   /** The process that a fault hits. */
   abstract readonly engine: HostProcess
 
-  /** Leaves the ring in order. */
+  /** Leaves the ring cleanly. */
   async stop(): Promise<number | string | null> {
     return this.engine.stop('SIGTERM')
   }
@@ -108,7 +108,7 @@ export abstract class Peer {
     return this.traceFiles.flatMap(file => (existsSync(file) && statSync(file).size > 0 ? readTrace(file) : []))
   }
 
-  /** Called when the engine has ended unasked. */
+  /** Called when the engine has exited unexpectedly. */
   revive(): void {
     const { result, stderr } = this.engine
     throw new Error(`node ${this.node} ended unasked (${result}): ${stderr}\n${this.host.log().slice(-2000)}`)
@@ -191,9 +191,8 @@ export class CPeer extends ServedPeer {
   }
 
   /**
-   * corosync 3.1.7 ends itself now and then, about once in 80 starts, when three nodes start in the same millisecond
-   * over udp, without any of ours in the ring. That one defect is met once per test with a restart, and said; any other
-   * end is a failure.
+   * corosync 3.1.7 aborts about once in 80 starts when three nodes start in the same millisecond over udp, even without
+   * our nodes. That defect is reported and handled with one restart per test; any other exit is a failure.
    */
   override revive(): void {
     if (this.#revived || this.engine.result !== 'SIGABRT' || !this.engine.stderr.includes(KNOWN_ASSERTION))
@@ -240,7 +239,7 @@ export class CPeer extends ServedPeer {
 
 export class OurPeer extends Peer {
   readonly kind: 'ours' | 'dgram'
-  /** Where the engine of this node is recorded, all lives in one file; nowhere by default. Before `start`. */
+  /** The file that records all runs of this node's engine; none by default. Set it before `start`. */
   engineFile: string | undefined
   #member: HostProcess | undefined
   #requests = 0
@@ -342,7 +341,7 @@ export class OurPeer extends Peer {
     this.#ask(START_MS, { do: 'quiet' }).catch(() => {})
   }
 
-  /** Of the whole program: the load and the library in one thread, the executive in another. */
+  /** The memory usage of the whole process, including the load, the library and the executive's thread. */
   memory(): Promise<NodeJS.MemoryUsage> {
     return this.#ask(START_MS, { do: 'memory' })
   }

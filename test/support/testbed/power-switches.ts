@@ -41,7 +41,10 @@ export class PowerSwitches {
   readonly #directory: string
   readonly #boot: (host: Host) => void
   readonly #timer: NodeJS.Timeout
-  /** From the start of the power cut. The stand-in reports it only when the host is dead. */
+  /**
+   * The hosts that are off, counted from the start of the power cut. The stand-in reports that only once the host is
+   * dead.
+   */
   readonly #off = new Set<number>()
   #queue: Promise<void> = Promise.resolve()
   #isServing = false
@@ -78,7 +81,7 @@ export class PowerSwitches {
         ['-f', '-'],
         'table netdev off { chain out { type filter hook egress device eth0 priority 0; drop; }; }\n',
       )
-      // The wrapper of a frozen daemon is frozen too, and has to collect it.
+      // The wrapper of a frozen daemon is frozen too, and must resume to reap it.
       const waking = setInterval(() => host.daemon?.child.kill('SIGCONT'), POLL_MS)
       await host.run('sh', ['-c', POWER_OFF], POWER_OFF_MS).finally(() => clearInterval(waking))
       await host.daemon?.exited

@@ -25,10 +25,10 @@ import { pause, until } from './testbed.js'
  * How long the lines of a step may take; a death is noticed after a second, and a program of ours takes one to start.
  */
 const STEP_MS = 20_000
-/** A synchronisation takes some milliseconds, and as many seconds as a busy machine likes. */
+/** A synchronisation takes milliseconds, but may take seconds on a busy machine. */
 const TRY_AGAIN_MS = 10
 const TRIES_MAX = 300
-/** How long lines that nobody expects have to appear before the end. */
+/** How long to wait for unexpected lines before finishing. */
 const QUIET_MS = 300
 
 type Seen = Record<string, string[]>
@@ -70,7 +70,7 @@ export class HostReplay {
         )
           ? true
           : undefined
-      // Lines that never come are the business of the comparison.
+      // The later comparison reports lines that never arrive.
       await until('the lines of a step', STEP_MS, arrived, undefined, 5).catch(() => {})
       steps.push({ do: step.do, seen: {}, expected })
       const { seen } = steps.at(-1)!
@@ -141,7 +141,7 @@ export class HostReplay {
     }
     if (action.startsWith('join ')) await this.#catchUp(this.#transcript.clients[name]!.node)
     const result = await askUntilAccepted(client, action)
-    // The daemon sees the end of the connection later, and nobody may be there who could say when.
+    // The daemon notices the closed connection later, and there may be no client left to observe when.
     if (action === 'finalize') await pause(QUIET_MS)
     const leave = /^leave (\S+)$/.exec(action)
     if (leave !== null && result.endsWith('rc=1') && this.#kindOf(name) === 'ours') this.#left.set(name, leave[1]!)
@@ -149,7 +149,7 @@ export class HostReplay {
 
   /**
    * Resolves when the node has delivered every group change so far. A daemon sends the initial ring with the next
-   * change of any group, so one that is still on its way would put the ring before the callback of the join.
+   * change of any group, so a change in flight would put the ring before the callback of the join.
    */
   async #catchUp(node: number): Promise<void> {
     const probe = this.#cluster.client(node, 'cpg')
@@ -171,7 +171,7 @@ export class HostReplay {
     for (const [name, lines] of Object.entries(seen)) {
       const group = this.#left.get(name)
       const kept = lines
-        // Its own leave it is told of in the step in which it leaves.
+        // A client is notified of its own leave in the step in which it leaves.
         .filter(
           line => !line.includes(` group=${group} `) || lines.some(other => other.startsWith(`LEAVE ${group} rc=1`)),
         )
@@ -181,9 +181,7 @@ export class HostReplay {
     return expected
   }
 
-  /**
-   * `resumed`: a daemon that had stood still may form several rings of the same few nodes before it finds the others.
-   */
+  /** `resumed`: a daemon that was frozen may form several small rings before it finds the others. */
   #collect(seen: Seen, resumed = false): void {
     const rings = new Map<string, number>()
     for (const [name, client] of this.#clients) {
@@ -197,7 +195,7 @@ export class HostReplay {
     }
   }
 
-  /** Clients that are told of the same members in one step are in the same ring, and rings of a client ascend. */
+  /** Checks that clients that see the same members in one step are in the same ring, and that ring numbers ascend. */
   #checkRing(name: string, representative: string, seq: number, members: string, rings?: Map<string, number>): void {
     const same = `${representative} ${members}`
     assert.equal(rings?.get(same) ?? seq, seq, `client ${name} is told of another ring with members ${members}`)
@@ -241,7 +239,7 @@ async function askUntilAccepted(client: Client, action: string): Promise<string>
   return result
 }
 
-/** Without rings that are not of all nodes. */
+/** Removes the rings that do not contain all nodes. */
 function withoutParts(seen: Seen, nodes: readonly number[]): void {
   for (const [name, lines] of Object.entries(seen))
     seen[name] = lines.filter(line => !line.startsWith('TOTEM') || line.endsWith(`[${nodes}]`))

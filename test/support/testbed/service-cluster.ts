@@ -26,10 +26,7 @@ const UNMEASURED_MTU = 600
 
 const SYNCHRONISED = 'Completed service synchronization, ready to provide service.'
 
-/**
- * Short timers, and long enough that a busy machine loses no token: what clients are told of then is the test's own
- * doing.
- */
+/** Short timers, but long enough that a busy machine loses no token, so that only the test causes membership events. */
 export const SERVICE_TIMERS = '  token: 1000\n  token_coefficient: 0\n  consensus: 1200\n'
 
 /**
@@ -122,14 +119,14 @@ export class ServiceCluster {
     this.#daemons[node - 1] = this.host(node).start(daemonCommand(this.kinds[node - 1]!))
   }
 
-  /** Ends a daemon, and waits for that. */
+  /** Signals a daemon, and waits for it to exit. */
   async stop(node: number, signal: NodeJS.Signals = 'SIGTERM'): Promise<number | string | null> {
     return this.daemon(node).stop(signal)
   }
 
   /** Every process of a host dies at once, and the host with them. */
   async killHost(node: number): Promise<void> {
-    // The first process of a namespace is not meant by this; it ends when its child is gone.
+    // `kill -1` spares the namespace's first process, which exits when its child does.
     await this.host(node).run('kill', ['-KILL', '-1'])
     await this.daemon(node).exited
     this.#dead.add(node)

@@ -79,7 +79,7 @@ export function pause(ms: number): Promise<void> {
 export class HostProcess {
   readonly child: ChildProcess
   readonly exited: Promise<number | string | null>
-  /** Exit code or signal name, once it has ended. */
+  /** The exit code or signal name, once the process has exited. */
   result: number | string | null | undefined
   stdout = ''
   stderr = ''
@@ -120,7 +120,7 @@ export class HostProcess {
     return this.#pid
   }
 
-  /** To the program itself; its wrapper follows. Sending to a program that has ended is not an error. */
+  /** Signals the program itself, not its wrapper. Signalling a program that has exited is not an error. */
   signal(signal: NodeJS.Signals): void {
     if (!this.running) return
     try {
@@ -146,7 +146,7 @@ export class HostProcess {
   }
 }
 
-/** The namespaces' first process, whose end is the end of everything in them. */
+/** The first process of the namespaces. When it exits, everything in them is killed. */
 class Holder {
   readonly child: ChildProcess
   pid = 0
@@ -209,13 +209,13 @@ export class Host implements Seat {
     this.#holder = holder
   }
 
-  /** Of its first process, in the machine's own namespace. */
+  /** The id of the host's first process, in the machine's own namespace. */
   get pid(): number {
     return this.#holder.pid
   }
 
   address(link = 0, ip: 4 | 6 = 4): string {
-    // As tools print them: without groups that are zero.
+    // Omit zero groups, as the tools do.
     return ip === 4 ? `10.77.${link}.${this.index}` : `fd77:${link === 0 ? '' : `${link}:`}:${this.index}`
   }
 
@@ -312,7 +312,7 @@ export class Testbed {
   readonly links: number
   readonly #switch: Holder
   readonly #holders: readonly Holder[]
-  /** As nftables has them. */
+  /** The active one-way cuts, as nftables rules. */
   readonly #oneWayCuts: Set<string> = new Set()
   #down: Promise<void> | undefined
 
@@ -335,7 +335,8 @@ export class Testbed {
       for (const name of ['var', 'run/lock']) mkdirSync(join(own, name), { recursive: true })
       holders.push(
         new Holder(
-          // Daemons look for themselves by this name first: one that the nodelist does not know leaves their addresses.
+          // Daemons first look themselves up by hostname. A name that is not in the nodelist makes them use their
+          // addresses.
           `hostname host${i}; mkdir -p /var/lib/corosync; mount --bind ${own}/var /var/lib/corosync; ` +
             `mount --bind ${own}/run /run; ` +
             'mount -t tmpfs shm /dev/shm; ip link set lo up',
@@ -419,7 +420,7 @@ export class Testbed {
     this.cutWays([[from, to]], link)
   }
 
-  /** The same for several pairs at once. */
+  /** Like `oneWayCut`, for several pairs at once. */
   cutWays(ways: readonly Way[], link = 0): void {
     for (const way of ways) this.#oneWayCuts.add(ruleOf(way, link))
     this.#filter()
@@ -447,8 +448,8 @@ export class Testbed {
   }
 
   /**
-   * Larger IP packets no longer pass. Either the switch drops them and tells nobody, or the hosts' interfaces refuse
-   * them. (Never the switch's ports: their drivers would make senders try again, and libknet does so for ever.)
+   * Blocks larger IP packets: either the switch drops them silently, or the hosts' interfaces refuse them. The MTU of
+   * the switch's ports stays, because their drivers would make senders retry, which libknet does forever.
    */
   shrink(mtu: number, where: 'at the switch' | 'at the hosts'): void {
     if (where === 'at the switch')
@@ -554,8 +555,8 @@ export function interopObstacle(): string | undefined {
 }
 
 /**
- * For a test's `skip` option: the reason, or false when it can run. Where CI is set a test that cannot run is a
- * failure, because there nobody would notice what was left out.
+ * For a test's `skip` option: the reason, or false if it can run. If CI is set, a test that cannot run fails, because a
+ * skip would go unnoticed.
  */
 export function interopSkip(): string | false {
   const reason = interopObstacle()

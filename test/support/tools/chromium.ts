@@ -90,7 +90,7 @@ export class Chromium {
     return chromium
   }
 
-  /** A file, or an address. */
+  /** Opens a file or a URL. */
   async open(target: string): Promise<void> {
     const loaded = new Promise<void>(resolve => {
       this.#listeners.push(({ method }) => {
@@ -102,7 +102,7 @@ export class Chromium {
     await this.frame()
   }
 
-  /** Until everything asked for has been drawn. */
+  /** Waits until all pending rendering is done. */
   async frame(): Promise<void> {
     await this.evaluate('new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done(0))))')
   }
@@ -118,7 +118,7 @@ export class Chromium {
     return (result as { value: T }).value
   }
 
-  /** Waits until the page, which follows by itself, says this. */
+  /** Waits until the page's text matches. */
   async shows(wanted: RegExp): Promise<void> {
     let text = ''
     await until(
@@ -152,13 +152,13 @@ export class Chromium {
     await this.frame()
   }
 
-  /** Positive: towards the reader, which zooms out. */
+  /** Scrolls the mouse wheel. A positive `deltaY` zooms out. */
   async wheel(x: number, y: number, deltaY: number): Promise<void> {
     await this.#command('Input.dispatchMouseEvent', { type: 'mouseWheel', x, y, deltaX: 0, deltaY })
     await this.frame()
   }
 
-  /** PNG of what is to be seen. */
+  /** Returns a PNG screenshot. */
   async picture(): Promise<Buffer> {
     const { data } = await this.#command('Page.captureScreenshot', { format: 'png' })
     return Buffer.from(data as string, 'base64')

@@ -1,5 +1,5 @@
-// Where notifications arrive: a message bus of the test's own with somebody who listens, and a manager of traps. In:
-// how to start a program, a directory. Out: signals and traps as lines of text, by who sent them.
+// Receivers for notifications: a private message bus with a monitor, and an SNMP trap manager. In: a function to start
+// programs, and a directory. Out: signals and traps as lines of text, by sender.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -34,7 +34,7 @@ function busConfiguration(socket: string): string {
 }
 
 export class MessageBus {
-  /** For programs that are to find it. */
+  /** The environment with which programs find this bus. */
   readonly env: NodeJS.ProcessEnv
   readonly #spawn: Spawn
   readonly #configFile: string
@@ -91,7 +91,7 @@ export class MessageBus {
     return [...senders.values()]
   }
 
-  /** Lets the bus stand still, or go on. */
+  /** Freezes or resumes the bus. */
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#daemon?.signal(signal)
   }
@@ -138,7 +138,10 @@ export class TrapManager {
     return new TrapManager(daemon)
   }
 
-  /** By the names of our MIB, without what all have: `QuorumStatus NodeName=node1 NodeID=1 QuorumStatus=quorate`. */
+  /**
+   * The traps, with the names of our MIB and without the common fields: `QuorumStatus NodeName=node1 NodeID=1
+   * QuorumStatus=quorate`.
+   */
   traps(community: string): readonly string[] {
     return this.#daemon.stdout.split('\n').flatMap(line => {
       const [sender = '', objects = ''] = line.split('|')

@@ -10,7 +10,7 @@ export function pagesBelow(root: string): string[] {
     .filter(name => name.endsWith('.md'))
 }
 
-/** Without blocks and pieces of code, in which brackets are no links. */
+/** Removes code blocks and inline code, in which brackets are not links. */
 function prose(text: string): string {
   return text.replace(/^( *)```.*?^\1```$/gms, '').replace(/`[^`\n]*`/g, '')
 }

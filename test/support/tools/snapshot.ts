@@ -48,7 +48,7 @@ export const SNAPSHOT: NodeSnapshot = {
   heapBytes: 12_000_000,
 }
 
-/** How node 3 went. */
+/** The membership record of node 3's failure. */
 export const RECORD: MembershipRecord = {
   schema: 'corosync-membership/1',
   number: 2,

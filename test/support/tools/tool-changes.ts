@@ -12,7 +12,7 @@ import { commandWords } from './tool-transcript.js'
 const ALL = [1, 2, 3]
 const FLAG = 'config.totemconfig_reload_in_progress (u8)'
 const RELOADS = 'corosync-cmapctl -T config.'
-/** Until what one node was asked has reached all. */
+/** The time for a request to one node to reach all nodes. */
 const REACH_MS = 500
 
 /** The C daemon leaves its flag set after a file that it could not read. */
@@ -34,13 +34,13 @@ export const RELOAD: ToolSetup = {
         // The recorded release does not have this key; the tests of reloads check its text.
         .replace(/^.*config\.reload_error_message.*\n/gm, '')
         .replace(/^(ERROR from reload: ).*( - see syslog)/gm, '$1#$2')
-        // With a node that is there and no longer listed they fall, and rise again when the ring has turned once, if it
-        // still does.
+        // With a running node that is no longer listed, the expected votes drop, and may rise again after one token
+        // rotation.
         .replace(/^(Expected votes|Highest expected):( +)[23]$/gm, '$1:$2#'),
     before: { '11-reload': run => run.startBeside([[RELOADS, 'finish']]) },
     rules: [
       {
-        // Answered when the node itself is done; others are asked after this.
+        // The reply comes when this node is done; other nodes are queried afterwards.
         command: 'corosync-cfgtool -R',
         verdict: (block, run) =>
           run.ours && isOurs(run) && block.exit !== '0'
@@ -163,7 +163,7 @@ export const SHUTDOWN: ToolSetup = {
     mask: text =>
       text
         .replace(/membership \(\d+\.[0-9a-f]+\)/g, 'membership (#)')
-        // Where in its source the C daemon ends is its own matter.
+        // Ignore the source location at which the C daemon exits.
         .replace(/^(error +\[MAIN {2}\] Corosync Cluster Engine exiting with status -1) at .*$/gm, '$1'),
     rules: [{ command: 'corosync-cfgtool -H --force', verdict: { leftOut: 'follows another that ended the daemon' } }],
     remarks: {
@@ -220,7 +220,7 @@ export const VETO: ToolSetup = {
     rules: [
       {
         command: '(tracker)',
-        // The recorder ended it or it ended itself.
+        // The exit status varies: the program was killed by the recorder, or exited by itself.
         verdict: { exit: 'null' },
         run: async (run, block) => {
           const client = asked.get(run)!
@@ -297,7 +297,7 @@ export const QDEVICE: ToolSetup = {
         .replace(/^(\s*Ring ID:\s+[0-9a-f]+\.)\w+$/gm, '$1#')
         // Recorded with a build that has no TLS; it is off here.
         .replace(/^(TLS:\t+)(?:Unsupported|Disabled|Supported)$/gm, '$1#')
-        // Who of the two was asked last is chance.
+        // Which of the two nodes was polled last is random.
         .replace(/^(\s+Vote:\t+)(?:No change|ACK) \(ACK\)$/gm, '$1(ACK)'),
     rules: [
       {
@@ -334,7 +334,7 @@ export const QDEVICE: ToolSetup = {
       },
       'qnetd stopped': async run => {
         await arbiter.get(run)!.stop()
-        // It was unregistered by force, and ends of itself.
+        // The device was forcibly unregistered, and exits by itself.
         await devices.get(run)![0]!.exited
       },
       'qdevice stopped': () => {},

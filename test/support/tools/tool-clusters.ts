@@ -95,8 +95,7 @@ export async function repeat(kinds: readonly DaemonKind[], setup: ToolSetup, too
     const first = setup.start ?? nodes
     for (const node of first) cluster.start(node)
     await cluster.settled(first)
-    // A ring forms on the first link that is up; what is watched from here on is to begin with all of them, and
-    // measured.
+    // A ring forms on the first link that is up. Wait until all links are up and measured before observing.
     if (config.links > 1) {
       const connected = (node: number) =>
         nodes.map(other => (other === node ? 'n' : first.includes(other) ? '3' : '1')).join('')

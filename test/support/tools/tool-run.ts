@@ -1,5 +1,5 @@
-// Repeats recorded tool transcripts on a cluster: runs their commands, does what the remarks between them say, and
-// collects where the answers differ.
+// Replays recorded tool transcripts on a cluster: runs their commands, performs the actions noted between them, and
+// collects the differences in output.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,23 +12,21 @@ export const OPEN = 'open'
 /** How long a tool may take. */
 const TOOL_MS = 20_000
 
-/** The recorder waited a second before it looked at logs: what a change brings about in its wake is over then. */
+/** The recorder waited a second before reading logs, so that the effects of a change had finished. */
 const RECORDER_PAUSE_MS = 600
 /** How long a line may take to the log file. */
 const LOG_MS = 3000
-/** Time, process and host are there or not. */
+/** Matches the optional time, process and host of a log line. */
 const LOG_PREFIX = /^.*?(?=(?:debug|info|notice|warning|error|crit|alert) +\[)/
 
-/**
- * A block that is not repeated: why; one that must read otherwise here: how; anything else is repeated as it stands.
- */
+/** How to treat a block: skip it with a reason, or override some of its fields. */
 export type Verdict = { readonly leftOut: string } | Partial<Pick<Block, 'command' | 'exit' | 'stdout' | 'stderr'>>
 
 export interface Rule {
-  /** Of the command line; the whole of it, or its beginning. */
+  /** Matches the whole command line, or its beginning. */
   readonly command: string | RegExp
   readonly verdict: Verdict | ((block: Block, run: ToolRun) => Verdict)
-  /** Done instead of running the command, for those that run beside others; gives what they printed. */
+  /** Replaces running the command, for background commands. Returns their output. */
   readonly run?: (run: ToolRun, block: Block) => Promise<CommandResult>
 }
 
@@ -36,11 +34,11 @@ export interface ToolScenario {
   /** Transcripts, one after the other on one cluster. */
   readonly files: readonly string[]
   readonly rules?: readonly Rule[]
-  /** What is done where a remark begins with these words. A remark that nobody knows is a mistake. */
+  /** The action for each transcript note that starts with these words. An unknown note is an error. */
   readonly remarks?: Readonly<Record<string, (run: ToolRun) => Promise<void> | void>>
-  /** Before the first command of a file. */
+  /** Setup to run before the first command of each file. */
   readonly before?: Readonly<Record<string, (run: ToolRun) => Promise<void>>>
-  /** Both sides without what depends on more than the daemon. */
+  /** Removes, from both sides, output that depends on more than the daemon. */
   readonly mask?: (text: string) => string
   /** Lines of logs that are compared; none by default. */
   readonly logLines?: RegExp
@@ -50,13 +48,13 @@ export class ToolRun {
   readonly cluster: ServiceCluster
   readonly scenario: ToolScenario
   readonly differences: string[] = []
-  /** Reason to number of blocks. */
+  /** The number of skipped blocks, by reason. */
   readonly leftOut = new Map<string, number>()
   repeated = 0
   /** The tools are ours, and write every line at once. */
   readonly ours: boolean
   readonly #path: readonly string[]
-  /** The last remark. */
+  /** The text of the last transcript note. */
   #section = ''
   /** Programs that run beside the others. */
   beside: readonly HostProcess[] = []
@@ -92,10 +90,7 @@ export class ToolRun {
     }
   }
 
-  /**
-   * Starts programs on node 1, on a host that has this name, whose lines come as they are printed; each has said that
-   * once it is ready.
-   */
+  /** Starts background programs on node 1, and waits until each has printed its `ready` text. */
   async startBeside(programs: readonly (readonly [command: string, ready: string])[]): Promise<void> {
     const host = this.cluster.host(1)
     const started = programs.map(([command]) => {
@@ -190,7 +185,7 @@ export class ToolRun {
           .log()
           .slice(this.#logged[node - 1]),
       )
-    // Other nodes write their logs when they come to it.
+    // Other nodes may write their logs with a delay.
     await until('lines of a log', LOG_MS, () => (since().length >= want.length ? true : undefined)).catch(() => {})
     const got = since().map(line => this.#masked(line))
     const masked = want.map(line => this.#masked(line))
@@ -209,7 +204,7 @@ export class ToolRun {
   }
 }
 
-/** The block of a program that runs beside the others, and has ended by now. */
+/** The rule for the block of a background program that has exited by now. */
 export function ofBeside(command: string, index: number, verdict: Rule['verdict'] = {}): Rule {
   return {
     command,
@@ -222,7 +217,7 @@ export function ofBeside(command: string, index: number, verdict: Rule['verdict'
   }
 }
 
-/** The lines between those that both begin and end with. */
+/** The differing lines, without the common prefix and suffix. */
 function difference(want: readonly string[], got: readonly string[]): string {
   let start = 0
   while (start < want.length && start < got.length && want[start] === got[start]) start++

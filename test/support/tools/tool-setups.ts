@@ -71,10 +71,12 @@ export const NODES_GO: ToolSetup = {
 
 const LINK = 'corosync-cmapctl -m stats -T stats.knet.node3.link1.connected'
 const NOTIFYD = 'corosync-notifyd -f -o -n'
-/** It is told of statistics every second and a half. */
+/** corosync-notifyd is notified of statistics every 1.5 seconds. */
 const NOTIFYD_MS = 10_000
 
-/** Of what corosync-notifyd prints: links and nodes, in no order, since each link is noticed by itself. */
+/**
+ * Extracts the link and node events of corosync-notifyd, ignoring their order, since each link is detected separately.
+ */
 function linkEvents(text: string): string {
   const lines = text.split('\n').filter(line => / link \d to node | ip:/.test(line))
   return lines.length === 0 ? text : `${lines.toSorted().join('\n')}\n`
@@ -83,8 +85,7 @@ function linkEvents(text: string): string {
 export const UNPLUGGED: ToolSetup = {
   nodes: 3,
   network: { links: 2 },
-  // Half of it is the time after which a link is given up; on a busy machine 500 ms are too few for those that are to
-  // stay.
+  // A link times out after half the token timeout. On a busy machine, 500 ms would also drop healthy links.
   config: { token: '3000' },
   scenario: {
     files: ['08-faulty-link'],
@@ -149,7 +150,7 @@ export const CMAPCTL: ToolSetup = {
     },
     remarks: {
       'load.txt': () => {},
-      // Its lines.
+      // The indented lines are the content of that file.
       '  ': () => {},
       'load2.txt': () => {},
       'While the two following ran': async run => {
@@ -227,7 +228,7 @@ export const CPGTOOL: ToolSetup = {
     },
     rules: [
       {
-        // Asked after the last command that shows members; those who were members end before the next.
+        // This query follows the last command that shows members. The members exit before the next command.
         command: 'corosync-cmapctl -m stats stats.ipcs.service2.',
         verdict: {},
         run: async (run, block) => {
