@@ -1,5 +1,5 @@
-// What other programs accept around an address, and corosync.conf does not: a prefix length, brackets, a port. In: a
-// key of the map and its value. Out: which part to remove.
+// Detects address decorations that other software accepts but corosync.conf does not: a prefix length, brackets or a
+// port. In: a configuration key and its value. Out: advice on which part to remove.
 
 import { numericAddress } from './addresses.js'
 
@@ -11,11 +11,11 @@ const ADDRESS_KEYS: readonly (readonly [key: RegExp, portKey?: string])[] = [
   [/^nozzle\.ipaddr$/],
 ]
 
-/** `/24`, or `/255.255.255.0` */
+/** Matches a prefix length (`/24`) or a netmask (`/255.255.255.0`). */
 const PREFIX = /\/[\d.]+/
 const PORT = /:\d+$/
 
-/** Undefined for other keys, and for values without such parts. */
+/** Returns advice on what to remove, or undefined if the key holds no address or the value needs no change. */
 export function addressCorrection(key: string, value: string): string | undefined {
   const rule = ADDRESS_KEYS.find(([pattern]) => pattern.test(key))
   if (rule === undefined) return undefined
@@ -35,7 +35,7 @@ export function addressCorrection(key: string, value: string): string | undefine
   return `remove ${parts.join(' and ')}, and write ${bare}${elsewhere}`
 }
 
-/** The last group of an IPv6 address looks like a port, so it is one only if the address is complete without it. */
+/** The last group of an IPv6 address looks like a port. It counts as a port only if the address is valid without it. */
 function portOf(text: string): string | undefined {
   const port = PORT.exec(text)?.[0]
   if (port === undefined || numericAddress(text) !== undefined) return undefined

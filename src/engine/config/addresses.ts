@@ -1,5 +1,5 @@
-// IP addresses as configuration needs them: what a text of the file stands for, generated node ids, generated multicast
-// groups (spec: config 10.2, 10.4, 11.2). Pure; names are resolved by what the caller hands in.
+// Address handling for the configuration: resolves addresses, and generates node ids and multicast groups (spec: config
+// 10.2, 10.4, 11.2). Performs no I/O; the caller supplies the name resolver.
 
 import { type IpAddress, parseIp, sameIp } from './ip.js'
 import type { AddressFamily, IpVersion } from './types.js'
@@ -36,8 +36,8 @@ export function isMulticast(bytes: Uint8Array): boolean {
 }
 
 /**
- * The address that a text of the file stands for. The preferred family comes first, the other one where allowed; within
- * a family the first result counts.
+ * Resolves a configured address or host name. Returns the first result of the preferred address family, or else of the
+ * other family if `version` allows it.
  */
 export function resolveAddress(
   text: string,
@@ -59,10 +59,10 @@ export function resolveAddress(
   }
 }
 
-/** How a generation makes a node id of an IPv4 address: 1.x reads the bytes as a little-endian word. */
+/** The byte order used to derive a node id from an IPv4 address. Corosync 1.x uses little-endian. */
 export type NodeIdRule = 'big-endian' | 'little-endian'
 
-/** Undefined for IPv6, and for the addresses that the reference takes for a failure. */
+/** Derives a node id from an IPv4 address. Returns undefined for IPv6, and for ids that the C engine rejects. */
 export function generateNodeId(address: string, rule: NodeIdRule, clearHighBit: boolean): number | undefined {
   const bytes = addressBytes(address)
   if (bytes?.length !== 4) return undefined
@@ -71,10 +71,13 @@ export function generateNodeId(address: string, rule: NodeIdRule, clearHighBit: 
   return id === 0 || id === 0xffffffff ? undefined : id
 }
 
-/** What a link sends to in place of a group, with `broadcast: yes`. */
+/** The destination that replaces the multicast group when `broadcast: yes` is set. */
 export const BROADCAST_ADDRESS = '255.255.255.255'
 
-/** The multicast group of a cluster name on a link. The third part is modulo 256, the last one modulo 255. */
+/**
+ * Derives a link's multicast group from the cluster name. In IPv4, the third octet is modulo 256 and the last is modulo
+ * 255.
+ */
 export function generateGroup(clusterName: Uint8Array, link: number, family: AddressFamily): string {
   let hash = 0
   for (const byte of clusterName) hash = (hash * 2 + ((byte << 24) >> 24)) | 0

@@ -1,6 +1,6 @@
-// The applications that the availability manager runs: `amf { mode: enabled }` in corosync.conf, and the model in a
-// file of its own (spec: ais 9.2). In: the settings, access to files. Out: the place of that file, and what is wrong
-// with it. Mistakes there never keep a node from its ring.
+// Reads the configuration of the availability manager: `amf { mode: enabled }` in corosync.conf, and the model in a
+// separate file (spec: ais 9.2). In: the settings and file access. Out: the path of that file and its problems. Errors
+// in that file never prevent a node from joining the ring.
 
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
 import { checkHost } from './amf/check-host.js'
@@ -21,7 +21,7 @@ interface RingSecurity extends Pick<Configuration, 'wire' | 'transport'> {
   readonly usesKey: boolean
 }
 
-/** The file that a variable names, else the first usual one that is there. */
+/** Returns the path set in the environment, or else the first default path that exists. */
 export function amfFilePath({ read, environment }: Pick<LoadOptions, 'read' | 'environment'>): string {
   const named = namedFile(environment)
   if (named !== undefined) return named
@@ -38,7 +38,7 @@ function namedFile(environment: LoadOptions['environment']): string | undefined 
   return VARIABLES.map(name => environment[name]).find(path => path !== undefined && path !== '')
 }
 
-/** Undefined if the daemon manages no applications. `memberCount`: the length of an old file's member list. */
+/** Returns undefined unless amf.mode is enabled. `memberCount` is the length of a legacy file's member list. */
 export function readAvailability(
   settings: Settings,
   options: LoadOptions,
@@ -62,7 +62,7 @@ function readModel(
   try {
     text = withPlainBlanks(textFileText(options.read(file)))
   } catch (error) {
-    // This node may get them from others.
+    // A missing default file is not an error: this node can receive the model from other nodes.
     if (namedFile(options.environment) === undefined && (error as NodeJS.ErrnoException).code === 'ENOENT') {
       settings.warn(`amf.mode is enabled, and this node has no ${file}: it runs what other nodes have in theirs.`)
       return { problems: [] }
@@ -84,7 +84,10 @@ function readModel(
   return { model, problems: [] }
 }
 
-/** The model names the programs to start, and the manager accepts a new one from the ring. */
+/**
+ * An unauthenticated ring is dangerous here: the model names programs to run, and the manager accepts new models from
+ * the ring.
+ */
 function warnAboutOpenRing(settings: Settings, ring: RingSecurity): void {
   settings.warn(
     'amf.mode is enabled, and packets are not authenticated: any host that can reach the ring can start programs as ' +
@@ -101,7 +104,7 @@ function setupOf(settings: Settings, memberCount: number): SharedStateSetup {
   return { list: 'nodelist', voters: voters.length, map }
 }
 
-/** Says what happens when a node is lost, unless another one simply takes over. `model` is undefined without a file. */
+/** Warns if losing a node does not lead to a plain failover. `model` is undefined if there is no amf.conf. */
 function warnAboutQuorum(settings: Settings, setup: SharedStateSetup, model: AmfModel | undefined): void {
   const warn = (text: string): void => settings.warn(`amf.mode is enabled. ${text}`)
   const follows = commitRule(setup, 'availability') === 'quorum'
@@ -137,12 +140,14 @@ function problemAt(place: Place, message: string, help: string): ConfigProblem {
   return { stage: 'parser', ...place, message, help }
 }
 
-/** What concerns several objects has no line. */
+/** Problems that involve several objects have no line number. */
 function placeOf(file: string, line: number): Place {
   return { file, line, column: line === 0 ? 0 : 1 }
 }
 
-/** Nodes may also be named by their hosts, whose names are known of this node only. */
+/**
+ * Warns about nodes missing from the nodelist. This is not an error, because the name may be another node's host name.
+ */
 function warnAboutNodes(
   settings: Settings,
   file: string,

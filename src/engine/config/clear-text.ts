@@ -1,10 +1,9 @@
-// Why packets are not encrypted although the configuration seems to ask for it. In: the text of a key of the totem
-// section, from a file or from the map of a running daemon. Out: a sentence for people. The log, `-t`, corosync-explain
-// and the status page all say it.
+// Explains why packets are not encrypted although the configuration appears to request it. In: values of the totem
+// section, from a file or a running daemon. Out: a message for the log, `-t`, corosync-explain and the status page.
 
 import { strayText } from './stray-text.js'
 
-/** Words that people use for `off`. */
+/** Values that are commonly used to mean `off`. */
 const OFF = /^(off|no|none|false|disabled?|0|)$/i
 /** Keys that only matter with encryption. */
 const USELESS_ALONE = ['keyfile', 'key', 'crypto_model']
@@ -13,7 +12,10 @@ export function asksForEncryption(secauth: string): boolean {
   return !OFF.test(secauth)
 }
 
-/** `given`: the text of `totem.<name>`. Only for files with a nodelist; old ones are refused instead. */
+/**
+ * `given` returns the value of `totem.<name>`. Applies only to files with a nodelist; legacy files are rejected
+ * instead.
+ */
 export function whyClearText(given: (name: string) => string | undefined): string | undefined {
   const secauth = given('secauth')
   const cipher = given('crypto_cipher') ?? (secauth === 'on' ? 'aes256' : 'none')

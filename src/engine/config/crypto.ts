@@ -1,5 +1,5 @@
-// The packet security that the file configures (spec: config 4 and 12.1, steps 5 and 6): cipher, hash and key. The key
-// is read even if the transport cannot use it, because the reference reports a bad key first.
+// Reads the packet security settings (spec: config 4 and 12.1, steps 5 and 6): cipher, hash and key. The key is read
+// even if the transport cannot use it, because the C engine reports a bad key first.
 
 import { textBytes } from '../../base/wire/text.js'
 import { whyClearText } from './clear-text.js'
@@ -25,7 +25,7 @@ export interface CryptoRequest extends CryptoConfiguration {
   readonly because: string
 }
 
-/** Up to 2.x every word but `off` means on, since 3.x every word but `on` means off. */
+/** Up to corosync 2.x, any secauth value except `off` means on. Since 3.x, any value except `on` means off. */
 function isSecauthOn(settings: Settings): boolean {
   const word = settings.text('totem.secauth')
   return settings.legacy ? word !== 'off' : word === 'on'
@@ -52,7 +52,7 @@ export function readCrypto(settings: Settings, files: KeyFiles): CryptoRequest |
   return { model: settings.text('totem.crypto_model'), cipher, hash, key, because }
 }
 
-/** The cipher of the file, by the name that every release knows. */
+/** Returns the configured cipher, translating an alias to the name that every release accepts. */
 function givenCipher(settings: Settings): string | undefined {
   const key = 'totem.crypto_cipher'
   const name = settings.given(key)
@@ -62,7 +62,7 @@ function givenCipher(settings: Settings): string | undefined {
   return usual
 }
 
-/** Releases after 3.1.10 complete a cipher with sha256, unless the file has secauth. */
+/** Corosync releases after 3.1.10 default the hash to sha256 when a cipher is set and secauth is not. */
 function impliedHash(settings: Settings, cipher: string): string {
   const isKnet = settings.text('totem.transport') === 'knet'
   if (cipher === 'none' || !isKnet || settings.given('totem.secauth') !== undefined) return 'none'
@@ -108,7 +108,7 @@ function keyFilePath(keyfile: string | undefined, { environment, read }: KeyFile
   return keyfile ?? environment.COROSYNC_TOTEM_AUTHKEY_FILE ?? defaultFile('authkey', read)
 }
 
-/** How to correct a file that asks for encryption with udp or udpu. */
+/** Returns advice for a file that requests encryption with udp or udpu. */
 export function withoutEncryption(settings: Settings): string {
   const chosen = ['totem.crypto_cipher', 'totem.crypto_hash'].filter(key => (settings.given(key) ?? 'none') !== 'none')
   const off = chosen.length === 0 ? [] : [`remove ${chosen.map(key => key.slice('totem.'.length)).join(' and ')}`]
@@ -129,11 +129,11 @@ function missingKeyHelp(settings: Settings, because: string): string {
 interface KeyRule {
   /** The fixed length of old keys. The rest of a longer key file is ignored, as in corosync 1.4 and 2.4. */
   readonly bytes?: number
-  /** What to do if there is no key file. */
+  /** Advice to print if the key file is missing. */
   readonly help: string
 }
 
-/** `because`: the configuration key that needs the key. */
+/** Reads the encryption key. `because` is the configuration key that requires it. */
 export function readKey(settings: Settings, because: string, files: KeyFiles, rule: KeyRule): Uint8Array {
   const inline = settings.given('totem.key')
   const file = settings.given('totem.keyfile')

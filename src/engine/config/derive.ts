@@ -1,5 +1,5 @@
-// Values that are derived from others: token timers, heartbeat, frame size (spec: config 11, totem 4.14 and 6.3).
-// Numbers in, numbers out, and the checks of 12.1 step 13 in the order of the reference.
+// Computes derived values: token timers, heartbeat timeout and frame size (spec: config 11, totem 4.14 and 6.3). Also
+// runs the checks of 12.1 step 13, in the same order as the C engine.
 
 import type { TotemParameters } from '../totem/parameters.js'
 import { schemaOf } from './keys.js'
@@ -24,7 +24,7 @@ export interface TotemTimers {
   readonly maxNetworkDelayMs: number
   readonly windowSize: number
   readonly maxMessages: number
-  /** The file sets one of these two. */
+  /** True if the file sets window_size or max_messages. */
   readonly isWindowGiven: boolean
   readonly missCountConst: number
   readonly blockUnlistedIps: boolean
@@ -35,16 +35,18 @@ export interface TotemTimers {
 }
 
 const U32_MAX = 0xffffffff
-/** Bytes of an IPv6 and UDP header. */
+/** The combined size of the IPv6 and UDP headers, in bytes. */
 const IPV6_UDP_HEADER = 48
 /** The packet size that every host must accept (RFC 791); headers and member lists need part of it. */
 const NETMTU_MIN = 576
 export const NETMTU_UDP = 1500
-/** Of rings within one host, whose interface carries whole packets: the largest that the C engine is documented for. */
+/**
+ * The default netmtu for a ring on loopback, which does not fragment: the largest value documented for the C engine.
+ */
 const NETMTU_LOCAL = 8982
 export const NETMTU_KNET = 65536
 
-/** `nodes`: number of nodes with an address on link 0; 0 if link 0 is unused. */
+/** Computes the timers. `nodes` is the number of nodes with an address on link 0, or 0 if link 0 is unused. */
 export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
   const number = (name: string) => settings.number(`totem.${name}`)
   const given = (name: string) => settings.givenNumber(`totem.${name}`)
@@ -65,7 +67,7 @@ export function deriveTimers(settings: Settings, nodes: number): TotemTimers {
     holdMs: given('hold') ?? Math.max(0, Math.trunc(tokenRetransmitMs * 0.8 - 10)),
     joinMs: number('join'),
     sendJoinMs: number('send_join'),
-    // The reference computes in single precision.
+    // The C engine computes this in single precision.
     consensusMs: given('consensus') ?? bounded(Math.trunc(Math.fround(1.2 * tokenTimeoutMs))),
     mergeMs: number('merge'),
     downcheckMs: number('downcheck'),
@@ -155,7 +157,7 @@ export function warnAboutHeartbeat(settings: Settings, timers: TotemTimers): voi
   )
 }
 
-/** `isLocal`: the ring is on loopback addresses, so all of its nodes are on this host. */
+/** Returns the netmtu. `isLocal` means that the ring uses loopback addresses, so all its nodes are on this host. */
 export function netMtuOf(settings: Settings, transport: Transport, isLocal: boolean): number {
   const given = settings.givenNumber('totem.netmtu')
   if (given !== undefined && (given < NETMTU_MIN || given > NETMTU_KNET)) {
@@ -168,23 +170,23 @@ export function netMtuOf(settings: Settings, transport: Transport, isLocal: bool
 }
 
 /**
- * The part of the netmtu that frames may use. A full frame fits an IPv4 packet of the netmtu. With the longer headers
- * of IPv6 every full frame would be cut in two, so frames are made that much shorter.
+ * Returns the part of the netmtu available to frames. A full frame fits in an IPv4 packet of netmtu bytes. IPv6 headers
+ * are longer and would fragment every full frame, so IPv6 frames are shortened by the header size.
  */
 export function frameMtu(netMtu: number, transport: Transport, family: AddressFamily): number {
   return transport !== 'knet' && family === 6 ? netMtu - IPV6_UDP_HEADER : netMtu
 }
 
 /**
- * Messages on the ring during one rotation that a node offers to a ring of its own kind, by the largest frame. Twice as
- * many of 1500 bytes make no ring faster, half as many make large messages a fifth slower.
+ * The flow control window (messages per token rotation) that a node offers to a ring of corosync-ts nodes, by maximum
+ * frame size. With 1500-byte frames, doubling the window gains nothing, and halving it slows large messages by a fifth.
  */
 const WINDOW_OFFERS = [
   { frameMax: 4500, window: 300 },
   { frameMax: 16_000, window: 150 },
 ]
 
-/** `netMtu`: the part of the netmtu that frames may use. */
+/** Builds the Totem parameters. `netMtu` is the part of the netmtu available to frames. */
 export function totemParameters(timers: TotemTimers, netMtu: number): TotemParameters {
   return {
     tokenTimeoutMs: timers.tokenTimeoutMs,
@@ -211,7 +213,9 @@ export function totemParameters(timers: TotemTimers, netMtu: number): TotemParam
   }
 }
 
-/** Still larger frames fill the configured window with as many bytes, and need no other. */
+/**
+ * Returns the window to offer, or 0 for none. With very large frames, the configured window already holds enough bytes.
+ */
 function windowOffer(windowSize: number, netMtu: number): number {
   const { window } = WINDOW_OFFERS.find(({ frameMax }) => netMtu <= frameMax) ?? { window: 0 }
   return window > windowSize ? window : 0

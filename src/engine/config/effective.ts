@@ -1,5 +1,5 @@
-// The lines of the `-t -v` table about the network and the system: this node, its links, its members, and the origin of
-// each value. Timers and logging add their own lines.
+// Produces the network and system rows of the `-t -v` table: this node, its links, the members, and the origin of each
+// value. Timers and logging add their own rows.
 
 import type { CryptoRequest } from './crypto.js'
 import { findStoredKey, isSecret } from './keys.js'
@@ -67,7 +67,7 @@ export function noteKnet(
   settings.note('totem.knet_compression_model', knet.compression?.model ?? 'none')
 }
 
-/** What only the wire generations 1.4 and 2.4 have. */
+/** Adds the rows that apply only to the 1.4 and 2.4 wire protocols. */
 export function noteLegacyWire(settings: Settings, { security, rings, compatibility }: LegacyWireConfiguration): void {
   const hash = security?.wire === '2.4' ? `, hash ${security.hash}` : ''
   const shown = security === undefined ? 'none' : `cipher ${security.cipher}${hash}`
@@ -114,7 +114,7 @@ export function noteSystem(
 const TOLD =
   /^(totem\.(version|nodeid|secauth|crypto_cipher|crypto_hash)|nodelist\.node\.\d+\.(ring\d+_addr|nodeid|name)|totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport|broadcast|ttl|member\.\d+|knet_(link_priority|ping_interval|ping_timeout))|logging\.logger_subsys\..+|quorum\.((?!shared_state)[^.]+|device\.(votes|timeout|sync_timeout)))$/
 
-/** The other keys of the file that have an effect. The vote counting adds its own lines. */
+/** Adds rows for the remaining keys of the file that have an effect. Votequorum adds its own rows. */
 export function noteOthers(settings: Settings): void {
   const noted = new Set(settings.effective.map(({ key }) => key))
   for (const key of settings.map.keys()) {

@@ -1,4 +1,4 @@
-// System errors with the texts that C programs print.
+// Formats system errors with the same messages that C programs print.
 
 /** The part of Node's system errors that is used here. */
 export interface SystemError {
@@ -7,7 +7,7 @@ export interface SystemError {
   readonly syscall: string
 }
 
-// errno and text as on Linux.
+// The errno value and message of each error code, as on Linux.
 const KNOWN: Readonly<Record<string, readonly [number, string]>> = {
   EPERM: [1, 'Operation not permitted'],
   ENOENT: [2, 'No such file or directory'],
@@ -27,7 +27,7 @@ export function asSystemError(error: unknown): SystemError {
   return { code: found?.code ?? 'EIO', errno: Math.abs(found?.errno ?? 5), syscall: found?.syscall ?? '' }
 }
 
-/** `No such file or directory` */
+/** Returns the strerror text of an error, such as `No such file or directory`. */
 export function errorText(error: unknown): string {
   const { code } = asSystemError(error)
   return KNOWN[code]?.[1] ?? code

@@ -2,7 +2,7 @@
 
 export const ExitCode = {
   NORMAL: 0,
-  /** A bad option, a path that is too long. */
+  /** An invalid command-line option, or a path that is too long. */
   USAGE: 1,
   /** The sockets of the ring cannot be opened. */
   SOCKETS: 1,
@@ -10,9 +10,9 @@ export const ExitCode = {
   FORK: 4,
   LOGGING: 7,
   CONFIGURATION: 8,
-  /** The executive failed, or the main thread did. */
+  /** The executive or the main thread failed. */
   FATAL: 15,
-  /** The file of --record cannot be opened. */
+  /** The file given to --record cannot be opened. */
   RECORDING: 15,
   STATE_DIRECTORY: 16,
   LOCK_FILE: 17,

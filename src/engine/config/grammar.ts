@@ -1,12 +1,12 @@
-// The grammar of corosync.conf (spec: config 2). In: bytes. Out: a flat list of section starts, items and section ends,
-// each with its position; after a syntax error, the list up to that line and the error. Must not know: what the names
-// mean.
+// Parses the syntax of corosync.conf (spec: config 2). In: bytes. Out: a flat list of section starts, items and section
+// ends, each with its position; after a syntax error, the list up to that line and the error. It does not interpret
+// names.
 
 import { readText } from '../../base/wire/text.js'
 
-/** Bytes of a line without its newline; the reference reads lines into 512 bytes, newline and terminator included. */
+/** The maximum line length, excluding the newline. The C engine's 512-byte buffer also holds the newline and a NUL. */
 export const FILE_LINE_BYTES_MAX = 510
-/** A path together with the next name and the dot between them stays below this. */
+/** A dotted key path, including the name being appended, must be shorter than this. */
 export const PATH_LENGTH_LIMIT = 255
 
 export interface OpenEvent {
@@ -41,17 +41,17 @@ export interface GrammarError {
 }
 
 export interface ParsedText {
-  /** In file order; complete when `error` is absent. */
+  /** The parsed events in file order. The list is complete only if `error` is absent. */
   readonly events: readonly ConfigEvent[]
   readonly error?: GrammarError
-  /** False if the file has bytes that are not valid UTF-8; base/wire/text.ts says how the texts contain them. */
+  /** False if the file is not valid UTF-8. See base/wire/text.ts for how strings represent the invalid bytes. */
   readonly utf8: boolean
 }
 
 const NEWLINE = 10
 const CARRIAGE_RETURN = 13
 
-/** Never throws, whatever the bytes. */
+/** Parses a configuration file. Never throws: a syntax error is returned in `error`. */
 export function parseText(bytes: Uint8Array): ParsedText {
   const utf8 = isUtf8(bytes)
   const events: ConfigEvent[] = []
@@ -174,7 +174,7 @@ function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-/** Blanks are spaces and tabs, nothing else. */
+/** Trims spaces and tabs only, not other whitespace. */
 function trim(text: string): string {
   return text.replace(/^[ \t]+/, '').replace(/[ \t]+$/, '')
 }
@@ -183,7 +183,7 @@ function trimEnd(text: string): string {
   return text.replace(/[ \t]+$/, '')
 }
 
-/** A name also loses the colons and brackets at its end: `totem: {` opens `totem`. */
+/** Trims a name and strips trailing colons and braces, so that `totem: {` opens `totem`. */
 function trimName(text: string): string {
   return text.replace(/^[ \t]+/, '').replace(/[ \t:{]+$/, '')
 }

@@ -1,21 +1,20 @@
-// Numeric IP addresses: text to bytes and back, and the tests that the transports need. Pure; names are resolved
-// before.
+// Parses, formats and classifies numeric IP addresses. It does no name resolution or other I/O.
 
 export interface IpAddress {
   readonly family: 4 | 6
   /** 4 or 16 bytes, network order. */
   readonly bytes: Uint8Array
-  /** The usual text: IPv6 in lower case with the longest run of zeros cut. */
+  /** The canonical text form. IPv6 is in lower case, with the longest run of zeros compressed. */
   readonly text: string
 }
 
-/** The address that `text` spells, or undefined when it is not a numeric address. */
+/** Parses a numeric IP address. Returns undefined for any other text. */
 export function parseIp(text: string): IpAddress | undefined {
   const bytes = text.includes(':') ? parseV6(text) : parseV4(text)
   return bytes === undefined ? undefined : ipFromBytes(bytes)
 }
 
-/** Copies 4 or 16 bytes. */
+/** Builds an address from a copy of 4 (IPv4) or 16 (IPv6) bytes. */
 export function ipFromBytes(bytes: Uint8Array): IpAddress {
   const copy = bytes.slice()
   return { family: copy.length === 4 ? 4 : 6, bytes: copy, text: formatIp(copy) }

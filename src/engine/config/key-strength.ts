@@ -1,11 +1,14 @@
 // Finds weak keys, such as a placeholder that was never replaced. In: a key of valid length. Out: its weakness, for a
 // warning. Random keys that are written as text (hexadecimal, base64) are not weak.
 
-/** A shorter repeated pattern has fewer bytes than the key of the strongest cipher. */
+/** Keys that repeat a shorter pattern are weak: the pattern is shorter than the key of the strongest cipher. */
 const PATTERN_BYTES_MIN = 32
-/** Of 128 random decimal digits, ten are different; of random bytes, about a hundred. */
+/** The minimum number of distinct bytes. 128 random decimal digits have 10, and 128 random bytes have about 100. */
 const DIFFERENT_BYTES_MIN = 10
-/** In prose one character in 6 is a blank; in random printable characters one in 95, in lines of base64 one in 65. */
+/**
+ * The threshold for detecting prose. Whitespace is 1 character in 6 in prose, 1 in 95 in random text, 1 in 65 in
+ * base64.
+ */
 const CHARACTERS_PER_BLANK_MIN = 16
 
 /** The weakness of the key, as the end of a sentence; undefined if none is found. */

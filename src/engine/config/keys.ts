@@ -1,5 +1,5 @@
-// Lookups in the schema table: the row of a path, the conversion of a text to the type of its row, the keys that map
-// clients may not write. Pure functions over schema.ts.
+// Pure lookups in the schema table (schema.ts): finding a key's row, converting text to the key's type, and checking
+// which keys cmap clients may not write.
 
 import type { MapValue } from './map.js'
 import { INTEGER_RANGE } from './map.js'
@@ -26,12 +26,12 @@ function wildcard(path: string): RegExp {
   return new RegExp(`^${parts.join('')}$`, 's')
 }
 
-/** The row of a key in a file, or undefined if the key is unknown. */
+/** Returns the schema row of a key as written in a file, or undefined if the key is unknown. */
 export function findKey(path: string): KeySchema | undefined {
   return exact.get(path) ?? patterns.find(({ expression }) => expression.test(path))?.schema
 }
 
-/** The row of a key in the map, without the numbers and names that the sections add to it. */
+/** Returns the schema row of a cmap key, ignoring the indexes and names that sections add to its path. */
 export function findStoredKey(key: string): KeySchema | undefined {
   return findKey(
     key
@@ -43,10 +43,10 @@ export function findStoredKey(key: string): KeySchema | undefined {
   )
 }
 
-/** Keys whose loss leaves packets unencrypted, so that they are missed in any section. */
+/** Keys that leave packets unencrypted if they are misplaced, so they are suggested for typos in any section. */
 const SECURITY_KEYS = ['secauth', 'crypto_cipher', 'crypto_hash']
 
-/** The known key that an unknown one stands for: another spelling, or one or two wrong letters. */
+/** Suggests the known key for an unknown one that differs in case, punctuation, or one or two letters. */
 export function meantKey(path: string): string | undefined {
   const own = path.lastIndexOf('.') + 1
   const section = path.slice(0, own)
@@ -62,7 +62,7 @@ export function meantKey(path: string): string | undefined {
   return lost === undefined ? undefined : `totem.${lost}`
 }
 
-/** Every section of the table, and the older name of the first one. */
+/** All sections in the schema, plus `network`, the old name of `totem`. */
 const SECTIONS = new Set([
   'network',
   ...SCHEMA.flatMap(({ path }) => {
@@ -72,7 +72,7 @@ const SECTIONS = new Set([
 ])
 const PREFIX_LETTERS = 4
 
-/** The known section that an unknown one stands for, if any: `nodes` is `nodelist`, `node` alone `nodelist.node`. */
+/** Suggests the known section for an unknown one: `nodelist` for `nodes`, `nodelist.node` for a top-level `node`. */
 export function meantSection(path: string): string | undefined {
   const own = path.lastIndexOf('.') + 1
   const outer = path.slice(0, own)
@@ -90,7 +90,7 @@ function findSection(path: string): boolean {
   return SECTIONS.has(path) || findKey(`${path}.x`) !== undefined
 }
 
-/** Without capitals and numbers, and with the underscores of the table. */
+/** Normalizes a name: lower case, underscores for hyphens, and no trailing digits. */
 function plainName(name: string): string {
   return name.toLowerCase().replaceAll('-', '_').replace(/\d+$/, '')
 }
@@ -101,7 +101,7 @@ function nearest(name: string, known: readonly string[]): string | undefined {
   return within(0) ?? within(1) ?? within(2)
 }
 
-/** Whether at most this number of changed, added or removed letters turns one word into the other. */
+/** Whether the edit distance between two words is at most `letters`. */
 function isNear(a: string, b: string, letters: number): boolean {
   if (a === b || letters === 0) return a === b
   let i = 0
@@ -119,20 +119,22 @@ export function isSecret(key: string): boolean {
   return key === 'totem.key'
 }
 
-/** The row of a key that is known to be in the table. */
+/** Returns the schema row of a key. Throws if the key is not in the schema. */
 export function schemaOf(path: string): KeySchema {
   const found = exact.get(path)
   if (found === undefined) throw new Error(`no such key in the schema: ${path}`)
   return found
 }
 
-/** The default of a generation as text. If the generation does not have the key, the newest default applies. */
+/**
+ * Returns a key's default in a corosync version, as text. If that version lacks the key, returns the newest default.
+ */
 export function defaultOf(schema: KeySchema, generation: DefaultsGeneration): string {
   const own = schema.defaults[generation === '1.4' ? 0 : generation === '2.4' ? 1 : 2]
   return own === '-' ? schema.defaults[2] : own
 }
 
-/** In the order in which the C daemon logs them. */
+/** The non-reloadable keys that come first, in the order in which the C daemon logs them. */
 const SPOKEN_OF_FIRST = [
   'totem.version',
   'totem.threads',
@@ -146,7 +148,7 @@ const SPOKEN_OF_FIRST = [
 const refusedPaths = SCHEMA.filter(schema => schema.reload === 'refused').map(schema => schema.path)
 const unchangeable = [...SPOKEN_OF_FIRST, ...refusedPaths.filter(path => !SPOKEN_OF_FIRST.includes(path))]
 
-/** Keys that keep the value of the start for the life of the daemon (spec: config 13.2). */
+/** Returns the keys that keep their startup value until the daemon restarts (spec: config 13.2). */
 export function unchangeableKeys(): readonly string[] {
   return unchangeable
 }
@@ -161,8 +163,8 @@ export type Conversion =
   | { readonly ok: false; readonly reason: string; readonly help: string }
 
 /**
- * Converts a text of the file to a value of the map, with the parser's checks. `path` is used in messages only.
- * `wire`: the generation that the file names.
+ * Converts text from the file to a typed cmap value, with the parser's checks. `path` is used in messages only. `wire`
+ * is the file's totem.wire setting.
  */
 export function convert(schema: KeySchema | undefined, path: string, text: string, wire?: string): Conversion {
   if (schema === undefined) return { ok: true, value: { type: 'str', value: text } }
@@ -199,14 +201,14 @@ export function convert(schema: KeySchema | undefined, path: string, text: strin
   }
 }
 
-/** For words that other releases of corosync accept; else empty. */
+/** Explains the rejection of a value that other corosync releases accept. Returns '' for any other value. */
 function whyRefused(text: string, isOldWord: boolean): string {
   if (isOldWord)
     return `only corosync 2 has ${text}: for a ring with it, set "wire: 2.4" in the totem section; otherwise `
   return /^aes-?\d+-ctr$/.test(text) ? 'AES in counter mode is not supported; ' : ''
 }
 
-/** A warning where another word than those of the table means the default. */
+/** Returns a warning if an unrecognized value is ignored in favour of the default. */
 export function ignoredWord(schema: KeySchema | undefined, path: string, text: string): string | undefined {
   const rule = schema?.words
   if (rule?.check !== 'warned' || rule.words.includes(text)) return undefined
@@ -220,7 +222,7 @@ function leftOut(schema: KeySchema): string {
   return value === '' || value === '-' ? '' : `; the default is ${value}`
 }
 
-// Decimal as in C: white space in front, a sign, digits, nothing behind (spec: config 2.3).
+// A decimal number as C parses it: optional leading whitespace, a sign, digits, and nothing else (spec: config 2.3).
 const DECIMAL = /^[ \t\n\v\f\r]*([+-]?)([0-9]+)$/
 
 /** A decimal number within the range, or undefined. */
@@ -231,7 +233,7 @@ export function integer(text: string, min: number, max: number): number | undefi
   return value >= min && value <= max ? value + 0 : undefined
 }
 
-/** A minus wraps around, as in C: -1 is the largest number. */
+/** Parses a u64. Negative numbers wrap around as in C, so -1 is the largest value. */
 export function unsigned64(text: string): bigint | undefined {
   const match = DECIMAL.exec(text)
   if (match === null) return undefined

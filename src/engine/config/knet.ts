@@ -1,6 +1,6 @@
-// The knet settings besides the links: policy, path MTU, compression (spec: knet 11.1). In: values from the file, or
-// from the map at run time. Out: values that knet accepts, and a warning for each other one, with the wording of the C
-// engine. As there, an invalid value does not prevent the start.
+// Reads the knet settings that are not per link: policy, path MTU and compression (spec: knet 11.1). In: values from
+// the file, or from cmap at run time. Out: values that knet accepts, and a warning in the C engine's wording for each
+// invalid one. As in the C engine, an invalid value does not prevent startup.
 
 import { linkKey, portOf } from './links.js'
 import type { Settings } from './settings.js'
@@ -11,7 +11,7 @@ const PMTUD_INTERVAL_MAX_S = 86400
 const PMTUD_INTERVAL_FALLBACK_S = 60
 const MTU_MAX = 65535
 const THRESHOLD_MAX = 65536
-/** The pong counter of a link has one byte. */
+/** A link's pong counter is a single byte. */
 const PONG_COUNT_MAX = 255
 /** The timer resolution of libknet. It refuses a shorter ping timeout, which is fatal since corosync 3.1.8. */
 const C_PING_TIMEOUT_MIN_MS = 200
@@ -64,7 +64,7 @@ function readCompression(settings: Settings): KnetConfiguration['compression'] {
   return { model, threshold, level: settings.number('totem.knet_compression_level') }
 }
 
-/** The effective knet values of one link. Publishes its port, as corosync 3.1.10 does. */
+/** Returns the effective knet settings of one link, and publishes its port in cmap, as corosync 3.1.10 does. */
 export function runnableLink(settings: Settings, link: number, knet: KnetLinkConfiguration): KnetLinkConfiguration {
   const { pongCount, pingIntervalMs, pingTimeoutMs } = knet
   settings.write(`runtime.config.${linkKey(link, 'mcastport')}`, { type: 'u16', value: portOf(settings, link) })
@@ -119,7 +119,7 @@ export function runnableLinks(settings: Settings, links: readonly LinkConfigurat
   })
 }
 
-/** The members, with their addresses on these links only. */
+/** Returns the members with their addresses restricted to the given links. */
 export function membersOn(
   links: readonly LinkConfiguration[],
   members: readonly ConfiguredMember[],

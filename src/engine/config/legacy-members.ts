@@ -1,5 +1,5 @@
-// The member lists of old files (spec: config 9): `member` sections in the interface of a ring. In: the settings, and
-// what resolves names. Out: addresses and nodes.
+// Reads the member lists of legacy files (spec: config 9): the `member` sections inside a ring's interface section. In:
+// the settings and a name resolver. Out: addresses and nodes.
 
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { type ResolvedAddress, resolveAddress, sameAddress } from './addresses.js'
@@ -8,7 +8,7 @@ import type { HostInfo } from './localnode.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, DefaultsGeneration, IpVersion, WireName } from './types.js'
 
-/** Old daemons take an address of either family as it is written. */
+/** Corosync 1.x and 2.x accept addresses of either family. */
 export const LEGACY_IP_VERSION: IpVersion = 'ipv4-6'
 
 interface FoundMember {
@@ -16,7 +16,7 @@ interface FoundMember {
   readonly key: string
 }
 
-/** Without bindnetaddr the member that is an address of this host says where to bind. */
+/** Finds the member address that belongs to this host. It is the bind address if bindnetaddr is not set. */
 export function localMember(settings: Settings, number: number, host: HostInfo): ResolvedAddress | undefined {
   for (const { text } of memberTexts(settings, number)) {
     const found = resolveAddress(text, LEGACY_IP_VERSION, name => host.resolve(name))
@@ -25,7 +25,7 @@ export function localMember(settings: Settings, number: number, host: HostInfo):
   return undefined
 }
 
-/** Member addresses in the order of the file; the map numbers them backwards. */
+/** Returns the member addresses in file order. In cmap they are numbered in reverse. */
 function memberTexts(settings: Settings, number: number): { key: string; text: string }[] {
   const prefix = linkKey(number, 'member.')
   return settings.map
@@ -36,8 +36,8 @@ function memberTexts(settings: Settings, number: number): { key: string; text: s
 }
 
 /**
- * For the token coefficient, 2.x takes the entries of ring 0 for nodes, with any transport (spec: legacy 5.1). 1.x has
- * none.
+ * Returns the node count for the token coefficient. Corosync 2.x counts the members of ring 0, with any transport
+ * (spec: legacy 5.1). Corosync 1.x has no token coefficient.
  */
 export function countedMembers(
   map: { keys(prefix: string): readonly string[] },
@@ -50,7 +50,7 @@ interface MemberAddress extends ResolvedAddress {
   readonly key: string
 }
 
-/** The members of a ring without duplicates, this node among them. */
+/** Returns a ring's member addresses without duplicates, including this node's address. */
 export function readAddresses(
   settings: Settings,
   draft: LinkDraft,
@@ -83,7 +83,10 @@ export function readAddresses(
   return members
 }
 
-/** On the old wires the ids of other nodes are in their messages, so a file need not tell them. */
+/**
+ * Returns the members with their node ids. The legacy protocols carry node ids in messages, so the file need not list
+ * them.
+ */
 export function readMembers(
   settings: Settings,
   draft: LinkDraft,

@@ -1,11 +1,11 @@
-// Old files that start Pacemaker name no quorum provider: Pacemaker counted the votes itself, as a part of corosync
-// 1.x. Today it needs a provider, and does not work without. In: the settings and the number of listed nodes. Out: the
-// keys of the quorum section, in the map.
+// Adds a quorum provider to legacy files that start Pacemaker. As a plug-in of corosync 1.x, Pacemaker counted votes
+// itself; current versions require a provider. In: the settings and the number of listed nodes. Out: the quorum keys,
+// written to cmap.
 
 import type { Settings } from './settings.js'
 import type { ServiceDeclaration } from './types.js'
 
-/** Multicast files list no nodes. More nodes raise the number when they join. */
+/** The initial node count for multicast files, which list no nodes. Expected votes rise as more nodes join. */
 const NODES_MIN = 2
 const PROVIDER = 'corosync_votequorum'
 const U32_MAX = 0xffffffff
@@ -40,18 +40,20 @@ function addProvider(settings: Settings, nodes: number): void {
 }
 
 /**
- * With two_node alone, two nodes that boot without a link both have quorum. Since 2.x it implies wait_for_all; on a
- * ring of 1.4 that key has to be set. Returns whether the node waits.
+ * Enables wait_for_all for a two-node cluster, and returns whether it did. With two_node alone, two nodes that boot
+ * while partitioned are both quorate. Since 2.x, two_node implies wait_for_all; on a 1.4 ring the key must be set
+ * explicitly.
  */
 function waitForPeer(settings: Settings): boolean {
   if (settings.number('quorum.two_node') === 0 || settings.givenNumber('quorum.wait_for_all') === 0) return false
   settings.write('quorum.wait_for_all', { type: 'u8', value: 1 })
-  // Two-node files often expect one vote, which would end the wait at once. With two_node the quorum stays the same.
+  // Two-node files often set expected_votes to 1, which would defeat wait_for_all. With two_node, raising it keeps the
+  // quorum.
   if ((settings.givenNumber('quorum.expected_votes') ?? 0) <= settings.number('quorum.votes')) expectOthers(settings, 1)
   return true
 }
 
-/** The file has the votes of this node only; the others count one each. */
+/** Sets expected_votes to this node's votes plus one per other node, because the file gives only this node's votes. */
 function expectOthers(settings: Settings, others: number): void {
   settings.write('quorum.expected_votes', {
     type: 'u32',

@@ -1,5 +1,6 @@
-// Packet security of the generations 1.4 and 2.4 (spec: legacy 11 and 12): on unless the file says off, with a key of
-// 128 bytes. In: the settings and the key file. Out: what the envelope of the packets needs.
+// Reads the packet security settings of the 1.4 and 2.4 protocols (spec: legacy 11 and 12). Security is on by default
+// and uses a 128-byte key. In: the settings and the key file. Out: the parameters for encrypting and authenticating
+// packets.
 
 import { readKey } from './crypto.js'
 import type { LoadOptions } from './load.js'
@@ -10,7 +11,7 @@ const LEGACY_KEY_BYTES = 128
 
 type KeyFiles = Pick<LoadOptions, 'read' | 'modeOf' | 'environment'>
 
-/** secauth of 1.4; undefined if it is off. */
+/** Reads the secauth settings of corosync 1.4. Returns undefined if secauth is off. */
 export function readSecauth(
   settings: Settings,
   transport: Transport,
@@ -40,7 +41,7 @@ export function readSecauth(
   return { wire: '1.4', cipher, accept, threads: transport === 'udp' ? threads : 0, key: keyOf(settings, files) }
 }
 
-/** Cipher and hash of 2.4, which may both be `none`. */
+/** Reads the cipher and hash of corosync 2.4. Both may be `none`. */
 export function readCrypto24(settings: Settings, files: KeyFiles): Extract<LegacySecurity, { wire: '2.4' }> {
   if (settings.given('totem.crypto_accept') !== undefined) {
     settings.fail(

@@ -1,6 +1,6 @@
-// What the generations 1.4 and 2.4 have besides every other configuration: redundant rings, the synchronisation of 1.4,
-// the name of the ring id file (spec: legacy 2.6, 8 and 13.2). Refuses what only the other generations can do (spec:
-// legacy 18.3). Packet security has its own file.
+// Reads the settings specific to the 1.4 and 2.4 protocols: redundant rings, the 1.4 synchronization mode, and the name
+// of the ring id file (spec: legacy 2.6, 8 and 13.2). Rejects features that the chosen protocol lacks (spec: legacy
+// 18.3). Packet security is in legacy-security.ts.
 
 import { checkCompatibility, checkRrpMode } from './legacy.js'
 import { readCrypto24, readSecauth } from './legacy-security.js'
@@ -18,14 +18,14 @@ import type {
 
 const TIMEOUT_MIN_MS = 30
 const THRESHOLD_MIN = 2
-/** Multicast problems per token problem, where the file names neither. */
+/** The default multicast problem threshold, as a multiple of the token problem threshold. */
 const MCASTS_PER_TOKEN = 10
-/** The address lists of the ykd messages. */
+/** The capacity of the address lists in ykd messages. */
 const YKD_NODES_MAX = 32
 
 type LegacyWireName = Exclude<WireName, '3'>
 
-/** Stops the validation where the file asks for what only the other generations have. */
+/** Reads the packet security settings. Fails validation if the file uses a feature that this protocol lacks. */
 export function readSecurityOf(
   settings: Settings,
   wire: LegacyWireName,
@@ -77,12 +77,12 @@ export function readLegacyWire(
   }
 }
 
-/** 2.4 has no such key. */
+/** Returns the compatibility mode, which only corosync 1.4 has. */
 function compatibilityOf(settings: Settings): LegacyWireConfiguration['compatibility'] {
   return settings.generation === '1.4' && settings.text('compatibility') === 'whitetank' ? 'whitetank' : 'none'
 }
 
-/** Bytes of the packet security around each message (spec: legacy 6 and 12.1). */
+/** Returns the bytes that packet security adds to each message (spec: legacy 6 and 12.1). */
 function envelopeLength(wire: LegacyWireName, security: LegacySecurity | undefined): number {
   if (wire === '1.4') return security === undefined ? 0 : SECAUTH_LENGTH
   const { cipher, hash } = security as Extract<LegacySecurity, { wire: '2.4' }>
@@ -95,7 +95,7 @@ const CRYPTO_HEADER_LENGTH = 4
 const SALT_LENGTH = 16
 const HASH_LENGTHS: Readonly<Record<string, number>> = { md5: 16, sha1: 20, sha256: 32, sha384: 48, sha512: 64 }
 
-/** The part of the netmtu that frames may use. Every ring takes its headers from it, as if packets had them all. */
+/** Returns the part of the netmtu available to frames. The headers are subtracted once for each ring. */
 export function legacyFrameMtu(
   netMtu: number,
   wire: LegacyWireName,

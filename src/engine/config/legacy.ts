@@ -1,6 +1,6 @@
-// Legacy mode (spec: config 9): files of the 1.x style, interface sections with bindnetaddr or members instead of a
-// nodelist. Local address from the host's interfaces, node ids by the rule of the generation, peers from the member
-// list. The messages are those of 1.4, which name no interface.
+// Reads legacy files (spec: config 9), which have 1.x-style interface sections with bindnetaddr or members instead of a
+// nodelist. The local address comes from the host's interfaces, node ids are derived as in that corosync version, and
+// peers come from the member list. Error messages match corosync 1.4, so they do not name the interface.
 
 import { generateNodeId, type NodeIdRule, type ResolvedAddress, resolveAddress } from './addresses.js'
 import { schemaOf } from './keys.js'
@@ -99,7 +99,7 @@ export function readLegacy(
   }
 }
 
-/** Files that name an old generation are meant to be old. */
+/** Warns about the legacy file style, unless the file explicitly selects a legacy protocol. */
 function warnAboutStyle(settings: Settings, wire: WireName): void {
   const old = `${settings.file} has interface sections but no nodelist, like files of corosync 1.x`
   if (wire === '3') {
@@ -162,7 +162,7 @@ function readRing(settings: Settings, transport: Transport, number: number, host
   return { draft, bindAddress: bind.address, interface: own }
 }
 
-/** Only IPv4 addresses are found by their network. */
+/** Returns advice for a bindnetaddr that matches no interface. Only IPv4 can be matched by network address. */
 export function bindHelp({ family }: ResolvedAddress, interfaces: readonly HostInterface[]): string {
   const own = interfaces.filter(each => each.family === family)
   if (family === 4)
@@ -189,7 +189,7 @@ function legacyGroup(
   return groupOf(settings, number, bind.family, given, given === undefined ? '' : suffixOf(given, bind))
 }
 
-/** 1.4 ends one of the messages with a full stop and the others not. */
+/** Corosync 1.4 ends one of these error messages with a full stop, but not the others. */
 function suffixOf(given: ResolvedAddress, bind: ResolvedAddress): string {
   return given.family === bind.family ? '.' : ''
 }

@@ -1,5 +1,5 @@
-// Links (rings, in old files) as both styles of file describe them: which exist, their group, port and ttl, and the
-// knet values that follow from the token timeout (spec: config 5, 10.3, 11.1).
+// Reads the links (rings, in legacy files) for both file styles: which links exist, their multicast group, port and
+// ttl, and the knet values derived from the token timeout (spec: config 5, 10.3, 11.1).
 
 import { textBytes } from '../../base/wire/text.js'
 import { addressBytes, BROADCAST_ADDRESS, generateGroup, isMulticast, type ResolvedAddress } from './addresses.js'
@@ -19,7 +19,7 @@ export const LINK_MAX = 7
 export const RING_MAX = 1
 const DEFAULT_PORT = 5405
 
-/** A link before the timers are known; the knet values are derived from them. */
+/** A link without its knet values, which are derived later from the timers. */
 export type LinkDraft = Omit<LinkConfiguration, 'knet'>
 
 /** The network, as steps 8 to 12 of the validation determine it. */
@@ -32,12 +32,12 @@ export interface ConfiguredNetwork {
   readonly members: readonly ConfiguredMember[]
   /** The key that holds the first address of each member, in the same order. */
   readonly memberKeys: readonly string[]
-  /** By link: the addresses of all nodes, as far as the file lists them. */
+  /** The addresses of all nodes that the file lists, indexed by link. */
   readonly memberAddresses: readonly (readonly string[])[]
   readonly links: readonly LinkDraft[]
   readonly bindAddress: string
   readonly bindNetwork?: string
-  /** Nodes with an address on link 0, or the members of an old file, as the token coefficient counts them. */
+  /** The node count for the token coefficient: nodes with an address on link 0, or the members of a legacy file. */
   readonly nodesOnLinkZero: number
 }
 
@@ -45,7 +45,7 @@ export function linkKey(link: number, name: string): string {
   return `totem.interface.${link}.${name}`
 }
 
-/** The links that have any key of their own, in map order; anything but a number up to 255 is no link. */
+/** Returns the numbers of the links that have at least one key, in cmap order. */
 export function interfaceLinks(settings: Settings): number[] {
   const links = new Set<number>()
   for (const key of settings.map.keys('totem.interface.')) {
@@ -60,8 +60,8 @@ export function isBroadcast(settings: Settings, link: number, transport: Transpo
 }
 
 /**
- * The port of the file, or the default where one applies: links are two ports apart before 3.x, and from a link with
- * broadcast on.
+ * Returns a link's configured port, or its default. Default ports are two apart before corosync 3, and from the first
+ * broadcast link onwards.
  */
 export function portOf(settings: Settings, link: number): number {
   const given = settings.givenNumber(linkKey(link, 'mcastport'), 'totem.interface.mcastport')
@@ -77,8 +77,8 @@ export function ttlOf(settings: Settings, link: number): number {
 }
 
 /**
- * The group of a udp link: broadcast, `given` (resolved already), or made from the cluster name. `suffix` ends the
- * messages: 3.x names the interface, 1.x does not.
+ * Returns the multicast group of a udp link: the broadcast address, `given` (already resolved), or an address derived
+ * from the cluster name. `suffix` is appended to error messages: 3.x names the interface, and 1.x does not.
  */
 export function groupOf(
   settings: Settings,
@@ -117,12 +117,12 @@ export function groupOf(
   return given.address
 }
 
-/** Adds the knet values. */
+/** Completes the link drafts with their knet values. */
 export function finishLinks(settings: Settings, drafts: readonly LinkDraft[], token: number): LinkConfiguration[] {
   return drafts.map(draft => ({ ...draft, knet: knetLink(settings, draft.number, token) }))
 }
 
-/** As written or computed. Publishes the two timers, as the daemon does for every transport. */
+/** Returns a link's configured or derived knet values. Publishes the two ping timers in cmap, for every transport. */
 export function knetLink(settings: Settings, link: number, token: number): KnetLinkConfiguration {
   const number = (name: string) => settings.number(linkKey(link, name), `totem.interface.${name}`)
   const given = (name: string) => settings.givenNumber(linkKey(link, name), `totem.interface.${name}`)

@@ -1,5 +1,5 @@
-// Loads a configuration: reads the files, then checks logging, then everything else (spec: config 12.1). The caller
-// provides the access to files, directories and the host; nothing here touches the system.
+// Loads a configuration: reads the files, validates logging, then validates everything else (spec: config 12.1). It
+// performs no I/O itself; the caller provides access to files, directories and the host.
 
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
@@ -16,7 +16,9 @@ import { stateDirectoryOf, validate } from './validate.js'
 import { generationOf } from './wire-choice.js'
 
 export interface LoadOptions {
-  /** The main file. `uidgid.d` (and, for old files, `service.d`) beside it is read too. */
+  /**
+   * The path of the main file. The `uidgid.d` directory next to it is also read, as is `service.d` for legacy files.
+   */
   readonly path: string
   /** Content of a file; throws a system error with a `code`, as `readFileSync` does. */
   readonly read: (file: string) => Uint8Array
@@ -32,13 +34,16 @@ export interface LoadOptions {
   readonly enterDirectory?: (path: string) => void
   /** Receives the values of the files before other values are derived from them, and may change them. */
   readonly afterReading?: (map: ConfigMap) => void
-  /** The text cannot come from corosync 2, or its protocol is fixed: errors do not suggest totem.wire. */
+  /**
+   * Stops errors from suggesting totem.wire, when the file cannot be from corosync 2 or the protocol is already fixed.
+   */
   readonly withoutWireAdvice?: boolean
 }
 
 /**
- * Where the C daemon accepts the files, every value has the bytes that it reads. It refuses most files with no-break
- * spaces and the like, which editors and web pages leave behind; those are read as if they had plain blanks.
+ * Loads and validates the configuration. If the C daemon would accept the files, values are read byte for byte as it
+ * reads them. It rejects most files with no-break spaces and similar characters from editors or web pages; such files
+ * are read as if they had plain spaces.
  */
 export function loadConfiguration(options: LoadOptions): LoadResult {
   if (!configurationFiles(options).some(file => hasOddBlanks(options.read, file))) return loadText(options, asWritten)
@@ -53,7 +58,7 @@ function configurationFiles({ path, list }: LoadOptions): string[] {
   return [path, ...list(ids).map(name => `${ids}/${name}`)]
 }
 
-/** A file or directory in the directory of the main file. */
+/** Returns the path of `name` in the directory of the main file. */
 function besides(path: string, name: string): string {
   return path.slice(0, path.lastIndexOf('/') + 1) + name
 }
@@ -67,7 +72,7 @@ function hasOddBlanks(read: LoadOptions['read'], file: string): boolean {
   }
 }
 
-/** Receives the text of each configuration file and returns the text to read. */
+/** A transformation applied to the text of each configuration file before it is parsed. */
 type Change = (text: string) => string
 
 function loadText(options: LoadOptions, change: Change, state: ReadState = createReadState()): LoadResult {
@@ -90,7 +95,10 @@ function loadText(options: LoadOptions, change: Change, state: ReadState = creat
   }
 }
 
-/** The advice goes with the last problem, so that it is printed once. It leads the help if it solves that problem. */
+/**
+ * Attaches the totem.wire advice to the last problem, so that it is printed once. If setting totem.wire would solve
+ * that problem, the advice comes first in its help text.
+ */
 function withWireAdvice(
   problems: readonly ConfigProblem[],
   state: ReadState,
@@ -100,7 +108,7 @@ function withWireAdvice(
   const last = problems.at(-1)
   const [finding, note] = [oldSettingsFinding(state), wireAdvice(state)]
   if (last === undefined || finding === undefined || note === undefined || options.withoutWireAdvice) return problems
-  // The trial does not check log files and the state directory.
+  // The trial load with wire 2.4 does not check log files or the state directory, so assume that those problems remain.
   const remains =
     /^(logging|system)\./.test(last.key ?? '') ||
     problemsOnWire24(options, change).some(({ help }) => help === last.help)

@@ -1,5 +1,5 @@
-// Finds the node of the nodelist that is this host, and the interface that an old bindnetaddr selects (spec: config 9
-// and 10.1). Pure functions: the caller provides the facts about the host.
+// Finds this host's entry in the nodelist, and the interface that a legacy bindnetaddr selects (spec: config 9 and
+// 10.1). The functions are pure; the caller provides the information about the host.
 
 import { textBytes } from '../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../base/wire/text-file.js'
@@ -19,20 +19,20 @@ export interface HostInterface {
 }
 
 export interface HostInfo {
-  /** The kernel's node name. */
+  /** The host name, as reported by the kernel. */
   readonly hostname: string
   readonly interfaces: readonly HostInterface[]
-  /** The id of the running node; it decides if neither names nor addresses match. */
+  /** The id of the running node, used as a fallback if no name or address matches. */
   readonly nodeId?: number
   /** Numeric addresses of a name, in the order of the resolver; empty when it is unknown. */
   resolve(name: string): readonly string[]
-  /** The name of an address, where reverse resolution was done. */
+  /** Returns the name of an address, if it was reverse-resolved. */
   reverse?(address: string): string | undefined
   userId(name: string): number | undefined
   groupId(name: string): number | undefined
 }
 
-/** The names and link-0 addresses of the nodes, in map order, name before address. */
+/** A node's name or link 0 address. Candidates are listed in cmap order, with the name before the address. */
 export interface NodeCandidate {
   readonly position: number
   readonly text: string
@@ -43,13 +43,13 @@ export function findLocalNode(candidates: readonly NodeCandidate[], host: HostIn
   return findByName(candidates, host) ?? findByResolution(candidates, host)
 }
 
-/** The rules that need no name resolution. */
+/** Finds this host in the nodelist using only the rules that need no name resolution. */
 export function findByName(
   candidates: readonly NodeCandidate[],
   host: Pick<HostInfo, 'hostname' | 'interfaces' | 'reverse'>,
 ): number | undefined {
   const equal = (text: string) => candidates.find(candidate => candidate.text === text)?.position
-  // The whole name, then without its last label, and so on.
+  // Try the full host name, then strip one trailing label at a time.
   for (let name = host.hostname; name !== ''; ) {
     const found = equal(name)
     if (found !== undefined) return found
@@ -83,8 +83,8 @@ function firstLabel(name: string): string {
 }
 
 /**
- * The interface that a bindnetaddr means: the one with exactly this address, else the first IPv4 one whose network
- * contains it. IPv6 needs the exact address.
+ * Returns the interface that a bindnetaddr selects: the one with exactly this address, or else the first IPv4 interface
+ * whose network contains it. IPv6 requires the exact address.
  */
 export function matchInterface(bindnetaddr: string, interfaces: readonly HostInterface[]): HostInterface | undefined {
   const wanted = addressBytes(bindnetaddr)
@@ -100,13 +100,15 @@ export function matchInterface(bindnetaddr: string, interfaces: readonly HostInt
 /** The names that must be resolved before a file can be checked. */
 export interface NamesToResolve {
   readonly names: readonly string[]
-  /** Those of `names` that only serve to find this host in the nodelist; undefined when it is found already. */
+  /**
+   * The subset of `names` needed only to find this host in the nodelist. Undefined if the host is already identified.
+   */
   readonly nodeNames?: readonly string[]
-  /** Whether the names of the host's own addresses matter. */
+  /** True if the host's own addresses must be reverse-resolved. */
   readonly reverse: boolean
 }
 
-/** Never throws, whatever the bytes. */
+/** Lists the names in a configuration file that need resolving. Never throws, even on invalid input. */
 export function namesToResolve(file: Uint8Array, host: Pick<HostInfo, 'hostname' | 'interfaces'>): NamesToResolve {
   const text = withPlainBlanks(textFileText(file))
   const addresses = new Set<string>()

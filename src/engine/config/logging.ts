@@ -1,6 +1,5 @@
-// The logging part of the configuration (spec: config 7 and 16.2): words checked in the order of the reference,
-// everything inherited filled in, so that the log system only has to look values up. Log files are opened by the
-// caller's hook.
+// Reads the logging configuration (spec: config 7 and 16.2). Values are validated in the same order as in the C engine,
+// and inherited values are filled in, so the logger only has to look them up. The caller's hook opens log files.
 
 import type { LogLevel } from '../../base/log-types.js'
 import { errorNumber, errorText } from './errors.js'
@@ -15,7 +14,7 @@ export const SUBSYSTEM_NAME_MAX = 63
 
 const SUBSYS_PREFIX = 'logging.logger_subsys.'
 
-/** The keys that only the top level has, then the ones that sections may repeat; both in the order of the table. */
+/** Keys allowed only at the top level, then keys that subsystem sections may override. Both are in schema order. */
 const TOP_KEYS = ['fileline', 'function_name', 'timestamp', 'blackbox']
 const LEVEL_KEYS = SCHEMA.filter(
   schema => /^logging\.[a-z_]+$/.test(schema.path) && !TOP_KEYS.includes(schema.path.slice('logging.'.length)),
@@ -56,7 +55,7 @@ export function readLogging(settings: Settings, openLogFile?: (path: string) => 
       )
     }
     const level = readLevel(settings, prefix, openLogFile)
-    // There is one facility for all subsystems. Each section sets it; without the key, to the default.
+    // All subsystems share one syslog facility. Each section overwrites it, with the default if the key is absent.
     syslogFacility = level.facility ?? settings.default('logging.syslog_facility')
     subsystems.set(name, merge(level, inherited(top, global)))
   }
@@ -141,7 +140,10 @@ function readLevel(settings: Settings, prefix: string, openLogFile?: (path: stri
   return level
 }
 
-/** What a section inherits: everything but `debug`, which it resets. The priorities are those without debug. */
+/**
+ * Returns the settings that a subsystem section inherits: all but `debug`, which is reset and does not raise
+ * priorities.
+ */
 function inherited(top: Level, global: SubsystemLogging): SubsystemLogging {
   return {
     ...global,
@@ -194,7 +196,7 @@ function checkWord(settings: Settings, key: string, schema: KeySchema): void {
   fail(settings, key, rule.reason, `use one of: ${rule.words.join(', ')}`)
 }
 
-/** 3.1 exits 7 here, 1.4 exited 8. */
+/** Fails with a logging error. Corosync 3.1 exits with status 7 for these, and 1.4 with status 8. */
 function fail(settings: Settings, key: string, reason: string, help: string): never {
   const exitCode = settings.legacy ? ExitCode.CONFIGURATION : ExitCode.LOGGING
   settings.fail(key, `parse error in config: ${reason}.`, help, exitCode, 'logging')

@@ -1,6 +1,6 @@
-// The configuration map: typed values under dotted keys, iterated in byte order of the keys (spec: services 7.2). Only
-// the store: reading files, tracking changes, read-only keys and the client protocol are elsewhere. A `str` may contain
-// bytes that are not valid UTF-8: see base/wire/text.ts.
+// The configuration map: typed values under dotted keys, iterated in byte order of the keys (spec: services 7.2). This
+// is only the store; file parsing, change tracking, read-only keys and the client protocol are elsewhere. A `str` may
+// contain bytes that are not valid UTF-8: see base/wire/text.ts.
 
 import { textLength } from '../../base/wire/text.js'
 
@@ -18,7 +18,7 @@ export type MapType = MapValue['type']
 
 export const KEY_LENGTH_MIN = 3
 export const KEY_LENGTH_MAX = 255
-/** Bytes of a string (its terminator not counted) or binary value. */
+/** The maximum size of a string (excluding its terminator) or binary value, in bytes. */
 export const VALUE_LENGTH_MAX = 16384
 
 export const INTEGER_RANGE: Readonly<Record<IntegerType, readonly [number, number]>> = {
@@ -56,8 +56,8 @@ export class SortedKeys {
   }
 
   /**
-   * The first key behind `after` (or the first of all) that starts with `prefix`. An iterator that keeps only its last
-   * key holds its position whatever is added or deleted meanwhile.
+   * Returns the first key with this prefix that sorts after `after`, or the first such key if `after` is omitted. An
+   * iterator that stores only its last key therefore keeps its position when keys are added or deleted.
    */
   next(prefix = '', after?: string): string | undefined {
     let at = this.#lowerBound(after === undefined || after < prefix ? prefix : after)
@@ -66,7 +66,7 @@ export class SortedKeys {
     return key?.startsWith(prefix) ? key : undefined
   }
 
-  /** A copy of those that start with `prefix`, in order. */
+  /** Returns a sorted copy of the keys that start with `prefix`. */
   list(prefix = ''): string[] {
     const found: string[] = []
     for (let at = this.#lowerBound(prefix); at < this.#sorted.length; at++) {
@@ -89,7 +89,7 @@ export class SortedKeys {
   }
 }
 
-/** Plain data, small numbers of keys (hundreds): a hash for access, a sorted list for iteration. */
+/** A typed key-value store for hundreds of keys, with a hash table for lookup and a sorted list for iteration. */
 export class ConfigMap {
   readonly #values = new Map<string, MapValue>()
   readonly #sorted = new SortedKeys()
@@ -119,7 +119,7 @@ export class ConfigMap {
     return 'created'
   }
 
-  /** Returns whether the key existed. */
+  /** Deletes a key, and returns whether it existed. */
   delete(key: string): boolean {
     if (!this.#values.delete(key)) return false
     this.#sorted.remove(key)
@@ -154,7 +154,7 @@ export class ConfigMap {
   }
 }
 
-/** Whether the map takes this value. */
+/** Whether a value is within the range or size limit of its type. */
 export function isMapValue(value: MapValue): boolean {
   switch (value.type) {
     case 'i64':

@@ -1,5 +1,5 @@
-// Keys of a valid file that have no effect, always or with the other settings of that file. In: the settings and what
-// the validation chose. Out: a row with the reason for each such key, in the table of `-t -v`.
+// Finds keys in a valid file that have no effect, either always or in combination with the file's other settings. In:
+// the settings and the results of validation. Out: a row in the `-t -v` table with the reason for each such key.
 
 import { findStoredKey, isSecret } from './keys.js'
 import type { MapValue } from './map.js'
@@ -17,10 +17,10 @@ interface Choices {
 /** The first rule that applies to a key gives the reason. */
 type Rule = readonly [keys: RegExp, applies: boolean, reason: string]
 
-/** Other programs read these from the map. */
+/** Keys that the daemon does not use, but that clients read from cmap. */
 const FOR_OTHER_PROGRAMS = /^(nodelist\.node\.|logging\.logging_daemon\.|resources\.process\..+\.poll_period)/
 
-/** `written`: the values of the files, before the validation replaced some. */
+/** Adds the rows. `written` holds the values as they appear in the files, before validation replaced any. */
 export function noteKeysWithoutEffect(
   settings: Settings,
   written: ReadonlyMap<string, MapValue>,
@@ -74,7 +74,7 @@ function transportRules(settings: Settings, { wire, transport, usesKey }: Choice
   ]
 }
 
-/** Files with a nodelist, and files without one. */
+/** Returns the rules that depend on whether the file has a nodelist. */
 function styleRules(settings: Settings, { wire, transport, services }: Choices): Rule[] {
   const { legacy, origins, map } = settings
   const local = `nodelist.node.${map.getNumber('nodelist.local_node_pos', 'u32')}.`

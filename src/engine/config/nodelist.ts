@@ -1,5 +1,5 @@
-// Files with a nodelist: determines this node, the links and the members (spec: config 10 and 12.1, steps 8 to 15). The
-// checks are in the order of the reference; the first one that fails stops the start.
+// Determines the local node, the links and the members from a nodelist (spec: config 10 and 12.1, steps 8 to 15). The
+// checks run in the same order as in the C engine, and the first failure aborts startup.
 
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
 import { generateNodeId, type ResolvedAddress, resolveAddress } from './addresses.js'
@@ -20,9 +20,9 @@ import { findLocalNode, type HostInfo, matchInterface, type NodeCandidate } from
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { ConfiguredMember, IpVersion, Transport } from './types.js'
 
-/** Node ids of knet stay below this. */
+/** Knet node ids must be less than this. */
 const KNET_NODE_ID_LIMIT = 65536
-/** As few nodes as survive the loss of one. */
+/** The minimum number of replicas that tolerates the loss of one. */
 const SAFE_KEEPERS = 3
 
 interface NodeEntry {
@@ -36,7 +36,7 @@ interface NodeEntry {
 
 interface NodelistDraft {
   readonly network: ConfiguredNetwork
-  /** Steps 14 and 15, which come after the timers. */
+  /** Runs validation steps 14 and 15, which come after the timer checks. */
   readonly finish: () => void
 }
 
@@ -102,10 +102,10 @@ export function readNodelist(
   if (local !== undefined) localNodeId(settings, transport, local, bound)
   for (const node of nodes) readNode(settings, transport, node, ipVersion, host)
 
-  // Step 11.
+  // Step 11: warn about legacy keys.
   warnAboutOldStyle(settings, bindGiven && settings.generation === '3')
 
-  // Step 12: links.
+  // Step 12: validate the links.
   const links = configuredLinks(nodes, described)
   if (links.length === 0) {
     settings.fail(
@@ -296,7 +296,7 @@ function checkLink(
   const suffix = ` for interface ${link}`
   const family = own?.family ?? 4
   const broadcast = isBroadcast(settings, link, transport)
-  // A link that only other nodes have gets no defaults.
+  // A link that is configured only on other nodes gets no default address or port.
   if (!described.includes(link)) {
     settings.fail(
       undefined,
@@ -413,7 +413,7 @@ function checkNodes(
   checkSharedState(settings, nodes)
 }
 
-/** What programs share needs a node that keeps it, and three of them to survive one. */
+/** Checks shared_state: the coordination services need at least one replica, and three to tolerate a failure. */
 function checkSharedState(settings: Settings, nodes: readonly NodeEntry[]): void {
   const keyOf = ({ position }: NodeEntry) => `nodelist.node.${position}.shared_state`
   const keeping = nodes.filter(node => settings.given(keyOf(node)) !== 'no')

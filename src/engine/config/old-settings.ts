@@ -1,5 +1,5 @@
-// Recognises a file that was written for corosync 1.x or 2.x and does not name its protocol. Such a node cannot join a
-// ring of 2.x, whether the file is valid or not. In: what was read of the file. Out: the advice to set totem.wire.
+// Detects a file that was written for corosync 1.x or 2.x but does not set totem.wire. A node with such a file cannot
+// join a 2.x ring, even if the file is valid. In: the parsed file. Out: advice to set totem.wire.
 
 import { asksForEncryption } from './clear-text.js'
 import { meantKey } from './keys.js'
@@ -8,11 +8,11 @@ import type { ReadState } from './read.js'
 /** Corosync 3 ignores these keys. */
 const OLD_KEY =
   /^(totem\.(rrp_\w+|vsftype|threads|crypto_type|crypto_accept|nodeid|interface\.(ringnumber|\d+\.(bindnetaddr|member\.0)))|compatibility|qb\.ipc_type|service\.name|(aisexec|event)\..+|quorum\.(disallowed|quorumdev_poll))$/
-/** Without totem.transport these mean udp, the default before corosync 3. */
+/** Without totem.transport, these keys imply udp, the default transport before corosync 3. */
 const MULTICAST_KEY = /^totem\.interface\.\d+\.(mcastaddr|broadcast)$/
 /** Only corosync 3 has these keys. */
 const KNET_KEY = /^totem\.(link_mode|(interface\.\d+\.)?knet_\w+)$/
-/** Enough to recognise the file by. */
+/** The maximum number of legacy settings to list in the message. */
 const SHOWN_MAX = 3
 
 export const SET_WIRE = 'the other nodes run corosync 2, add "wire: 2.4" to the totem section'
@@ -22,7 +22,10 @@ export function wireAdvice(state: ReadState): string | undefined {
   return finding === undefined ? undefined : `${finding} If ${SET_WIRE}.`
 }
 
-/** Undefined if the file names its protocol or knet, or has no old settings. */
+/**
+ * Describes the file's legacy settings. Returns undefined if there are none, or if the file sets totem.wire or uses
+ * knet.
+ */
 export function oldSettingsFinding(state: ReadState): string | undefined {
   if (state.wire !== undefined || state.map.getString('totem.transport') === 'knet') return undefined
   const found = [...new Set(oldSettings(state))]
@@ -50,14 +53,14 @@ function oldSettings({ map, origins }: ReadState): string[] {
   return found
 }
 
-/** False if another node has an id, or a key is a misspelled nodeid: the id is then missing by mistake. */
+/** Whether the nodelist omits node ids on purpose. False if any node has a nodeid, even a misspelled one. */
 function reliesOnGeneratedIds(keys: readonly string[]): boolean {
   const inNodes = keys.filter(key => key.startsWith('nodelist.node.')).map(key => key.replace(/\.\d+\./, '.'))
   const hasId = inNodes.some(key => meantKey(key) === 'nodelist.node.nodeid')
   return inNodes.includes('nodelist.node.ring0_addr') && !hasId && !keys.some(key => KNET_KEY.test(key))
 }
 
-/** As it is written in the file. */
+/** Returns a key's name as it is written in the file. */
 function shortName(key: string): string {
   if (key.endsWith('.member.0')) return 'memberaddr'
   return key.startsWith('totem.') ? key.slice(key.lastIndexOf('.') + 1) : key

@@ -1,6 +1,6 @@
-// Turns the parser's events into the configuration map (spec: config 3): adds the positions of nodes, the link numbers
-// of interfaces, the names of members and logging sections, and the types of values. It also records where each key was
-// written. Knows the table of keys, but not how values depend on each other.
+// Turns parser events into the configuration map (spec: config 3). Adds node positions, link numbers, and the names of
+// members and logging sections to the keys, converts values to their types, and records where each key was written. It
+// uses the schema, but does not check dependencies between values.
 
 import { addressCorrection } from './address-text.js'
 import { type ConfigEvent, type ItemEvent, type ParsedText, parseText } from './grammar.js'
@@ -19,12 +19,12 @@ export interface IdResolver {
 export interface ReadState {
   readonly map: ConfigMap
   readonly origins: Map<string, Place>
-  /** In the order of the files; the C daemon would report the first one. */
+  /** The problems found, in file order. The C daemon would report only the first. */
   readonly problems: ConfigProblem[]
   readonly warnings: ConfigWarning[]
   readonly services: ServiceDeclaration[]
   legacy: boolean
-  /** `totem.wire`, which decides about the words of other keys. */
+  /** The value of `totem.wire`, which determines the valid values of some other keys. */
   wire: string | undefined
 }
 
@@ -63,7 +63,10 @@ export function readServiceFile(state: ReadState, file: string, bytes: Uint8Arra
   collectServices(state, file, parseText(bytes).events)
 }
 
-/** Old style: an interface with a bindnetaddr or members, and no node with an address (spec: config 9). */
+/**
+ * Whether the file is in legacy style: an interface has bindnetaddr or members, and no node has an address (spec:
+ * config 9).
+ */
 export function isLegacy(events: readonly ConfigEvent[]): boolean {
   const path: string[] = []
   let interfaces = false
@@ -103,7 +106,7 @@ function collectServices(state: ReadState, file: string, events: readonly Config
   }
 }
 
-/** As corosync 1.x reads it: `1 # the system starts it` is 1. */
+/** Parses the leading digits and ignores the rest, as corosync 1.x does: `1 # the system starts it` is 1. */
 function leadingNumber(text: string): number {
   return Number(/^\s*\+?(\d+)/.exec(text)?.[1] ?? 0)
 }
@@ -184,7 +187,7 @@ class Reader {
 
   #open(name: string): void {
     const outer = this.#sections[this.#sections.length - 1]
-    // 1.x also calls the section `network`.
+    // Corosync 1.x also accepts `network` as the name of the totem section.
     const own = outer === undefined && this.#state.legacy && name === 'network' ? 'totem' : name
     const path = outer === undefined ? own : `${outer.path}.${own}`
     const role = this.#kind === 'uidgid' && path !== 'uidgid' ? 'plain' : (ROLES[path] ?? 'plain')
@@ -257,8 +260,8 @@ class Reader {
   }
 
   /**
-   * It chooses the link in files without a nodelist, and with the protocols of 1.4 and 2.4. Corosync 3 stores it like
-   * any unknown key.
+   * Handles ringnumber, which selects the link in legacy files and with the 1.4 and 2.4 protocols. Corosync 3 stores it
+   * like any unknown key.
    */
   #ring(section: Section, event: ItemEvent, item: Pending): void {
     this.#store(`${section.path}.ringnumber`, item)
@@ -334,7 +337,7 @@ class Reader {
     }
     const prefix = `totem.interface.${section.link ?? (hasRings ? ring : 0)}.`
     for (const item of section.pending) this.#store(prefix + item.key, item)
-    // The reference builds the list from its end: the last member of the file is number 0.
+    // The C engine numbers members in reverse: the last member in the file is number 0.
     for (let i = 0; i < section.members.length; i++) {
       this.#store(`${prefix}member.${i}`, section.members[section.members.length - 1 - i]!)
     }
@@ -392,7 +395,10 @@ class Reader {
   }
 }
 
-/** Whether any value of this key is accepted. Addresses are checked, and commands and secrets may contain anything. */
+/**
+ * Whether this key's value is unvalidated free text. Excludes addresses, which are validated, and commands and secrets,
+ * which may contain anything.
+ */
 function isFreeText(key: string): boolean {
   const schema = findStoredKey(key)
   if (schema === undefined || schema.use === 'silent' || schema.words !== undefined) return false

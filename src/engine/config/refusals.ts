@@ -1,5 +1,5 @@
-// Settings of a valid file that are not supported, so that the daemon does not start (-t accepts them), and 1.x keys
-// that are ignored with a warning (spec: config 9).
+// Finds unsupported settings in a valid file, which prevent the daemon from starting, and 1.x keys that are ignored
+// with a warning (spec: config 9).
 
 import { type CryptoRequest, withoutEncryption } from './crypto.js'
 import { ExitCode } from './exit-codes.js'
@@ -9,7 +9,7 @@ import type { ConfiguredNetwork } from './links.js'
 import type { Settings } from './settings.js'
 import type { LinkConfiguration, SchedulingConfiguration, ServiceDeclaration, StartRefusal, WireName } from './types.js'
 
-/** Services that every daemon has, by the names that old files use. */
+/** The built-in services, under the names that legacy files use. */
 export const BUILT_IN_SERVICES = [
   'corosync_evs',
   'corosync_cfg',
@@ -38,7 +38,7 @@ export function collectRefusals(
     refusals.push({ ...settings.problem(key, message, help), key, exitCode })
 
   if (network.transport !== 'knet' && wire === '3') {
-    // In files with a nodelist, both settings without knet have already failed the validation.
+    // Files with a nodelist never get here with encryption or a second ring: validation has already rejected them.
     if (crypto !== undefined) {
       const left = settings.origins.has(crypto.because) ? '' : ' (on by default in files without a nodelist)'
       const message = `${crypto.because}${left}: the protocol of corosync 3 does not encrypt with the transports udp and udpu`

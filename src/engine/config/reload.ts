@@ -1,6 +1,6 @@
-// Reloads the file while the daemon is running (spec: config 13). Keys that cannot change keep their values from the
-// start, and the other keys are checked together with those. In: the file, the configuration at the start. Out: the
-// values of the file and the derived ones, or why the file is not usable. Applies nothing.
+// Rereads the file while the daemon is running (spec: config 13). Non-reloadable keys keep their startup values, and
+// the other keys are validated against those. In: the file and the startup configuration. Out: the file's values and
+// the derived values, or the reason why the file is unusable. The caller applies the result.
 
 import { isDeepStrictEqual } from 'node:util'
 import { unchangeableKeys } from './keys.js'
@@ -17,15 +17,15 @@ export type Reread =
       readonly derived: readonly Entry[]
       readonly configuration: Configuration
     }
-  /** `readable`: the syntax is valid, but not the configuration; `problem` is then a complete sentence. */
+  /** `readable` is true if the syntax is valid but the configuration is not; `problem` is then a complete sentence. */
   | { readonly ok: false; readonly readable: boolean; readonly problem: string }
 
-/** Keys from the start that a reload deletes for good, as in the C daemon. */
+/** Keys derived at startup that a reload deletes permanently, as in the C daemon. */
 const START_ONLY_PREFIX = 'totem.interface.'
 
 const CRYPTO_KEY = /^totem\.(secauth|crypto_|key)/
 
-/** Like loading at the start, except that the state directory is not checked. */
+/** Loads the configuration as at startup, but without checking the state directory. */
 export function rereadConfiguration(options: LoadOptions, start: Configuration): Reread {
   const file = new ConfigMap()
   const result = loadConfiguration({
@@ -57,7 +57,7 @@ function invalid(problem: string, what = 'Configuration'): Reread {
   return { ok: false, readable: true, problem: `${what} is not valid: ${problem}` }
 }
 
-/** Why the running daemon cannot use this configuration, if so. */
+/** Returns the reason why the running daemon cannot switch to this configuration, or undefined if it can. */
 function obstacleTo(configuration: Configuration, start: Configuration): string | undefined {
   if (configuration.legacy !== start.legacy) {
     return start.legacy
@@ -86,7 +86,7 @@ function entries(map: ConfigMap): Entry[] {
   return map.keys().map(key => [key, map.get(key)!])
 }
 
-/** One line, in the words of the C daemon. */
+/** Formats a parser problem as one line, in the C daemon's wording. */
 function problemText(problem: ConfigProblem): string {
   const { message } = problem
   return problem.line > 0 ? `parser error: ${place(problem)}: ${message}` : message

@@ -17,15 +17,15 @@ import type {
   StartRefusal,
 } from './types.js'
 
-/** A line to print: as a line of the log (subsystem MAIN), or bare when it has no level. */
+/** A line of output. With a level, it is formatted as a log line of subsystem MAIN; otherwise it is printed as is. */
 export interface ReportLine {
   readonly level?: LogLevel
   readonly text: string
 }
 
 /**
- * The output of `-t` for a valid file. Warnings, advice and what prevents the start are always shown; the last line
- * follows the logging settings, as in the C daemon.
+ * Returns the output of `-t` for a valid file. Warnings, advice and startup blockers are always shown; the last line
+ * depends on the logging settings, as in the C daemon.
  */
 export function successLines(configuration: Configuration): ReportLine[] {
   const { logging, warnings, refusals, availability } = configuration
@@ -41,7 +41,7 @@ export function successLines(configuration: Configuration): ReportLine[] {
   return [...warningLines(warnings), ...notices, ...(reachesStderr(logging, end.level) ? [end] : [])]
 }
 
-/** What is wrong with the file of the applications. */
+/** Formats the problems found in amf.conf. */
 export function amfProblemLines(availability: AvailabilityConfiguration | undefined): ReportLine[] {
   return (availability?.problems ?? []).flatMap(problem => {
     const [message = '', ...details] = problemLines(problem)
@@ -74,7 +74,7 @@ export function failureLines(result: LoadResult & { ok: false }): ReportLine[] {
   return lines
 }
 
-/** The C daemon's message, then, indented, the position and the correction. */
+/** Formats a problem: the C daemon's message, followed by indented lines with the position and the fix. */
 export function problemLines(problem: ConfigProblem): string[] {
   const where = position(problem)
   const advice = [...(problem.note === undefined ? [] : [`    note: ${problem.note}`]), `    help: ${problem.help}`]
@@ -98,7 +98,7 @@ function warningLines(warnings: readonly ConfigWarning[]): ReportLine[] {
   return warnings.map(({ message }) => warning(message))
 }
 
-/** Standard error follows to_stderr and the priority of the log file. */
+/** Whether a message reaches standard error, which depends on to_stderr and logfile_priority. */
 function reachesStderr(logging: LoggingConfiguration, level: LogLevel): boolean {
   const limit = (logging.subsystems.get('MAIN') ?? logging.global).fileLevel
   return logging.toStderr && LOG_LEVELS.indexOf(level) <= LOG_LEVELS.indexOf(limit)

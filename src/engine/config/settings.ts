@@ -1,5 +1,5 @@
-// Values of the map combined with the defaults of one generation: the effective value of a key and its origin. All code
-// after the parser uses this, so that defaults are in the schema table only.
+// Combines the configuration map with the defaults of one corosync version, to give each key's effective value and
+// origin. All code after the parser reads values through this class, so defaults exist only in the schema.
 
 import { addressCorrection } from './address-text.js'
 import { ExitCode } from './exit-codes.js'
@@ -18,9 +18,9 @@ import {
   type ValueOrigin,
 } from './types.js'
 
-/** In front of most messages of the validation (spec: config 12.1). */
+/** The prefix of most validation error messages (spec: config 12.1). */
 export const PARSE_ERROR = 'parse error in config: '
-/** This host is not in the nodelist. */
+/** The error message for a host that is not in the nodelist. */
 export const NO_LOCAL_NODE = 'No valid name found for local host'
 
 export class Settings {
@@ -41,12 +41,12 @@ export class Settings {
     this.file = file
   }
 
-  /** The text in the file, or undefined. */
+  /** Returns the key's text from the file, or undefined if it is not set. */
   given(key: string): string | undefined {
     return this.map.getString(key)
   }
 
-  /** The text in the file, or the default. */
+  /** Returns the key's text from the file, or its default. */
   text(key: string): string {
     return this.map.getString(key) ?? this.default(key)
   }
@@ -55,7 +55,10 @@ export class Settings {
     return defaultOf(schemaOf(key), this.generation)
   }
 
-  /** The number in the file; undefined when it is missing, or 0 where 0 stands for the default. */
+  /**
+   * Returns the key's number from the file. Returns undefined if it is not set, or if it is 0 and 0 selects the
+   * default.
+   */
   givenNumber(key: string, path = key): number | undefined {
     const schema = schemaOf(path)
     if (schema.type === 'str' || schema.type === 'u64') return undefined
@@ -63,7 +66,7 @@ export class Settings {
     return value === 0 && schema.zeroIsDefault ? undefined : value
   }
 
-  /** The number in the file, or the default of the table, which has to be one. */
+  /** Returns the key's number from the file, or its default. Throws if the default is computed rather than a number. */
   number(key: string, path = key): number {
     const value = this.givenNumber(key, path) ?? Number(this.default(path))
     if (Number.isNaN(value)) throw new Error(`the default of ${path} is computed, not a number`)
@@ -81,7 +84,7 @@ export class Settings {
     return place === undefined ? { kind: 'default' } : { kind: 'file', place }
   }
 
-  /** The same for a number, where 0 in the file may mean the default. */
+  /** Returns the origin of a numeric value, treating a 0 that selects the default as not set. */
   numberOrigin(key: string, path = key): ValueOrigin {
     return this.givenNumber(key, path) === undefined ? { kind: 'default' } : this.origin(key)
   }
@@ -91,7 +94,7 @@ export class Settings {
     return place ?? { file: this.file, line: 0, column: 0 }
   }
 
-  /** A line of the table that `-t -v` prints. */
+  /** Adds a row to the table that `-t -v` prints. */
   note(key: string, value: string | number, origin: ValueOrigin = this.origin(key)): void {
     this.effective.push({ key, value: String(value), origin })
   }
@@ -122,7 +125,7 @@ export class Settings {
     throw new InvalidConfiguration([this.problem(key, message, help, stage)], exitCode)
   }
 
-  /** Adds a value to the map that is not in the file. */
+  /** Adds a derived value to the map. */
   write(key: string, value: MapValue): void {
     const result = this.map.set(key, value)
     if (result === 'bad name' || result === 'bad value') throw new Error(`${result}: ${key}`)

@@ -1,24 +1,28 @@
-// Decides whether a replicated service commits with a majority of its voters or follows the cluster's quorum, and says
-// what each set-up can lose (docs/how-to/two-nodes.md). In: how the file lists its nodes, and its quorum section. Out:
-// rules and texts. The daemon, `corosync -t` and the library all use it, so they cannot disagree.
+// Decides whether a replicated service commits with a majority of its voters or follows the cluster's quorum, and
+// describes what each setup can lose (docs/how-to/two-nodes.md). In: the file's node list and quorum section. Out:
+// commit rules and messages. The daemon, `corosync -t` and the library all use this module, so they always agree.
 
 import type { MapValue } from './map.js'
 import { PARSE_ERROR, type Settings } from './settings.js'
 import type { Configuration } from './types.js'
 
 export const SHARED_STATE_KEY = 'quorum.shared_state'
-/** Followed by `N.addr`, and by `N.nodeid` if the file determines it: the member list of an old file, resolved. */
+/**
+ * The cmap prefix of a legacy file's resolved member list. Keys end in `N.addr` and, if the id is known, `N.nodeid`.
+ */
 export const MEMBER_LIST = 'runtime.config.member.'
 
 /** The smallest number of voters whose majority survives the loss of one. */
 const FAULT_TOLERANT_VOTERS = 3
 
 export interface SharedStateSetup {
-  /** `members`: the member list of an old file. `none`: an old file for multicast or broadcast. */
+  /**
+   * How the file lists nodes: `members` is a legacy member list, and `none` is a legacy multicast or broadcast file.
+   */
   readonly list: 'nodelist' | 'members' | 'none'
-  /** Listed nodes without `shared_state: no`. */
+  /** The number of listed nodes that do not have `shared_state: no`. */
   readonly voters: number
-  /** Has the keys of the quorum section. */
+  /** A map that contains the keys of the quorum section. */
   readonly map: { get(key: string): MapValue | undefined }
 }
 
@@ -30,7 +34,7 @@ function setting({ map }: SharedStateSetup, key: string): MapValue['value'] | un
   return map.get(key)?.value
 }
 
-/** Undefined if the service cannot run with this file; `refusalText` says why. */
+/** Returns a service's commit rule, or undefined if it cannot run with this file; `refusalText` gives the reason. */
 export function commitRule(setup: SharedStateSetup, kind: ServiceKind): CommitRule | undefined {
   const { list, voters } = setup
   const majority = list === 'none' ? undefined : 'majority'
@@ -55,7 +59,7 @@ export function listsVoters({ list, voters }: SharedStateSetup): boolean {
 
 export function refusalText(setup: SharedStateSetup): string {
   const mode = setting(setup, SHARED_STATE_KEY) ?? 'auto'
-  // A C daemon accepts any value.
+  // The value can be invalid, because a C daemon does not validate this key.
   if (mode !== 'auto' && mode !== 'majority') return `${SHARED_STATE_KEY} is "${mode}": use auto, majority or follow`
   return 'it needs a configuration with a nodelist or a member list, or "shared_state: follow" in the quorum section'
 }
@@ -79,7 +83,7 @@ function letsOneContinue(setup: SharedStateSetup): boolean {
   return hasProvider(setup) && (Boolean(hasArbiter) || splitCause(setup) !== undefined)
 }
 
-/** The risks for services of these kinds if they follow the quorum, as text. */
+/** Describes the risks for services of these kinds when they follow the cluster's quorum. */
 export function lossText(setup: SharedStateSetup, kinds: readonly ServiceKind[]): string {
   const cause = splitCause(setup)
   if (cause === undefined) {
@@ -105,7 +109,7 @@ export function sharedStateSetup({ legacy, members, legacyWire, map }: Configura
   return { list: 'nodelist', voters: members.length - nonVoters.length, map }
 }
 
-/** Which services follow the quorum, and what they can lose. Undefined if none does. */
+/** Returns a notice of which services follow the cluster's quorum and what they can lose, or undefined if none does. */
 export function followingNotice(setup: SharedStateSetup): string | undefined {
   const kinds = (['coordination', 'sa locks', 'sa data'] as const).filter(kind => commitRule(setup, kind) === 'quorum')
   const [widest] = kinds
@@ -118,7 +122,7 @@ export function followingNotice(setup: SharedStateSetup): string | undefined {
   return `${subject}, if used, follow the cluster's quorum. ${lossText(setup, kinds)}`
 }
 
-/** Suggests the key if locks and maps would survive the loss of a node with it, and do not without it. */
+/** Suggests `shared_state: follow` if locks and maps would tolerate a node failure only with that setting. */
 export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
   const { list, voters } = setup
   const fits = list === 'none' || (voters === 2 && (list === 'members' || letsOneContinue(setup)))
@@ -131,7 +135,9 @@ export function sharedStateAdvice(setup: SharedStateSetup): string | undefined {
     : `${subject} stop while one of the two nodes is down. With ${key}, a node that has quorum continues.${risk}`
 }
 
-/** `memberCount`: the length of an old file's member list. */
+/**
+ * Rejects `shared_state: majority` in a file that lists no nodes. `memberCount` is the length of a legacy member list.
+ */
 export function checkSharedStateKey(settings: Settings, memberCount: number): void {
   if (!settings.legacy || memberCount > 0 || settings.given(SHARED_STATE_KEY) !== 'majority') return
   settings.fail(
@@ -141,7 +147,10 @@ export function checkSharedStateKey(settings: Settings, memberCount: number): vo
   )
 }
 
-/** The keys under MEMBER_LIST. The list in `totem.interface` may have names, and a reload deletes it. */
+/**
+ * Returns the cmap entries under MEMBER_LIST. The list in `totem.interface` cannot be used instead: it may contain host
+ * names, and a reload deletes it.
+ */
 export function memberListEntries(configuration: Configuration): [string, MapValue][] {
   const { legacy, legacyWire, members, localAddress, nodeId } = configuration
   if (!legacy) return []

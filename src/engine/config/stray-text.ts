@@ -1,14 +1,14 @@
-// What people write around a value although the file has no such syntax: comments behind it, quotes, a semicolon,
-// invisible characters. All of it is part of the value, as in the C daemon. In: a value. Out: what is wrong with it and
-// what to do. Must not know: keys.
+// Detects text around a value for which corosync.conf has no syntax: trailing comments, quotes, a semicolon, or
+// invisible characters. As in the C daemon, such text becomes part of the value. In: a value, without its key. Out: the
+// problem and its fix.
 
 import { nameOfOddBlank } from '../../base/wire/text-file.js'
 
-/** `5000 # ms`, `knet // one link`, `knet ; one link` */
+/** Matches trailing comments, as in `5000 # ms`, `knet // one link` and `knet ; one link`. */
 const COMMENT = /(?:^|[ \t])(?:#|(?:\/\/|;)(?:[ \t]|$))/
 const QUOTED = /^["'\u2018-\u201f\u00ab].*["'\u2018-\u201f\u00bb]$/su
 
-/** What in the value does not belong to it, and the correction; undefined if there is nothing. */
+/** Describes stray text in a value and how to fix it. Returns undefined if there is none. */
 export function strayText(value: string): string | undefined {
   const odd = nameOfOddBlank(value)
   if (odd !== undefined) return `the value contains ${odd}, which is invisible: type the value again`
@@ -18,7 +18,7 @@ export function strayText(value: string): string | undefined {
   return undefined
 }
 
-/** The correction of a refused value: what does not belong to it comes first. */
+/** Returns the help text for a rejected value, prefixed with advice about any stray text in it. */
 export function helpFor(value: string | undefined, help: string): string {
   const stray = value === undefined ? undefined : strayText(value)
   return stray === undefined ? help : `${stray}; ${help}`

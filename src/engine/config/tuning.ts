@@ -1,6 +1,6 @@
-// Derives the timers and log settings from the current map (spec: config 11.1 and 13.4): programs may write totem.token
-// and similar keys at run time. In: the map, the fixed settings. Out: the parameters of the ring and the keys that show
-// them, or why they are not usable. Applies nothing.
+// Derives the timers and log settings from the current cmap (spec: config 11.1 and 13.4), because clients may write
+// totem.token and similar keys at run time. In: the map and the fixed settings. Out: the ring parameters and the keys
+// that publish them, or the reason why they are invalid. The caller applies the result.
 
 import type { TotemParameters } from '../totem/parameters.js'
 import { checkTimers, deriveTimers, frameMtu, publishTimers, totemParameters } from './derive.js'
@@ -29,7 +29,7 @@ export interface TuningFacts {
   /** The effective totem.netmtu. */
   readonly netMtu: number
   readonly defaults: DefaultsGeneration
-  /** An old-style file: it has members instead of nodes. */
+  /** True for a legacy file, which has a member list instead of a nodelist. */
   readonly legacy: boolean
 }
 
@@ -38,17 +38,17 @@ export type Tuning =
       readonly ok: true
       readonly totem: TotemParameters
       readonly blockUnlistedIps: boolean
-      /** Only with transport knet. */
+      /** The knet settings. Present only with the knet transport. */
       readonly knet?: KnetTuning
-      /** The keys below runtime.config.totem. */
+      /** The entries to publish under runtime.config.totem. */
       readonly published: readonly Entry[]
     }
   | { readonly ok: false; readonly problem: string }
 
 export interface KnetTuning extends KnetConfiguration {
-  /** By link number; undefined where this node has no such link. */
+  /** The link settings, indexed by link number. An entry is undefined if this node has no such link. */
   readonly links: readonly (KnetLinkConfiguration | undefined)[]
-  /** UDP port by link number, whether there is such a link or not. */
+  /** The UDP port for every link number, including unused ones. */
   readonly ports: readonly number[]
   /** One warning for each value that knet does not accept. */
   readonly warnings: readonly string[]
@@ -108,7 +108,7 @@ export type LoggingTuning =
   | { readonly ok: true; readonly logging: LoggingConfiguration }
   | { readonly ok: false; readonly problem: string }
 
-/** Log settings that follow from the keys below `logging.`. Log files are tried by `openLogFile`. */
+/** Derives the log settings from the `logging.` keys. `openLogFile` checks that each log file can be opened. */
 export function tuneLogging(
   entries: readonly Entry[],
   defaults: DefaultsGeneration,

@@ -12,7 +12,7 @@ export interface Place {
   readonly column: number
 }
 
-/** Which part of the start found a problem; it decides the form in which the problem is printed (spec: config 12). */
+/** The startup stage that found a problem. It determines how the problem is printed (spec: config 12). */
 export type ProblemStage = 'parser' | 'logging' | 'validation'
 
 export interface ConfigProblem extends Place {
@@ -21,13 +21,13 @@ export interface ConfigProblem extends Place {
   readonly key?: string
   /** The message of the C daemon, without the position. */
   readonly message: string
-  /** How to correct it. */
+  /** Advice on how to fix the problem. */
   readonly help: string
   /** Advice about the whole file, which may make the correction unnecessary. */
   readonly note?: string
 }
 
-/** A valid setting that `-t` accepts, but that is not supported. */
+/** A valid but unsupported setting, which prevents the daemon from starting. */
 export interface StartRefusal extends ConfigProblem {
   readonly key: string
   readonly exitCode: number
@@ -39,9 +39,9 @@ export interface ConfigWarning {
   readonly place?: Place
 }
 
-/** Whose defaults apply, and how node ids are generated. */
+/** The corosync version whose defaults and node id generation rule apply. */
 export type DefaultsGeneration = '1.4' | '2.4' | '3'
-/** The wire generation, `totem.wire`. */
+/** The wire protocol version, `totem.wire`. */
 export type WireName = '3' | '2.4' | '1.4'
 export type Transport = 'udpu' | 'udp' | 'knet'
 export type IpVersion = 'ipv4' | 'ipv6' | 'ipv4-6' | 'ipv6-4'
@@ -50,9 +50,9 @@ export type AddressFamily = 4 | 6
 export interface ConfiguredMember {
   readonly nodeId: number
   readonly name?: string
-  /** Numeric address per link, at the index of the link number; '' where the node has none. */
+  /** The node's numeric addresses, indexed by link number; '' for links where it has none. */
   readonly addresses: readonly string[]
-  /** Family on the first link in use. */
+  /** The address family of the first link in use. */
   readonly family: AddressFamily
 }
 
@@ -63,7 +63,7 @@ export interface LinkConfiguration {
   readonly localAddress: string
   readonly family: AddressFamily
   readonly mcastPort: number
-  /** Group address; 255.255.255.255 with broadcast; undefined where the transport has none. */
+  /** The multicast group, or 255.255.255.255 for broadcast. Undefined for unicast transports. */
   readonly mcastAddress?: string
   readonly broadcast: boolean
   readonly ttl: number
@@ -79,18 +79,18 @@ export interface KnetLinkConfiguration {
   readonly pongCount: number
 }
 
-/** The knet settings besides the links. */
+/** The knet settings that are not per link. */
 export interface KnetConfiguration {
   readonly linkMode: 'passive' | 'active' | 'rr'
   readonly pmtudIntervalMs: number
-  /** Size of IP packets; 0 measures it. */
+  /** The maximum IP packet size in bytes; 0 enables path MTU discovery. */
   readonly mtu: number
-  /** Absent: packets are not compressed. */
+  /** The compression settings. If absent, packets are not compressed. */
   readonly compression?: {
     readonly model: string
     /** Packets up to this size are not compressed; 0 selects the default. */
     readonly threshold: number
-    /** As in the file: its meaning depends on the model. */
+    /** The compression level from the file. Its meaning depends on the model. */
     readonly level: number
   }
 }
@@ -115,13 +115,13 @@ export interface LegacyRings {
   }
 }
 
-/** Packet security of 1.4 (secauth) and 2.4. The key has 128 bytes: the first ones of the key file. */
+/** The packet security settings of corosync 1.4 (secauth) and 2.4. The key is the first 128 bytes of the key file. */
 export type LegacySecurity =
   | {
       readonly wire: '1.4'
-      /** For sent packets. Received ones name theirs. */
+      /** The cipher for outgoing packets. Incoming packets identify their own cipher. */
       readonly cipher: 'sober' | 'nss'
-      /** `old` refuses packets with nss. */
+      /** Which incoming packets are accepted: `old` rejects packets encrypted with nss. */
       readonly accept: 'old' | 'new'
       readonly threads: number
       readonly key: Uint8Array
@@ -131,26 +131,26 @@ export type LegacySecurity =
       /** Cipher and hash may be `none`. */
       readonly cipher: string
       readonly hash: string
-      /** Empty if there is no hash. */
+      /** The shared key; empty if the hash is `none`. */
       readonly key: Uint8Array
     }
 
-/** What only the wire generations 1.4 and 2.4 have. */
+/** Settings that exist only with the 1.4 and 2.4 wire protocols. */
 export interface LegacyWireConfiguration {
-  /** Name in the state directory, from the address on ring 0. */
+  /** The name of the ring id file in the state directory, derived from the ring 0 address. */
   readonly ringIdFile: string
   readonly rings: LegacyRings
-  /** Undefined: packets of 1.4 travel as they are. */
+  /** The packet security settings. If undefined, 1.4 packets are sent without encryption or authentication. */
   readonly security?: LegacySecurity
-  /** How the services of 1.4 synchronise. */
+  /** The service synchronization mode of corosync 1.4. */
   readonly compatibility: 'whitetank' | 'none'
-  /** By ring: the addresses of all nodes as far as the file lists them, this one included. */
+  /** The addresses of all nodes that the file lists, including this one, indexed by ring. */
   readonly memberAddresses: readonly (readonly string[])[]
 }
 
 export type Debug = 'off' | 'on' | 'trace'
 
-/** Levels and destinations of one subsystem, everything inherited filled in (spec: config 7 and 16.2). */
+/** The log levels and destinations of one subsystem, with inherited values filled in (spec: config 7 and 16.2). */
 export interface SubsystemLogging {
   /** Least severe level that goes to syslog; `debug` is already taken into account. */
   readonly syslogLevel: LogLevel
@@ -169,14 +169,14 @@ export interface LoggingConfiguration {
   readonly toStderr: boolean
   readonly toSyslog: boolean
   readonly syslogFacility: string
-  /** For every subsystem without a section of its own. */
+  /** The settings for subsystems that have no section of their own. */
   readonly global: SubsystemLogging
   readonly subsystems: ReadonlyMap<string, SubsystemLogging>
 }
 
 export interface SchedulingConfiguration {
   readonly roundRobin: boolean
-  /** Used when round robin is off: a nice value, or the extreme ones. */
+  /** The process priority when round-robin scheduling is off: a nice value, `max` or `min`. */
   readonly priority: number | 'max' | 'min'
   readonly moveToRootCgroup: 'yes' | 'no' | 'auto'
 }
@@ -203,9 +203,9 @@ export interface EffectiveValue {
 }
 
 export interface AvailabilityConfiguration {
-  /** With the applications. */
+  /** The path of amf.conf, which defines the applications. */
   readonly file: string
-  /** Why no application can be read from it. The node takes part all the same. */
+  /** Errors that prevent the file from being used. The node still takes part in the cluster. */
   readonly problems: readonly ConfigProblem[]
 }
 
@@ -216,20 +216,20 @@ export interface Configuration {
   readonly defaults: DefaultsGeneration
   readonly wire: WireName
   readonly nodeId: number
-  /** Position in the nodelist; undefined in legacy mode. */
+  /** This node's position in the nodelist; undefined in legacy mode. */
   readonly localNodePosition?: number
   readonly localName?: string
   readonly clusterName?: string
   readonly transport: Transport
   readonly ipVersion: IpVersion
-  /** Family of the first link. */
+  /** The address family of the first link. */
   readonly family: AddressFamily
   /** Every configured node, this one included; empty when membership is open (udp without a nodelist). */
   readonly members: readonly ConfiguredMember[]
   readonly links: readonly LinkConfiguration[]
-  /** Own address on the first link, numeric. */
+  /** This node's numeric address on the first link. */
   readonly localAddress: string
-  /** What to look for among the host's interfaces: the own address, or the bindnetaddr of an old file. */
+  /** The address to match against the host's interfaces: this node's address, or a legacy file's bindnetaddr. */
   readonly bindAddress: string
   /** The network that bindnetaddr matched, as address/prefix (legacy mode only). */
   readonly bindNetwork?: string
@@ -237,25 +237,25 @@ export interface Configuration {
   readonly mcastPort: number
   readonly ttl: number
   readonly broadcast: boolean
-  /** `totem.netmtu`; the part of it that frames may use is in `totem.netMtu`. */
+  /** The value of `totem.netmtu`. The part available to frames is in `totem.netMtu`. */
   readonly netMtu: number
   readonly blockUnlistedIps: boolean
   readonly udpOffload: boolean
   /** Address of the status server; undefined if there is none. */
   readonly statusListen?: { readonly address: string; readonly port: number }
-  /** IP type of service divided by four. */
+  /** The DSCP value of outgoing packets: the IP type-of-service byte divided by four. */
   readonly ipDscp: number
-  /** Only with transport knet. */
+  /** The knet settings. Present only with the knet transport. */
   readonly knet?: KnetConfiguration
   readonly crypto?: CryptoConfiguration
-  /** Only with the wire generations 1.4 and 2.4. */
+  /** The legacy settings. Present only with the 1.4 and 2.4 wire protocols. */
   readonly legacyWire?: LegacyWireConfiguration
   readonly totem: TotemParameters
   readonly configVersion: bigint
   readonly stateDir: string
   readonly scheduling: SchedulingConfiguration
   readonly ipcType: 'native' | 'shm' | 'socket'
-  /** Prefix of the names of the services' sockets. */
+  /** The prefix of the services' IPC socket names. */
   readonly ipcPrefix: string
   readonly logging: LoggingConfiguration
   readonly quorumProvider?: string
@@ -263,7 +263,7 @@ export interface Configuration {
   /** Undefined if the availability manager is disabled. */
   readonly availability?: AvailabilityConfiguration
   readonly warnings: readonly ConfigWarning[]
-  /** What prevents the start although the file is valid. */
+  /** Unsupported settings that prevent startup although the file is valid. */
   readonly refusals: readonly StartRefusal[]
   readonly effective: readonly EffectiveValue[]
   readonly map: ConfigMap
@@ -278,7 +278,7 @@ export type LoadResult =
       readonly problems: readonly ConfigProblem[]
       readonly exitCode: number
       readonly warnings: readonly ConfigWarning[]
-      /** As far as it was read; the problems are printed in its format. */
+      /** The logging settings, if they were read before the failure. Problems are printed in their format. */
       readonly logging?: LoggingConfiguration
     }
 

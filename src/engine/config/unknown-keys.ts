@@ -1,10 +1,11 @@
-// Advice for a key that the table does not have in its section. In: its path in the file. Out: a warning that names
-// the right section or spelling, if there is one. Other keys are left alone, because other programs read the file too.
+// Produces advice for a key that is unknown in its section. In: the key's path in the file. Out: a warning that
+// suggests the right section or spelling, if there is one. Other unknown keys cause no warning, because other programs
+// also read the file.
 
 import { findKey, meantKey } from './keys.js'
 
 const NODE = 'nodelist.node'
-/** Sections whose keys are mistaken for each other. */
+/** Sections whose keys are often put in the wrong one. */
 const SECTIONS = ['totem', 'totem.interface', 'quorum', 'logging', 'system', 'nodelist', NODE]
 
 export function unknownKeyWarning(path: string): string | undefined {
@@ -23,10 +24,10 @@ function isKnown(path: string): boolean {
   return findKey(path)?.path.endsWith('**') === false
 }
 
-/** `section` is empty outside all sections. */
+/** Returns the sections that have a key `name`. `section` is where it was found, or '' for the top level. */
 function rightSections(section: string, name: string): string[] {
   if (section !== '' && !SECTIONS.includes(section)) return []
-  // Common words may be the user's own, above all in a node.
+  // A key with a common name may be user-defined, especially in a node section.
   if (name === 'name' || (section === NODE && !/_|^token$|^mcast/.test(name))) return []
   return SECTIONS.filter(other => isKnown(`${other}.${name}`))
 }

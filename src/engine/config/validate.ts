@@ -1,5 +1,5 @@
-// Checks a configuration in the order of the reference (spec: config 12.1, steps 3 to 16) and returns the result. The
-// first check that fails stops the validation. Each step has its own file.
+// Validates a configuration in the same order as the C engine (spec: config 12.1, steps 3 to 16) and returns the
+// result. Validation stops at the first failure. Each step is in its own file.
 
 import { readAvailability } from './availability.js'
 import { type CryptoRequest, readCrypto, withoutEncryption } from './crypto.js'
@@ -34,9 +34,9 @@ import { checkSharedStateKey } from './shared-state.js'
 import type { Configuration, IpVersion, LoggingConfiguration, Transport } from './types.js'
 import { chooseWire } from './wire-choice.js'
 
-/** Longest link mode that is looked at. */
+/** The maximum length of totem.link_mode, in bytes. */
 const LINK_MODE_MAX = 63
-/** The name of a local socket has 106 characters at most, that of a service's is short. */
+/** The maximum IPC prefix length. A Unix socket name has at most 106 characters, and service names are short. */
 const IPC_PREFIX_MAX = 64
 
 export function validate(
@@ -218,7 +218,7 @@ function checkLinkModeLength(settings: Settings): void {
   settings.fail('totem.link_mode', 'totem.link_mode is too long', 'use one of: passive, active, rr')
 }
 
-/** Step 16: what only some transports can do. */
+/** Step 16: rejects features that the chosen transport does not support. */
 function checkTransport(settings: Settings, network: ConfiguredNetwork, crypto: CryptoRequest | undefined): void {
   const rule = schemaOf('totem.link_mode').words!
   const mode = settings.text('totem.link_mode')
@@ -226,7 +226,7 @@ function checkTransport(settings: Settings, network: ConfiguredNetwork, crypto: 
     const reason = rule.reason.replace('<value>', mode)
     settings.fail('totem.link_mode', PARSE_ERROR + reason, `use one of: ${rule.words.join(', ')}`)
   }
-  // Redundant rings and secauth of old files are refused at start instead.
+  // In legacy files, redundant rings and secauth are rejected at startup instead (refusals.ts).
   if (network.transport === 'knet' || settings.generation !== '3') return
   if (network.links.length > 1) {
     const second = network.links[1]!.number
@@ -275,7 +275,7 @@ function statusListen(settings: Settings): Pick<Configuration, 'statusListen'> {
   return { statusListen: { address: address.text, port } }
 }
 
-/** Every address of the ring is a loopback address. */
+/** Whether every address of the ring is a loopback address. */
 function isWithinHost({ links, members }: ConfiguredNetwork): boolean {
   const addresses = [links[0]?.localAddress ?? '', ...members.map(member => member.addresses[0] ?? '')]
   return addresses.every(text => {

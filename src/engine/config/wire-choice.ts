@@ -1,5 +1,5 @@
-// Chooses the generation of the wire protocol (spec: legacy 18.3). It follows from the configuration alone, never from
-// the network: nodes that adapted by themselves would split a cluster.
+// Chooses the wire protocol version (spec: legacy 18.3). The choice depends only on local configuration, never on
+// network traffic, because nodes that adapted automatically could split a cluster.
 
 import { generateNodeId } from './addresses.js'
 import type { LoadOptions } from './load.js'
@@ -7,7 +7,7 @@ import type { ReadState } from './read.js'
 import type { Settings } from './settings.js'
 import type { DefaultsGeneration, WireName } from './types.js'
 
-/** Whose defaults apply. An old file has those of 1.4, whatever protocol its node speaks. */
+/** Returns the version whose defaults apply. A legacy file uses the 1.4 defaults unless it sets `wire: 2.4`. */
 export function generationOf(state: ReadState): DefaultsGeneration {
   const wire = state.map.getString('totem.wire') as WireName | undefined
   if (state.legacy) return wire === '2.4' ? '2.4' : '1.4'
@@ -15,8 +15,8 @@ export function generationOf(state: ReadState): DefaultsGeneration {
 }
 
 /**
- * The generation of `totem.wire`, else 1.4 for an old file and 3 for others. A node whose old file ran with the
- * protocol of 3.x before, as its state directory shows, stays with it.
+ * Returns `totem.wire` if it is set, or else 1.4 for a legacy file and 3 for other files. If the state directory shows
+ * that a legacy file previously ran with the 3.x protocol, the node keeps that protocol.
  */
 export function chooseWire(
   settings: Settings,
@@ -25,7 +25,7 @@ export function chooseWire(
 ): WireName {
   const given = settings.given('totem.wire') as WireName | undefined
   if (given !== undefined) return given
-  // An interface section with knet belongs to corosync 3, and lacks the nodelist.
+  // A file with interface sections and knet is a corosync 3 file whose nodelist is missing.
   if (!settings.legacy || settings.text('totem.transport') === 'knet') return '3'
   if (!couldRunOnWire3(settings)) return '1.4'
   const nodeId = settings.givenNumber('totem.nodeid')
@@ -45,7 +45,7 @@ export function chooseWire(
   return '3'
 }
 
-/** Encryption and a second ring were refused there. */
+/** Whether this legacy file could have run with the 3.x protocol, which rejects its encryption and second ring. */
 function couldRunOnWire3(settings: Settings): boolean {
   const crypto = settings.text('totem.secauth') === 'off' ? 'none' : 'on'
   const isClear = ['crypto_cipher', 'crypto_hash'].every(key => (settings.given(`totem.${key}`) ?? crypto) === 'none')

@@ -1,6 +1,6 @@
-// Reassembles the packets of one peer from fragments that arrive in any order and on any link. In: checked headers and
-// bytes. Out: complete packets. At most 32 packets are open at a time, of 64 KiB each; if newer packets need the room,
-// the oldest incomplete one is discarded.
+// Reassembles one peer's packets from fragments that may arrive in any order and on any link. In: validated headers and
+// payloads. Out: complete packets. At most 32 packets of up to 64 KiB are in reassembly at a time; beyond that, the
+// oldest incomplete one is discarded.
 
 import { FRAGMENTS_MAX } from './packets.js'
 import { KNET_PACKET_MAX } from './types.js'
@@ -9,17 +9,17 @@ export const PACKETS_AT_ONCE = 32
 const FIRST_ROOM = 4096
 
 interface Assembly {
-  /** 0: free. */
+  /** The packet's sequence number, or 0 if this slot is free. */
   number: number
   fragments: number
   received: number
-  /** Of every fragment but the last; 0 while only the last has come. */
+  /** The size of every fragment except the last; 0 until such a fragment arrives. */
   size: number
   lastLength: number
-  /** By fragment number. */
+  /** Flags for the fragments received, indexed by fragment number. */
   readonly seen: Uint8Array
   bytes: Uint8Array
-  /** The last fragment, while its offset is unknown. */
+  /** Holds the last fragment until its offset is known. */
   last: Uint8Array
   touched: number
 }
@@ -31,7 +31,7 @@ export class Defragmenter {
   bytes: Uint8Array = new Uint8Array(0)
   length = 0
 
-  /** Whether fragments of this packet wait for more. */
+  /** Whether this packet is partially reassembled. */
   has(number: number): boolean {
     return this.#find(number) !== undefined
   }
@@ -48,8 +48,8 @@ export class Defragmenter {
   }
 
   /**
-   * Adds fragment `fragment` (from 1) of `fragments`. True when the packet is complete: it is then in `bytes` and
-   * `length`, until the next call. Fragments that do not fit the others are left out.
+   * Adds fragment number `fragment` (from 1) of `fragments`. Returns true if the packet is complete; it is then in
+   * `bytes` and `length` until the next call. Fragments that are inconsistent with earlier ones are ignored.
    */
   add(number: number, fragments: number, fragment: number, buf: Uint8Array, off: number, len: number): boolean {
     const assembly = this.#find(number) ?? this.#begin(number, fragments)
@@ -83,7 +83,7 @@ export class Defragmenter {
     return true
   }
 
-  /** The size of fragments is known now: there is room for all of them. */
+  /** Records the fragment size and allocates space for the whole packet. */
   #fix(assembly: Assembly, size: number): void {
     assembly.size = size
     const room = size * assembly.fragments
@@ -111,7 +111,7 @@ export class Defragmenter {
     return assembly
   }
 
-  /** A free place, a new one, or that of the packet that has waited longest. */
+  /** Returns a free reassembly slot, allocating one or evicting the least recently used if necessary. */
   #free(): Assembly {
     let oldest: Assembly | undefined
     for (const assembly of this.#assemblies) {

@@ -1,4 +1,4 @@
-// What the log says of packets that an endpoint does not take. A flood of them costs a bounded number of lines.
+// Logs the packets that a knet endpoint drops. The log is rate-limited, so a flood produces a bounded number of lines.
 
 import { GenerationLog } from '../../base/generation-log.js'
 import { RateLimitedLog, SenderLog } from '../../base/log-rate-limit.js'
@@ -17,18 +17,18 @@ export class DropLog {
     this.#oddities = new RateLimitedLog(log, 'debug', 'KNET')
   }
 
-  /** A packet that no node sends, or not now. */
+  /** Logs a malformed or unexpected packet at debug level. */
   odd(now: number, problem: string, from: string): void {
     if (this.#oddities.ready(now)) this.#oddities.write(now, `rx: ${problem} from=${from}`)
   }
 
-  /** A packet of a peer from an address that is not the peer's. */
+  /** Logs a packet that claims to be from a peer but has another source address. */
   rejected(now: number, from: string): void {
     const line = this.#rejections.of(now, from)
     if (line.ready(now)) line.write(now, `rx: Packet rejected from ${from}`)
   }
 
-  /** A node of the list whose packets, as they come, are not knet's. */
+  /** Logs a packet from a listed node that does not parse as knet, for example because it is encrypted. */
   stranger(now: number, from: string): void {
     const line = this.#strangers.of(now, from)
     if (!line.ready(now)) return

@@ -1,6 +1,6 @@
-// One node's end of knet: sends totem's packets to all peers or to one, and receives theirs, over up to eight links per
-// peer, which it monitors and measures (spec: knet 3, 5, 6). In: packets, datagrams, the time, the kernel's errors for
-// paths. Out: datagrams, packets, log lines. Must not know: sockets, what the packets mean.
+// One node's knet endpoint. It sends Totem packets to one or all peers and receives theirs, over up to eight links per
+// peer, which it monitors and measures (spec: knet 3, 5, 6). In: packets, datagrams, the time, and kernel errors for
+// paths. Out: datagrams, packets and log lines. It has no sockets and does not interpret the packets.
 
 import { targetOf, writeTarget } from '../../base/wire/generation3.js'
 import { DropLog } from './drop-log.js'
@@ -48,21 +48,21 @@ import {
   type SentKind,
 } from './types.js'
 
-/** After this number of packets all peers get a ping with the last packet number, so their windows stay in step. */
+/** After this many packets, all peers are pinged with the latest sequence number to keep their windows in sync. */
 const NUMBERS_PER_PING = 8191
-/** A call that is late by this time means that this endpoint was paused: missing answers do not count for that time. */
+/** A timer that fires this late means that the process was paused. Missing pongs are not counted for that period. */
 const STANDSTILL_MS = 50
-/** Between the pings to a peer that is coming back. The ping interval grows with the cluster: 5.6 s at 32 nodes. */
+/** The ping interval for a peer that is reconnecting. The normal interval grows with the cluster: 5.6 s at 32 nodes. */
 const HURRY_MS = 100
 const CONTROL = 0x80
 /** MTU of the loopback link, as status shows it. */
 const LOOPBACK_MTU = 65535
-/** The compression model that not every peer can read. */
+/** The id of the zstd compression model, which not every peer can decompress. */
 const ZSTD = 7
 
 export class KnetEndpoint implements KnetEndpointApi {
   readonly stats = createHandleStats()
-  /** For explanations. */
+  /** Counts of rejected datagrams, used for diagnostics. */
   readonly refusals = new Refusals()
   readonly #options: KnetEndpointOptions
   readonly #slots: SecuritySlots
@@ -71,16 +71,16 @@ export class KnetEndpoint implements KnetEndpointApi {
   readonly #hostClockUs: number
   #settings: KnetSettings
   #hosts: ReadonlyMap<number, KnetHost> = new Map()
-  /** By path, which are small integers. */
+  /** The links, indexed by path id (a small integer). */
   #links: (KnetLink | undefined)[] = []
-  /** The paths of one packet for all; see host.ts. */
+  /** The sets of paths that successive broadcasts rotate through; see host.ts. */
   #turns: readonly (readonly number[])[] = []
   #turn = 0
   #deadline = Number.POSITIVE_INFINITY
-  /** Room in fragments that the log told last. */
+  /** The data MTU that was last logged. */
   #toldRoom = 0
   readonly #header: DataHeader = { number: 0, model: 0, toAll: false, fragments: 0, fragment: 0 }
-  /** A packet for one peer, with its name on it. */
+  /** A buffer for a unicast packet with the target node id filled in. */
   readonly #addressed = new Uint8Array(KNET_PACKET_MAX)
   readonly #ownStats = createLinkStats()
   readonly #dropLog: DropLog
@@ -109,7 +109,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     return this.#sender.room
   }
 
-  // ---- what there is to talk to ----------------------------------------------------------------------------------
+  // ---- peers and settings ----
 
   setPeers(now: number, peers: readonly KnetPeer[]): void {
     const hosts = new Map<number, KnetHost>()
@@ -152,7 +152,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#deadline = now
   }
 
-  // ---- keys and compression --------------------------------------------------------------------------------------
+  // ---- keys and compression ----
 
   setCompression(compression: PacketCompression | undefined): void {
     this.#sender.compression = compression
@@ -164,7 +164,7 @@ export class KnetEndpoint implements KnetEndpointApi {
 
   activateSecurity(now: number): void {
     if (!this.#slots.activate()) return
-    // The paths are the same, but what fits through them is not, and probes of other sizes may fit better.
+    // The new cipher changes the packet overhead and the possible probe sizes, so measure the path MTUs again.
     for (const link of this.#links) {
       if (link?.heartbeat.connected && this.#settings.manualMtu === 0) link.nextMeasure = now
     }
@@ -176,7 +176,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#slots.cleanUp(now)
   }
 
-  // ---- sending ---------------------------------------------------------------------------------------------------
+  // ---- sending ----
 
   unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
     const host = this.#hosts.get(nodeId)
@@ -195,7 +195,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#send(now, buf, off, len, undefined, this.#turns[this.#turn]!)
   }
 
-  /** `to`: undefined for all. */
+  /** Sends a packet to the peer `to`, or to all peers if `to` is undefined. */
   #send(
     now: number,
     buf: Uint8Array,
@@ -251,7 +251,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     link.stats.tx_ping_bytes += this.#sender.end(PING_LENGTH, link.paths, 'ping')
   }
 
-  // ---- receiving -------------------------------------------------------------------------------------------------
+  // ---- receiving ----
 
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     if (len === 0) return
@@ -280,10 +280,11 @@ export class KnetEndpoint implements KnetEndpointApi {
       this.#dropLog.odd(now, `Unable to find source host for this packet node=${source}`, from)
       return
     }
-    // It is let in for some seconds only. Where this node's keys alone were changed, the sender does not hear this
-    // node.
+    // Packets with the old key are accepted for a few seconds only. If only this node's key changed, the sender cannot
+    // read this node's packets.
     if (slots.behind) this.#noteRefusal(now, buf, start, from)
-    // Peers that were faster forget the old keys soon, and would not hear that this node is ready, too.
+    // A peer already uses the new key. Switch now: it soon discards the old key and would miss this node's ready
+    // message.
     if (slots.ahead) this.activateSecurity(now)
     const type = packetType(buf, start)
     if ((type & CONTROL) !== 0) this.#receiveControl(now, host, buf, start, length, from)
@@ -345,7 +346,10 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
   }
 
-  /** Goes to the configured address of the link, wherever the question came from; its length on the wire. */
+  /**
+   * Replies to a ping or probe at the link's configured address, not the source address. Returns the length on the
+   * wire.
+   */
   #answer(link: KnetLink, buf: Uint8Array, off: number, length: number, kind: SentKind): number {
     const at = this.#sender.begin(length)
     writeAnswer(this.#options.output.bytes, at, buf, off, this.#options.nodeId)
@@ -368,7 +372,8 @@ export class KnetEndpoint implements KnetEndpointApi {
     link.stats.rx_data_packets++
     link.stats.rx_data_bytes += len
     if (!host.reachable) {
-      // The peer has heard enough of us already, and we have heard of it.
+      // Data from a peer that has answered our pings shows that the link works in both directions, so bring it up
+      // early.
       if (!link.heartbeat.answered || link.heartbeat.connected || link.isFlapping) {
         this.#dropLog.odd(now, `Source host ${host.nodeId} not reachable yet. Discarding packet.`, from)
         return
@@ -386,7 +391,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     }
   }
 
-  /** One whole packet; `#header` is that of its last fragment. */
+  /** Decompresses and delivers one complete packet. `#header` holds the header of its last fragment. */
   #deliver(now: number, host: KnetHost, buf: Uint8Array, off: number, len: number, from: string): void {
     const { number, model, toAll } = this.#header
     host.window.delivered(number)
@@ -438,16 +443,22 @@ export class KnetEndpoint implements KnetEndpointApi {
     return false
   }
 
-  // ---- links come up and go down ---------------------------------------------------------------------------------
+  // ---- link state changes ----
 
-  /** A peer that cannot be reached is heard again. A flapping link must not stall the ring again so soon. */
+  /**
+   * Schedules an early ping when an unreachable peer responds again. Flapping links are excluded, so that they do not
+   * stall the ring again so soon.
+   */
   #hurry(now: number, host: KnetHost, link: KnetLink): void {
     if (host.reachable || link.isFlapping) return
     link.hurryAt = Math.min(link.hurryAt, now + HURRY_MS)
     this.#deadline = Math.min(this.#deadline, link.hurryAt)
   }
 
-  /** libknet keeps its pace. A node whose other links came up sooner would hold up the ring until then. */
+  /**
+   * Whether early pings are allowed. A libknet peer keeps its normal interval, and the ring would stall until its links
+   * came up too.
+   */
   get #mayHurry(): boolean {
     for (const { isLibknet, links } of this.#hosts.values()) {
       if (isLibknet && links.some(({ heartbeat }) => heartbeat.answered)) return false
@@ -478,9 +489,10 @@ export class KnetEndpoint implements KnetEndpointApi {
     const wasUp = link.heartbeat.connected
     if (wasUp) this.#down(now, host, link, why)
     if (why !== 'unreachable') return
-    // A link that fails in silence speaks for a paused daemon or a cable, whatever a firewall says on another link.
+    // Report the refusal only if every link is refused. A silent link suggests a paused daemon or a cable fault, even
+    // if a firewall rejects packets on another link.
     if (host.links.every(each => each.isRefused(now))) this.#options.upper.refused?.(now, host.nodeId)
-    // If the daemon has died, the other links are refused, too.
+    // Ping now: if the daemon has died, its other links will be refused too.
     else if (wasUp) this.ping(now, host.nodeId)
   }
 
@@ -497,7 +509,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     if (link !== undefined) link.stats[`tx_${kind}_errors`]++
   }
 
-  /** The kernel had no room for a datagram, and the driver will send it again. */
+  /** Counts a datagram that the driver will resend because the kernel's buffer was full. */
   sendRetried(path: number, kind: SentKind): void {
     const link = this.#links[path]
     if (link !== undefined) link.stats[`tx_${kind}_retries`]++
@@ -514,7 +526,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#options.log('debug', 'TOTEM', `Knet host change callback. nodeid: ${host.nodeId} reachable: ${reachable}`)
   }
 
-  /** The paths of packets for all, and how much fits through all of them. */
+  /** Recomputes the broadcast paths and the data MTU, which is the minimum over all usable links. */
   #rechoose(): void {
     this.#turns = turnsOfAll([...this.#hosts.values()])
     const security = this.#slots.current
@@ -526,13 +538,13 @@ export class KnetEndpoint implements KnetEndpointApi {
       measured &&= link.mtu > 0
     }
     this.#sender.room = room === Number.POSITIVE_INFINITY ? failsafeRoom(security) : room
-    // What holds while a path is being measured, or while there is none, is no news.
+    // Do not log provisional values, used while a path is being measured or no path exists.
     if (!measured || room === Number.POSITIVE_INFINITY || room === this.#toldRoom) return
     this.#toldRoom = room
     this.#options.log('info', 'KNET', `pmtud: Global data MTU changed to: ${room}`)
   }
 
-  // ---- time ------------------------------------------------------------------------------------------------------
+  // ---- timers ----
 
   nextDeadline(): number {
     return this.#deadline
@@ -578,7 +590,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     return next
   }
 
-  /** Does what the measurement of a path wants done now. */
+  /** Advances a link's path MTU discovery: starts it if due, sends probes, and applies the result. */
   #discover(now: number, host: KnetHost, link: KnetLink): void {
     const { discovery } = link
     if (now >= link.nextDiscovery()) link.beginDiscovery(now, this.#settings.pmtudIntervalMs, this.#slots.current)
@@ -615,7 +627,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#rechoose()
   }
 
-  // ---- what can be seen ------------------------------------------------------------------------------------------
+  // ---- status and statistics ----
 
   hosts(): readonly KnetHostView[] {
     const ids = [this.#options.nodeId, ...this.#hosts.keys()].sort((a, b) => a - b)

@@ -1,18 +1,20 @@
-// The heartbeat of one link: pings at an interval, and the pongs that answer them (spec: knet 6.3, 6.4). In: the time,
-// pongs. Out: whether to ping now, whether the link is up; latency, jitter, loss. Must not know: packets, other links.
+// The heartbeat of one link: periodic pings and their pongs (spec: knet 6.3, 6.4). In: the time and pongs. Out: when to
+// ping, whether the link is up, and its latency, jitter and loss. It knows nothing about packet formats or other links.
 //
-// A pong counts once, and only when it answers a ping of ours that was sent within the ping timeout.
+// Each pong counts once, and only if it answers one of this node's pings within the ping timeout.
 
 import type { KnetLinkParameters, KnetLinkStats } from './types.js'
 
 /** Maximum number of pings that are waiting for an answer. */
 const PINGS_KEPT = 128
-/** The loss is computed from this number of recent pings, so it follows the network within seconds. */
+/** Packet loss is computed over this many recent pings, so it tracks the network within seconds. */
 const LOSS_PINGS = 32
 const ALL_LOST = 1000
-/** This number of lost pings in a row is an outage: the peer was unreachable or not running. */
+/** This many consecutive lost pings count as an outage: the peer was unreachable or not running. */
 const OUTAGE = 5
-/** If no other link can replace this one, its timeout starts at this multiple and shrinks by one each second. */
+/**
+ * If a link is a peer's only usable one, its timeout is multiplied by this factor, which decreases by one each second.
+ */
 const PATIENCE = 10
 const PATIENCE_STEP_MS = 1000
 /** Weight of a sample in the mean deviation (RFC 3550, section 6.4.1). */
@@ -24,7 +26,7 @@ export class Heartbeat {
   connected = false
   #parameters: KnetLinkParameters
   readonly #stats: KnetLinkStats
-  /** Microseconds, as pings carry them. */
+  /** The timestamps of recent pings, in microseconds. */
   readonly #stamps = new Float64Array(PINGS_KEPT)
   readonly #fates = new Uint8Array(PINGS_KEPT)
   #next = 0
@@ -34,7 +36,7 @@ export class Heartbeat {
   #latencyMs = 0
   #samples = 0
   #lastLatency = 0
-  /** When patience began; it ends PATIENCE steps later. */
+  /** When the timeout multiplier (PATIENCE) started to decrease. */
   #patientSince: number
 
   constructor(now: number, parameters: KnetLinkParameters, stats: KnetLinkStats) {
@@ -46,7 +48,7 @@ export class Heartbeat {
 
   setParameters(parameters: KnetLinkParameters, now: number): void {
     if (parameters.pingTimeoutMs < this.#parameters.pingTimeoutMs) {
-      // The last answer is that to a ping of the old, longer interval, and may be too old already.
+      // The last pong dates from the old, longer interval and may already exceed the new timeout.
       this.#nextPing = now
       if (this.connected) this.#lastPong = Math.max(this.#lastPong, now)
     }
@@ -59,12 +61,12 @@ export class Heartbeat {
     return this.#latencyMs
   }
 
-  /** Answers seen since the link was down last. */
+  /** Whether any pong has arrived since the link last went down. */
   get answered(): boolean {
     return this.#pongs > 0
   }
 
-  /** When the last answer came. */
+  /** The time of the last pong. */
   get answeredAt(): number {
     return this.#lastPong
   }
@@ -78,20 +80,20 @@ export class Heartbeat {
     return this.#nextPing
   }
 
-  /** When the link is down unless a pong comes; Infinity while it is not up. */
+  /** Returns the time at which the link goes down unless a pong arrives, or Infinity if the link is not up. */
   deadline(now: number, alone: boolean): number {
     if (!this.connected) return Number.POSITIVE_INFINITY
     const patience = alone ? Math.max(1, PATIENCE - Math.floor((now - this.#patientSince) / PATIENCE_STEP_MS)) : 1
     return this.#lastPong + this.#parameters.pingTimeoutMs * patience + 2 * this.#latencyMs
   }
 
-  /** This endpoint was paused: missing answers do not count for that time. */
+  /** Extends the deadline by `ms` after this process was paused, so that the pause does not count as missing pongs. */
   forgive(now: number, ms: number): void {
-    // An answer that was waiting may have been read before this.
+    // Cap at `now`, because a queued pong may already have been processed.
     this.#lastPong = Math.min(now, this.#lastPong + ms)
   }
 
-  /** A ping leaves: the time to write into it, in microseconds. No two pings of a link have the same. */
+  /** Records an outgoing ping and returns its timestamp in microseconds, which is unique on this link. */
   pinged(now: number, timed: boolean): number {
     if (timed) this.#nextPing = now + this.#parameters.pingIntervalMs
     const before = this.#stamps[(this.#next + PINGS_KEPT - 1) % PINGS_KEPT]!
@@ -103,7 +105,7 @@ export class Heartbeat {
     return stamp
   }
 
-  /** True when the link comes up by it. */
+  /** Processes a pong. Returns true if it brings the link up. */
   ponged(now: number, stamp: number): boolean {
     const place = this.#placeOf(stamp)
     if (place < 0) return false
@@ -127,7 +129,7 @@ export class Heartbeat {
     this.#stats.up_count++
   }
 
-  /** The link does not work, or does not work any more. */
+  /** Marks the link as down. */
   down(now: number): void {
     if (this.connected) this.#stats.down_count++
     this.connected = false
@@ -136,7 +138,7 @@ export class Heartbeat {
     this.#patientSince = now
   }
 
-  /** Answers that stayed out in a row end the way up, as they end a link that is up. */
+  /** Updates the loss statistics, and resets the pong count of a link that timed out while it was coming up. */
   expire(now: number): void {
     if (!this.connected && this.#pongs > 0 && now > this.#lastPong + this.allowanceMs) this.#pongs = 0
     this.#measureLoss(now)
@@ -176,7 +178,7 @@ export class Heartbeat {
     for (let i = LOSS_PINGS; i > 0; i--) {
       const place = (this.#next + PINGS_KEPT - i) % PINGS_KEPT
       if (this.#fates[place] === Fate.answered) {
-        // What was lost before the first answer was sent before the peer was there.
+        // Pings lost before the first pong were sent before the peer was running, so they do not count.
         if (inRow < OUTAGE && answered > 0) lost += inRow
         inRow = 0
         answered++
@@ -189,7 +191,7 @@ export class Heartbeat {
   }
 }
 
-/** In thousandths. */
+/** Returns the loss rate in thousandths. */
 function share(lost: number, answered: number): number {
   return lost === 0 ? 0 : Math.round((ALL_LOST * lost) / (answered + lost))
 }

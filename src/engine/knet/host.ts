@@ -1,5 +1,5 @@
-// One peer: its links, the ones that carry data, and the packets that have arrived from it. In: links that come up and
-// go down. Out: the paths for the next packet. Must not know: the format and contents of packets.
+// The state of one knet peer: its links, which of them carry data, and which packets have arrived from it. In: link
+// state changes. Out: the paths for the next packet. It does not know the packet format or contents.
 
 import type { LogSink } from '../../base/log-types.js'
 import { Defragmenter, PACKETS_AT_ONCE } from './defragmenter.js'
@@ -7,19 +7,19 @@ import type { KnetLink } from './link.js'
 import { isBehind, SequenceWindow } from './sequence-window.js'
 import type { LinkMode } from './types.js'
 
-/** Packets sent further apart than this do not overtake each other, even on different links. */
+/** Packets sent more than this far apart are assumed not to be reordered, even on different links. */
 const OVERTAKING_US = 50_000
 
 export class KnetHost {
   readonly nodeId: number
-  /** In the order of their numbers. */
+  /** The peer's links, sorted by link number. */
   links: readonly KnetLink[] = []
   reachable = false
-  /** It said so in its last ping. Nodes of libknet never do. */
+  /** True if the peer's last ping announced zstd support. Libknet nodes never announce it. */
   readsZstd = false
-  /** Its last pong was one of libknet. */
+  /** True if the peer's last pong came from libknet. */
   isLibknet = false
-  /** The paths of one packet, of the next, and so on round; only `rr` has more than one turn. */
+  /** The sets of paths that successive packets rotate through. Only link mode `rr` has more than one set. */
   turns: readonly (readonly number[])[] = []
   readonly window = new SequenceWindow()
   readonly defragmenter = new Defragmenter()
@@ -28,10 +28,10 @@ export class KnetHost {
   readonly #log: LogSink
   #turn = 0
   #lastUntimed = 0
-  /** Of the newest ping: when it was sent by the peer's clock, and heard by ours. */
+  /** The newest ping's send time on the peer's clock, and its arrival time on the local clock. */
   #newestSent = 0
   #newestHeard = Number.NEGATIVE_INFINITY
-  /** The last packet at the time of a ping that was sent a while ago, and when that was by the peer's clock. */
+  /** The last sequence number at the time of an earlier ping, and that ping's send time on the peer's clock. */
   #marked = 0
   #markedSent = 0
   #dataSincePing = false
@@ -52,7 +52,7 @@ export class KnetHost {
     return undefined
   }
 
-  /** No other link can replace this one. */
+  /** Whether the peer has no usable link other than this one. */
   isAlone(link: KnetLink): boolean {
     for (let i = 0; i < this.links.length; i++) if (this.links[i] !== link && this.links[i]!.usable) return false
     return true
@@ -65,10 +65,7 @@ export class KnetHost {
     return this.turns[this.#turn]
   }
 
-  /**
-   * Links came, went, or changed: chooses anew. True when the peer can be reached now and could not before, or the
-   * reverse.
-   */
+  /** Reselects the active links after a link change. Returns true if the peer's reachability changed. */
   choose(): boolean {
     const usable = this.links.filter(link => link.usable)
     const before = this.turns
@@ -84,11 +81,12 @@ export class KnetHost {
   }
 
   /**
-   * Processes the packet number in a ping. A peer that has restarted sends 0 before its first packet. If those pings
-   * were lost, the restart shows because the number went back; otherwise its packets would count as old ones.
+   * Processes the sequence number in a ping. A restarted peer sends 0 before its first packet. If those pings were
+   * lost, the restart is detected by the number going backwards; otherwise the peer's packets would be dropped as
+   * duplicates.
    *
    * Returns false for a ping that is not newer than all earlier ones. It may be a replay, which would make old packets
-   * look new. After a peer's clock was set back, its pings are accepted once the earlier ones are older than the ping
+   * look new. If a peer's clock is set back, its pings are accepted once the earlier ones are older than the ping
    * timeout.
    */
   pinged(now: number, link: KnetLink, sent: number, number: number, timed: boolean): boolean {
@@ -115,16 +113,16 @@ export class KnetHost {
     return true
   }
 
-  /** One packet, or a fragment of it. False when it has been delivered. */
+  /** Called for each packet or fragment. Returns false if the packet has already been delivered. */
   isNew(number: number): boolean {
     this.#dataSincePing = true
     return this.window.isNew(number)
   }
 
-  /** True when the packet is complete, in `defragmenter`. */
+  /** Adds a fragment. Returns true if it completes the packet, which is then in `defragmenter`. */
   addFragment(number: number, fragments: number, fragment: number, buf: Uint8Array, off: number, len: number): boolean {
     if (!this.defragmenter.has(number)) {
-      // Given up already, for others that came after it.
+      // This packet was already evicted from reassembly to make room for newer ones.
       if (!this.window.isUnbegun(number)) return false
       this.window.begun(number)
       this.defragmenter.expire(this.#isRecent)
@@ -157,15 +155,15 @@ function turnsOf(usable: readonly KnetLink[], mode: LinkMode): number[][] {
   return usable.map(link => [link.path])
 }
 
-/** The highest priority, then the lowest number. */
+/** Picks the link with the highest priority; the lowest link number breaks ties. */
 function bestOf(usable: readonly KnetLink[]): KnetLink {
   return usable.reduce((best, link) => (link.priority > best.priority ? link : best))
 }
 
-/** The most different turns of a packet for all that are kept; further ones repeat. */
+/** The maximum length of the broadcast path rotation. Longer rotations are truncated and repeat. */
 const TURNS_MAX = 840
 
-/** The turns of a packet for all of these: each peer goes round its own links. */
+/** Builds the rotation of path sets for broadcasts, in which each peer cycles through its own links. */
 export function turnsOfAll(hosts: readonly KnetHost[]): readonly (readonly number[])[] {
   const reachable = hosts.filter(host => host.reachable)
   if (reachable.length === 0) return []

@@ -1,8 +1,8 @@
-// Counters of links and of the endpoint, all from zero (types.ts says what they count).
+// Creates and updates the link and endpoint counters, which types.ts documents.
 
 import type { KnetHandleStats, KnetLinkStats } from './types.js'
 
-/** What the C library shows for a minimum of nothing: the largest number of the key's type. */
+/** The initial value of a minimum with no samples: the largest value of its type, as in libknet. */
 const NOTHING_U32 = 0xffffffff
 const NOTHING_U64 = Number.POSITIVE_INFINITY
 
@@ -83,10 +83,10 @@ export function clearHandleStats(stats: KnetHandleStats): void {
   Object.assign(stats, HANDLE_STATS)
 }
 
-/** The four things that are timed. */
+/** The operations whose duration is measured. */
 export type Timed = 'tx_compress' | 'rx_compress' | 'tx_crypt' | 'rx_crypt'
 
-/** One packet in this number is timed: reading the clock costs as much as processing a small packet. */
+/** Only one packet in this many is timed, because reading the clock costs as much as processing a small packet. */
 const PACKETS_PER_SAMPLE = 64
 
 /** Whether the packet that comes after `count` others is timed. */
@@ -94,7 +94,7 @@ export function isTimed(count: number): boolean {
   return count % PACKETS_PER_SAMPLE === 0
 }
 
-/** Takes a sample, in ns, into the mean; `count` packets went before it. */
+/** Adds a duration in nanoseconds to the minimum, maximum and mean. `count` is the number of earlier packets. */
 export function addTime(stats: KnetHandleStats, what: Timed, count: number, sample: number): void {
   const [min, max, mean] = [`${what}_time_min`, `${what}_time_max`, `${what}_time_ave`] as const
   if (sample < stats[min]) stats[min] = sample

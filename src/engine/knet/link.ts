@@ -1,5 +1,5 @@
-// One link to one peer: its heartbeat, its MTU, its counters. In: parameters, pongs, answers to probes. Out: whether it
-// may carry data, and the maximum size of fragments. Must not know: other links, the packets of totem.
+// One link to one peer, with its heartbeat, MTU and counters. In: parameters, pongs and probe replies. Out: whether the
+// link may carry data, and the maximum fragment size. It knows nothing about other links or Totem packets.
 
 import { Heartbeat } from './heartbeat.js'
 import { createLinkStats } from './link-stats.js'
@@ -8,16 +8,16 @@ import { MtuDiscovery } from './mtu-discovery.js'
 import { PING_LENGTH } from './packets.js'
 import type { KnetLinkParameters, KnetPath, LinkDown } from './types.js'
 
-/** Between two measurements one probe of the measured size goes out after so many pings. */
+/** Between full MTU discoveries, the known MTU is confirmed with one probe after this many ping intervals. */
 const PINGS_PER_CONFIRMATION = 4
-/** A path with a too small MTU is measured again after this time. */
+/** A path whose MTU is too small is measured again after this delay. */
 const RETRY_MS = 5000
 /**
- * An ICMP refusal is valid for this time, or for two pings. Hosts send about one per
- * second; for an unreachable host, the own kernel reports one every four seconds.
+ * An ICMP error stays valid for this long, or for two ping intervals if that is longer. Hosts send about one per
+ * second; for an unreachable host, the local kernel reports one every four seconds.
  */
 const REFUSAL_MS = 5000
-/** If the peer was heard within this number of ping intervals before a refusal, a firewall sent that, not its host. */
+/** If the peer sent a packet within this many ping intervals before an ICMP error, the error came from a firewall. */
 const HEARD_INTERVALS = 2
 /** A link is flapping if it times out again within this time of its recovery from a timeout. */
 const FLAP_MS = 60_000
@@ -26,25 +26,25 @@ export class KnetLink {
   readonly number: number
   readonly address: string
   readonly path: number
-  /** The path alone, as datagrams for it are addressed. */
+  /** A one-element array of `path`, preallocated for sending. */
   readonly paths: readonly number[]
   readonly family: 4 | 6
   readonly stats = createLinkStats()
   readonly heartbeat: Heartbeat
   /** Time of the last packet from the peer. */
   heardAt = Number.NEGATIVE_INFINITY
-  /** When to ping out of turn, because the peer has come back; Infinity if not. */
+  /** The time of an early ping to a reconnecting peer, or Infinity if none is scheduled. */
   hurryAt = Number.POSITIVE_INFINITY
-  /** See KnetLinkView. */
+  /** The number of pings received; see KnetLinkView. */
   pings = 0
-  /** Why it is not up, where it is not, as far as was known when time passed last. */
+  /** The reason why the link is down, as of the last evaluation. It is meaningless while the link is up. */
   down: LinkDown = 'no-answer'
   readonly discovery = new MtuDiscovery()
-  /** The largest IP packet that is known to pass; 0 while it has not been measured. */
+  /** The largest IP packet size known to pass, or 0 if it has not been measured. */
   mtu = 0
-  /** False after a measurement that found less than every path must carry. */
+  /** False if MTU discovery found less than the minimum that every path must carry. */
   carriesData = true
-  /** When to measure the path again, and when to look whether it still carries as much. */
+  /** The times of the next full MTU discovery and of the next confirmation probe. */
   nextMeasure = Number.POSITIVE_INFINITY
   nextConfirmation = Number.POSITIVE_INFINITY
   /** See FLAP_MS. Decided each time that the link goes down. */
@@ -52,10 +52,10 @@ export class KnetLink {
   #hasTimedOut = false
   #upAt = 0
   #parameters: KnetLinkParameters
-  /** What the kernel said last of datagrams on this path. */
+  /** The last error that the kernel reported for this path. */
   #refusal: LinkDown = 'no-answer'
   #refusedAt = Number.NEGATIVE_INFINITY
-  /** When the first of them came that have not ceased since. */
+  /** The time of the first error in the current uninterrupted series. */
   #refusedSince = Number.NEGATIVE_INFINITY
 
   constructor(now: number, { link, address, family, path }: KnetPath, parameters: KnetLinkParameters) {
@@ -66,7 +66,7 @@ export class KnetLink {
     this.paths = [path]
     this.#parameters = parameters
     this.heartbeat = new Heartbeat(now, parameters, this.stats)
-    // As the C engine counts: a link begins by being down.
+    // A new link counts as having gone down once, as in the C engine.
     this.stats.down_count = 1
   }
 
@@ -74,7 +74,7 @@ export class KnetLink {
     return this.heartbeat.connected && this.carriesData
   }
 
-  /** It came back from a timeout at the quick pace. A longer timeout would now hide that it flaps. */
+  /** True if the link recovered quickly from a timeout. It gets no extended timeout, which would hide flapping. */
   get isOnProbation(): boolean {
     return this.#hasTimedOut && !this.isFlapping
   }
@@ -92,17 +92,19 @@ export class KnetLink {
     this.heartbeat.setParameters(parameters, now)
   }
 
-  /** Bytes of a packet that one fragment on this link holds. */
+  /** Returns the payload bytes that fit in one fragment on this link. */
   room(security: Overheads): number {
     return this.mtu === 0 ? failsafeRoom(security) : roomOfMtu(this.mtu, this.family, security)
   }
 
-  /** The same, as status shows it. */
+  /**
+   * Returns the payload bytes per fragment as reported in status output, which differs before the first measurement.
+   */
   shownRoom(security: Overheads): number {
     return this.mtu === 0 ? firstRoom(this.family, security) : this.room(security)
   }
 
-  /** `manual`: 0, or the size that an administrator set, which is not measured. */
+  /** Marks the link as up. `manual` is a configured MTU, which disables discovery, or 0. */
   up(now: number, manual: number): void {
     this.#upAt = now
     this.discovery.stop()
@@ -129,7 +131,7 @@ export class KnetLink {
     this.judge(now)
   }
 
-  /** Looks again at why this link would be down. */
+  /** Re-evaluates the reason that is reported while this link is down. */
   judge(now: number): void {
     const { pingIntervalMs } = this.#parameters
     const lately = this.#refusedAt - HEARD_INTERVALS * pingIntervalMs

@@ -1,20 +1,20 @@
-// Finds the largest IP packet that one path carries, with probes that the peer answers (spec: knet 7.4). In: the send
-// result of each probe, answers, the time. Out: the next size to probe, finally the largest one that works. Must not
-// know: packets, the data that waits for the result.
+// Path MTU discovery: finds the largest IP packet that one path carries, using probes that the peer answers (spec: knet
+// 7.4). In: each probe's send result, replies and the time. Out: the next size to probe, and finally the largest size
+// that works. It knows nothing about packet formats or queued data.
 //
-// The kernel usually knows the size, and one probe confirms it. If larger packets are lost silently, a binary search
-// finds the limit. A probe without an answer is repeated, because a single packet may be lost by chance.
+// The kernel usually knows the MTU, and one probe confirms it. If larger packets are dropped silently, a binary search
+// finds the limit. An unanswered probe is retried, because a single packet may be lost by chance.
 
 import type { ProbeResult } from './types.js'
 
-/** Asks for everything, so that the kernel says what there is. */
+/** The size of the first probe. It is the maximum, so that the kernel rejects it and reports the known path MTU. */
 export const MTU_MAX = 65535
-/** Probes of a size before it counts as too large. */
+/** The number of unanswered probes after which a size counts as too large. */
 const TRIES = 3
-/** The least that a probe waits for its answer, and how often the measured latency. */
+/** The probe timeout: a minimum in milliseconds, and a multiple of the measured latency. */
 const WAIT_MIN_MS = 100
 const WAIT_LATENCIES = 8
-/** Sizes without an answer, in measurements that agree, after which the path counts as a black hole. */
+/** A path counts as an MTU black hole after this many unanswered sizes in measurements with the same result. */
 const BLACK_HOLE_SIZES = 2
 
 export class MtuDiscovery {
@@ -22,29 +22,35 @@ export class MtuDiscovery {
   state: 'idle' | 'probe' | 'waiting' | 'done' = 'idle'
   size = 0
   deadline = Number.POSITIVE_INFINITY
-  /** When the first probe of this size left. */
+  /** The time at which the first probe of the current size was sent. */
   askedAt = 0
-  /** For explanations: the path drops packets above this size without an ICMP error. 0 if it is not known to. */
+  /** For diagnostics: the size above which the path drops packets without an ICMP error, or 0 if none is known. */
   blackHoleMtu = 0
   /** The sizes that got no reply in this measurement, and whether a size got one only when repeated. */
   #unansweredSizes = 0
   #sawLoss = false
-  /** The last result without such loss, and the unanswered sizes of all measurements in a row that had it. */
+  /**
+   * The last MTU measured without random loss, and the total of unanswered sizes in consecutive measurements with that
+   * MTU.
+   */
   #evidence = { mtu: 0, sizes: 0 }
   #good = 0
   #bad = 0
   #tries = 0
-  /** One size is to be confirmed; only if it is not there is more to find out. */
+  /** True while confirming a known MTU. A full search starts only if the confirmation fails. */
   #confirming = false
   #round: (size: number) => number = size => size
 
-  /** `good` is known to work. `round`: sizes that probes can have; with a cipher they end on a block. */
+  /**
+   * Starts a full search. `good` is a size known to work. `round` rounds to a valid probe size, such as a cipher block
+   * boundary.
+   */
   measure(good: number, round: (size: number) => number): void {
     this.#begin(good, round, false)
     this.#try(round(MTU_MAX))
   }
 
-  /** Whether `size` still works; measures again if it does not. */
+  /** Checks that `size` still works, and starts a full search if it does not. */
   confirm(size: number, good: number, round: (size: number) => number): void {
     this.#begin(good, round, true)
     this.#try(size)
@@ -55,11 +61,11 @@ export class MtuDiscovery {
     this.deadline = Number.POSITIVE_INFINITY
   }
 
-  /** How the probe left. */
+  /** Records the result of sending a probe. */
   sent(now: number, result: ProbeResult, latencyMs: number): void {
     if (result === 'sent' || result === 'failed') {
       this.state = 'waiting'
-      // Twice as long each time, for a peer that is busy.
+      // Double the timeout on each retry, in case the peer is busy.
       this.deadline = now + Math.max(WAIT_MIN_MS, WAIT_LATENCIES * latencyMs) * 2 ** Math.min(this.#tries, TRIES - 1)
       if (this.#tries++ === 0) this.askedAt = now
       return
@@ -74,7 +80,7 @@ export class MtuDiscovery {
     this.#try(offered)
   }
 
-  /** The peer has received a probe of this size. */
+  /** Records that the peer received a probe of this size. */
   answered(size: number): void {
     if (this.state !== 'waiting' || size !== this.size) return
     this.#good = size
@@ -83,7 +89,10 @@ export class MtuDiscovery {
     else this.#next()
   }
 
-  /** No answer in time. A peer that has not answered pings either since `askedAt` says nothing about sizes. */
+  /**
+   * Handles a probe timeout. If pings have also gone unanswered since `askedAt`, the timeout says nothing about the
+   * size.
+   */
   expired(pingsAnswered: boolean): void {
     if (this.#tries < TRIES || !pingsAnswered) this.state = 'probe'
     else {

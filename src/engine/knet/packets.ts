@@ -1,22 +1,22 @@
-// The five packets of knet's wire protocol, version 1 (spec: knet 2): the layout of their fields, how to write them,
-// and which ones are invalid. No state. Encrypted packets are decrypted before (security-slots.ts).
+// Encodes, decodes and validates the five packet types of knet wire protocol version 1 (spec: knet 2). It has no state.
+// Encrypted packets are decrypted first (security-slots.ts).
 //
 //   0       1     2         4     5     6
 //   version type  source    0     0     ...
 //
-//   data    6 number u16   8 model   9 -   10 to all   11 fragments   12 fragment   13 channel   14 bytes of the packet
-//   ping    6 link   7 time (16 bytes, the pinging node's own)   23 number u16   25 timed
-//   probe   6 link   7 size u16, in the order of the probing node   9 zeros
+//   data    6 number u16   8 model   9 -   10 to all   11 fragments   12 fragment   13 channel   14 payload
+//   ping    6 link   7 time (16 bytes, opaque to the receiver)   23 number u16   25 timed
+//   probe   6 link   7 size u16, in the sender's byte order   9 zeros
 //
-// A pong is its ping, the answer to a probe the first nine bytes of it, each with another type and source.
+// A pong echoes its ping, and a probe reply echoes the probe's first nine bytes, each with a new type and source.
 //
-// The time in a ping is for the pinging node alone: two numbers of 64 bits, seconds and nanoseconds. The upper half of
-// the second one is always 0 in libknet, which returns it unread; here it may say that its sender reads packets
-// compressed with zstd. libknet does not read `timed` in a pong; here its highest bit says that this engine answers.
+// The time in a ping is two 64-bit numbers: seconds and nanoseconds. In libknet the upper half of the nanoseconds is
+// always 0 and is echoed unread; corosync-ts uses it to announce zstd support. Libknet also ignores `timed` in a pong;
+// corosync-ts sets its highest bit to identify itself.
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../../base/wire/cursor.js'
 
-/** Other versions are not understood. */
+/** The only supported version of the knet wire protocol. */
 export const KNET_VERSION = 1
 
 export const KnetType = { data: 0x00, ping: 0x81, pong: 0x82, probe: 0x83, probeReply: 0x84 } as const
@@ -24,17 +24,17 @@ const TYPES: readonly number[] = Object.values(KnetType)
 
 const TYPE = 1
 const SOURCE = 2
-/** The highest version that the sender knows, in later releases of the library, and a zero. */
+/** The offset of two reserved bytes: the sender's highest supported version (in later libknet releases), and a zero. */
 const RESERVED = 4
 const HIGHEST_VERSION_MAX = 15
 export const DATA_HEADER = 14
 export const PING_LENGTH = 26
 export const PROBE_HEADER = 9
-/** A header and one byte. */
+/** The minimum packet length: a header and one byte. */
 const LENGTH_MIN = 7
-/** Eight bits count them, and one value is kept for faults. */
+/** The maximum fragment count. The field has eight bits, and one value is reserved for errors. */
 export const FRAGMENTS_MAX = 254
-/** The traffic of totem; others belong to devices that are not offered here. */
+/** The channel for Totem traffic. Other channels belong to virtual network devices, which are not supported. */
 const TOTEM_CHANNEL = 0
 
 const LINK = 6
@@ -48,34 +48,37 @@ const PROBE_SIZE = 7
 const SECONDS = 7
 const NANOSECONDS = 15
 const READS_ZSTD = 19
-/** 'zstd', a number of nanoseconds that no clock shows in either order of bytes. */
+/** The ASCII bytes 'zstd', which are not a valid nanosecond value in either byte order. */
 const READS_ZSTD_MARK = 0x6474737a
 const PING_NUMBER = 23
 const TIMED = 25
 const OURS = 0x80
 
 const BIG = false
-/** What only its sender reads stands in the order of the hosts that the protocol was made on. */
+/** Fields that only their sender interprets are little-endian. */
 const OWN = true
 const MICROSECONDS_PER_SECOND = 1_000_000
 
 export type PacketReject = 'short' | 'version'
 
-/** Why a datagram is no packet of ours; undefined when its header can be read. */
+/** Returns the reason why a datagram is not a knet packet, or undefined if its header is readable. */
 export function rejectPacket(buf: Uint8Array, off: number, len: number): PacketReject | undefined {
   if (len < LENGTH_MIN) return 'short'
   return buf[off] === KNET_VERSION ? undefined : 'version'
 }
 
-/** Whether it begins like one of the five: of what was opened with a wrong cipher, one in ten millions does. */
+/**
+ * Whether the header looks like a valid knet packet. Data decrypted with the wrong cipher passes one time in ten
+ * million.
+ */
 export function isPacket(buf: Uint8Array, off: number, len: number): boolean {
   if (rejectPacket(buf, off, len) !== undefined || !TYPES.includes(packetType(buf, off))) return false
   return buf[off + RESERVED]! <= HIGHEST_VERSION_MAX && buf[off + RESERVED + 1] === 0
 }
 
 /**
- * Whether it is a ping or pong that nobody sealed. Only these have one length: what is signed and not encrypted begins
- * alike, and is longer.
+ * Whether this is a ping or pong without encryption or authentication. Only these have a fixed length; an authenticated
+ * but unencrypted one has the same header and is longer.
  */
 export function isClearPing(buf: Uint8Array, off: number, len: number): boolean {
   if (len !== PING_LENGTH || !isPacket(buf, off, len)) return false
@@ -91,7 +94,7 @@ export function sourceOf(buf: Uint8Array, off: number): number {
   return readU16(buf, off + SOURCE, BIG)
 }
 
-/** Of pings, pongs, probes and their answers. */
+/** Returns the link number of a ping, pong, probe or probe reply. */
 export function linkOf(buf: Uint8Array, off: number): number {
   return buf[off + LINK]!
 }
@@ -110,11 +113,11 @@ export interface DataHeader {
   model: number
   toAll: boolean
   fragments: number
-  /** 1 to `fragments`; 0 where there is only one. */
+  /** The fragment number, from 1 to `fragments`; 0 for an unfragmented packet. */
   fragment: number
 }
 
-/** False for what no node sends. */
+/** Reads a data header into `into`. Returns false if it is malformed. */
 export function readData(buf: Uint8Array, off: number, len: number, into: DataHeader): boolean {
   if (len <= DATA_HEADER || buf[off + CHANNEL] !== TOTEM_CHANNEL) return false
   into.number = readU16(buf, off + NUMBER, BIG)
@@ -126,7 +129,7 @@ export function readData(buf: Uint8Array, off: number, len: number, into: DataHe
   return into.fragments === 1 || (into.fragment >= 1 && into.fragment <= into.fragments)
 }
 
-/** `fragment`: from 1; the only one of a packet is number 0 on the wire. */
+/** Writes a data header. `fragment` counts from 1, but an unfragmented packet has number 0 on the wire. */
 export function writeDataHeader(
   buf: Uint8Array,
   off: number,
@@ -147,7 +150,7 @@ export function writeDataHeader(
   buf[off + CHANNEL] = TOTEM_CHANNEL
 }
 
-/** `stamp`: a time in whole microseconds, which comes back in the pong. */
+/** Writes a ping. `stamp` is a time in whole microseconds, which the pong echoes. */
 export function writePing(
   buf: Uint8Array,
   off: number,
@@ -180,7 +183,7 @@ export function pingIsTimed(buf: Uint8Array, off: number): boolean {
   return buf[off + TIMED] !== 0
 }
 
-/** Whether who sent this ping can do with packets compressed with zstd. */
+/** Whether the sender of this ping can decompress zstd. */
 export function pingReadsZstd(buf: Uint8Array, off: number): boolean {
   return readU32(buf, off + READS_ZSTD, OWN) === READS_ZSTD_MARK
 }
@@ -189,19 +192,19 @@ export function markPong(buf: Uint8Array, off: number): void {
   buf[off + TIMED] = buf[off + TIMED]! | OURS
 }
 
-/** Whether this engine has sent the pong, not libknet. */
+/** Whether the pong came from corosync-ts rather than libknet. */
 export function pongIsMarked(buf: Uint8Array, off: number): boolean {
   return (buf[off + TIMED]! & OURS) !== 0
 }
 
-/** The `stamp` of the ping that a pong answers; NaN when it cannot have been one of ours. */
+/** Returns the `stamp` that a pong echoes, or NaN if this node cannot have sent it. */
 export function pongStamp(buf: Uint8Array, off: number): number {
   const seconds = readU64(buf, off + SECONDS, OWN)
   const nanoseconds = readU32(buf, off + NANOSECONDS, OWN)
   return nanoseconds % 1000 === 0 ? seconds * MICROSECONDS_PER_SECOND + nanoseconds / 1000 : Number.NaN
 }
 
-/** The size is ours alone to understand: it comes back as it is. */
+/** Writes an MTU probe. The receiver echoes the size field without interpreting it. */
 export function writeProbe(
   buf: Uint8Array,
   off: number,
@@ -220,7 +223,7 @@ export function probeSize(buf: Uint8Array, off: number): number {
   return readU16(buf, off + PROBE_SIZE, OWN)
 }
 
-/** Writes the answer to the ping or probe at `off`; its length. */
+/** Writes the reply to the ping or probe at `off`, and returns its length. */
 export function writeAnswer(into: Uint8Array, at: number, buf: Uint8Array, off: number, source: number): number {
   const ping = packetType(buf, off) === KnetType.ping
   const length = ping ? PING_LENGTH : PROBE_HEADER

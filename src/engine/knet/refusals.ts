@@ -5,22 +5,22 @@ export type KnetRefusalCause = 'key' | 'unsealed' | 'version' | 'address' | 'unk
 
 export interface KnetRefusal {
   readonly cause: KnetRefusalCause
-  /** Numeric source address. */
+  /** The numeric source address of the datagrams. */
   readonly from: string
   /** The node id in the packet; 0 if it is not readable. */
   readonly nodeId: number
   count: number
-  /** When it came last, in the endpoint's time. */
+  /** The time of the most recent such datagram, on the endpoint's clock. */
   last: number
 }
 
-/** Two links to each of 48 nodes; as JSON they fit a text of the map. */
+/** The maximum number of entries: enough for two links to each of 48 nodes, and small enough for one cmap string. */
 const SOURCES_MAX = 96
 
 export class Refusals {
   readonly #found: KnetRefusal[] = []
 
-  /** Oldest first. */
+  /** The recorded rejections, oldest first. */
   get list(): readonly KnetRefusal[] {
     return this.#found
   }

@@ -1,5 +1,5 @@
-// Compares a model with the programs and agents on this host. In: the model, access to files. Out: warnings about those
-// that are missing, and about parameters that an agent does not know or needs. Nothing is run.
+// Checks a model against the executables and agents installed on this host, without running them. In: the model and
+// file access. Out: warnings about missing files, and about unknown or missing agent parameters.
 
 import { OCF_PARAMETER } from './component-types.js'
 import type { AmfModel, AmfNode, Component } from './model.js'
@@ -10,7 +10,7 @@ type Warning = readonly [message: string, help: string]
 
 interface HostFiles {
   readonly read: ReadFile
-  /** 0 for a file that does not exist. Without this function, programs are not checked. */
+  /** Returns a file's mode, or 0 if it does not exist. If omitted, executables are not checked. */
   readonly modeOf?: (path: string) => number
 }
 
@@ -20,7 +20,7 @@ const EXECUTABLE = 0o111
 
 export function checkHost({ nodes, applications }: AmfModel, files: HostFiles): readonly AmfProblem[] {
   const units = applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
-  // Each unit has a copy of a component.
+  // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const warnings = new Map([
     ...units.flatMap(({ components }) => components.flatMap(component => checkResourceAgent(component, files.read))),
     ...units.flatMap(({ components }) => checkPrograms(components, files)),
@@ -80,7 +80,7 @@ function checkResourceAgent({ name, commands, environment }: Component, read: Re
   if (script === undefined) {
     return [[`the resource agent ${path} is not on this host`, 'correct its name, or install resource-agents']]
   }
-  // Shell agents contain their meta-data. Others declare nothing here, and are not checked.
+  // Shell-script agents embed their meta-data. Other agents yield no matches and are not checked.
   const declared = [...script.matchAll(/<parameter name="(\w+)"([^>]*)>/g)]
   if (declared.length === 0) return []
   const known = declared.map(([, parameter]) => parameter)

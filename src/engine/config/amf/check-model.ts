@@ -1,5 +1,5 @@
-// Checks what belongs together in a model: names that point nowhere, dependencies in a circle, components that cannot
-// do what their group wants. In: a model, from a file or a program. Out: problems.
+// Checks a model for dangling references, dependency cycles, and components that lack the capability their group
+// requires. In: a model, from a file or a client. Out: problems.
 
 import type {
   AmfApplication,
@@ -13,7 +13,10 @@ import type {
 } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 
-/** What components must be capable of; a group without standby units takes those that have no standby. */
+/**
+ * The component capabilities that each redundancy model requires. A group without standby units also accepts
+ * active-only components.
+ */
 const NEEDED: Readonly<Record<RedundancyModel, readonly ComponentCapability[] | 'any' | 'standby'>> = {
   '2n': 'standby',
   nplusm: 'standby',
@@ -75,7 +78,10 @@ function* capabilityProblems({ name, capability }: Component, group: ServiceGrou
   )
 }
 
-/** The proxy of a component is the one that is active for a part of some instance. */
+/**
+ * Checks that each proxied component names an existing component service instance; the component active for it is the
+ * proxy.
+ */
 function* proxyProblems({ name: application, groups, instances }: AmfApplication): Generator<AmfProblem> {
   const parts = instances.flatMap(instance =>
     instance.parts.flatMap(({ name }) => [name, `safCsi=${name},safSi=${instance.name},safApp=${application}`]),
@@ -125,7 +131,7 @@ function* circleProblems(what: string, links: ReadonlyMap<string, readonly strin
   }
 }
 
-/** `path`: what has led here. */
+/** Finds a dependency cycle by depth-first search. `path` holds the names visited on the way to `name`. */
 function circleFrom(
   name: string,
   links: ReadonlyMap<string, readonly string[]>,
@@ -149,7 +155,7 @@ function dangling(owner: string, key: string, what: string, name: string): AmfPr
   )
 }
 
-/** What concerns several objects has no line. */
+/** Problems that involve several objects have no line number. */
 function problem(message: string, help: string): AmfProblem {
   return { line: 0, message, help }
 }

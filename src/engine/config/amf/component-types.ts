@@ -9,7 +9,7 @@ export type ComponentSetup = Pick<Component, 'commands' | 'environment' | 'monit
 export const COMPONENT_TYPES = ['run', 'start', 'ocf', 'systemd'] as const
 export const OCF_ROOT = '/usr/lib/ocf'
 export const OCF_PARAMETER = 'OCF_RESKEY_'
-/** It is 0 for a probe, in which a resource agent expects that the component has stopped. */
+/** The variable for the monitor interval. It is 0 for a probe, where the agent expects the component to be stopped. */
 export const OCF_INTERVAL = `${OCF_PARAMETER}CRM_meta_interval`
 
 const SYSTEMCTL = '/bin/systemctl'
@@ -21,7 +21,7 @@ const OCF_NOT_RUNNING = 7
 const UNIT_MONITOR =
   `state=$(${SYSTEMCTL} show --property=ActiveState --value -- "$0"); echo "$0 is $state"; ` +
   `case $state in active|reloading) exit 0;; inactive|failed) exit ${OCF_NOT_RUNNING};; *) exit 1;; esac`
-/** The default of Pacemaker, which resource agents are written for. */
+/** Pacemaker's default operation timeout, which resource agents are written for. */
 const COMMAND_MS = 20_000
 const MONITOR_INTERVAL_MS = 5000
 
@@ -134,9 +134,10 @@ function readUnit(reader: ObjectReader, timeouts: Timeouts): Partial<ComponentSe
 }
 
 /**
- * At shutdown, systemd would stop the unit at once, before the components that depend on it. So it has to wait for a
- * transient unit, which ends with the stop command, with the guard ($PPID), or after systemd's stop timeout. A unit
- * that is ordered after the daemon gets none, because the daemon's stop waits for it.
+ * Builds the start and stop scripts for a systemd unit. At shutdown, systemd would stop the unit immediately, before
+ * the components that depend on it. A transient unit delays that until the stop command runs, the guard process ($PPID)
+ * exits, or systemd's stop timeout expires. Units ordered after the daemon get no transient unit, because the daemon
+ * stops only after they do.
  */
 function unitScripts(unit: string): Readonly<Record<'start' | 'stop', string>> {
   const hold = `'corosync-amf-hold-${unit.replaceAll('@', '_')}.service'`

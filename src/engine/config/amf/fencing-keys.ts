@@ -1,5 +1,5 @@
-// The keys for fencing, which both forms of amf.conf share. In: a node, or the cluster. Out: fields of the model. They
-// are absent when unused, so that a stored model stays equal to its file.
+// Reads the fencing keys, which both forms of amf.conf share. In: a node or cluster object. Out: model fields. Unused
+// fields are omitted, so that a stored model still compares equal to its file.
 
 import type { AmfModel, AmfNode, FenceAgent } from './model.js'
 import type { ObjectReader } from './object-reader.js'
@@ -7,7 +7,9 @@ import type { ObjectReader } from './object-reader.js'
 const FENCE_AGENTS = '/usr/sbin'
 export const DEFAULT_FENCE: FenceAgent = { path: '', parameters: {}, timeoutMs: 60_000 }
 export const DEFAULT_WATCHDOG = { device: '', timeoutMs: 10_000 }
-/** The guard feeds the watchdog four times a second, and devices count in seconds. */
+/**
+ * The minimum watchdog timeout. The guard process feeds the watchdog four times a second, and devices count in seconds.
+ */
 const WATCHDOG_MIN_MS = 2000
 
 export function readNodeFencing(reader: ObjectReader): Pick<AmfNode, 'fence' | 'watchdog'> {

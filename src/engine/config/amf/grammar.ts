@@ -1,5 +1,5 @@
-// The grammar of amf.conf (spec: ais 9.2): objects with a class and a name, attributes, and blocks of lines. In: text.
-// Out: a tree with the line of each thing. Must not know: what the classes and keys mean.
+// Parses the syntax of amf.conf (spec: ais 9.2): objects with a class and a name, attributes, and blocks of lines. In:
+// text. Out: a tree with line numbers. It does not interpret classes or keys.
 
 export interface AmfObject {
   readonly class: string
@@ -43,13 +43,15 @@ interface OpenBlock extends AmfBlock {
   readonly lines: { readonly text: string; readonly line: number }[]
 }
 
-/** Objects whose content is lines, as in a block. */
+/** Object classes whose body is a list of raw lines, like a block. */
 const OF_LINES: readonly string[] = ['safCSIAttr']
-/** A misspelt class of the short form is still an object. A command that ends with a brace is not. */
+/** Matches `class = name {`, so that a misspelt class parses as an object but a command ending in a brace does not. */
 const NAMED_OPENING = /^\w+\s*=\s*[^\s'"]*\s*\{$/
 const SHORT_CLASSES: readonly string[] = ['service', 'component', 'node']
 
-/** An object without a class that has those of the file. Throws at the first line that is none. */
+/**
+ * Returns a classless root object that contains the file's objects. Throws AmfSyntaxError at the first invalid line.
+ */
 export function parseAmf(text: string): AmfObject {
   const file: OpenObject = { class: '', name: '', line: 0, attributes: [], blocks: [], objects: [] }
   const open: OpenObject[] = [file]

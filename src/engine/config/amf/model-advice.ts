@@ -1,16 +1,17 @@
-// Finds what is valid in a model, but unlikely to be meant. In: a model, from a file or a program. Out: warnings.
+// Finds settings in a model that are valid but probably unintended. In: a model, from a file or a client. Out:
+// warnings.
 
 import { OCF_PARAMETER } from './component-types.js'
 import type { AmfModel, Component, ServiceUnit } from './model.js'
 import type { AmfProblem } from './object-reader.js'
 
-/** Options with which common servers leave the foreground. */
+/** Command-line options that make common servers daemonize. */
 const DAEMONIZES = /(?:^| )--(?:daemonize(?:[ =]yes|$)|(?:daemon|fork|background|detach)(?= |$))/
 
 export function adviceOnModel(model: AmfModel): readonly AmfProblem[] {
   const units = model.applications.flatMap(({ groups }) => groups.flatMap(group => group.units))
   const components = units.flatMap(unit => unit.components)
-  // Each unit has a copy of a component.
+  // The map removes duplicate warnings, because every service unit has its own copy of a component.
   const advice = new Map([
     ...components.flatMap(adviceOnComponent),
     ...units.flatMap(adviceOnMonitors),

@@ -1,11 +1,11 @@
-// What the availability manager manages: applications, the groups of service units that run them, and the work that
-// these units get. Plain data, from a file (read-model.ts) or from a program. Terms are those of the SA Forum's
-// availability management framework (spec: ais 9).
+// The data model of the availability manager: applications, the groups of service units that run them, and the work
+// assigned to those units. It is plain data, from a file (read-model.ts) or a client. The terms come from the SA
+// Forum's Availability Management Framework (spec: ais 9).
 
-/** Nodes, applications, and what belongs to them; each name is used once in its scope. Orders are those of the file. */
+/** The cluster's nodes and applications, in file order. Each name is unique within its scope. */
 export interface AmfModel {
   readonly name: string
-  /** After this time the work is assigned, although not all units run. */
+  /** After this timeout, work is assigned even if some service units have not started. */
   readonly startupTimeoutMs: number
   readonly nodes: readonly AmfNode[]
   readonly applications: readonly AmfApplication[]
@@ -17,22 +17,22 @@ export interface AmfModel {
 
 export interface AmfNode {
   readonly name: string
-  /** The node of the cluster: its name in the nodelist, or its host name. */
+  /** The cluster node that this entry refers to: its name in the nodelist, or its host name. */
   readonly clusterNode: string
-  /** More failovers of its service units than this, within that time, and the whole node is given up. */
+  /** If service units on this node fail over more often than this limit allows, the whole node fails over. */
   readonly unitFailovers: Limit
   readonly isRepaired: boolean
   readonly rebootsOnInstantiationFailure: boolean
   readonly rebootsOnTerminationFailure: boolean
   readonly fence?: FenceAgent
-  /** It resets this node if its components cannot be stopped in time. */
+  /** A watchdog that resets this node if its components cannot be stopped in time. */
   readonly watchdog?: { readonly device: string; readonly timeoutMs: number }
 }
 
 /** A program that another node runs to power off or reset this one. */
 export interface FenceAgent {
   readonly path: string
-  /** It reads them from standard input. */
+  /** Parameters passed to the fence agent on standard input. */
   readonly parameters: Readonly<Record<string, string>>
   readonly timeoutMs: number
 }
@@ -50,27 +50,27 @@ export interface AmfApplication {
 
 export type RedundancyModel = '2n' | 'nplusm' | 'nway' | 'nwayactive' | 'noredundancy'
 
-/** Service units that can take each other's place. */
+/** A set of service units that can take over from each other. */
 export interface ServiceGroup {
   readonly name: string
   readonly redundancy: RedundancyModel
   readonly activeUnits: number
   readonly standbyUnits: number
-  /** Infinity: all of them. */
+  /** The preferred number of service units in service. Infinity means all. */
   readonly inServiceUnits: number
   readonly assignedUnits: number
-  /** Service instances per unit. */
+  /** The maximum number of active service instances per service unit. */
   readonly maxActive: number
   readonly maxStandby: number
-  /** More restarts of components within a unit, and the unit is restarted. */
+  /** If components of a service unit restart more often than this limit allows, the whole unit restarts. */
   readonly componentRestarts: Limit
-  /** More restarts of a unit, and it fails over. */
+  /** If a service unit restarts more often than this limit allows, it fails over. */
   readonly unitRestarts: Limit
-  /** Work goes back to the units that the ranks prefer, when nothing has changed for that time. */
+  /** If true, work fails back to the best-ranked service units after `adjustAfterMs` without changes. */
   readonly isAdjusted: boolean
   readonly adjustAfterMs: number
   readonly isRepaired: boolean
-  /** A unit that was disabled after failures is used again after this time. Absent: only after `repair`. */
+  /** The delay before a unit that was disabled after failures is retried. If absent, the unit waits for `repair`. */
   readonly retryAfterMs?: number
   readonly units: readonly ServiceUnit[]
 }
@@ -79,10 +79,10 @@ export interface ServiceGroup {
 export interface ServiceUnit {
   readonly name: string
   readonly node: string
-  /** 1 is the best; Infinity for a unit without a rank. */
+  /** The unit's preference rank: 1 is the most preferred, and Infinity means unranked. */
   readonly rank: number
   readonly isExternal: boolean
-  /** The failure of one component is that of the unit. */
+  /** If true, the failure of any component counts as a failure of the whole service unit. */
   readonly failsWhole: boolean
   readonly components: readonly Component[]
 }
@@ -98,7 +98,7 @@ export type ComponentCapability =
   | '1_active'
   | 'non_preinstantiable'
 
-/** What follows from an error. In the order of their numbers in the C header, which begin with 1. */
+/** The recovery actions for a component error, in the order of their values in the C header, which start at 1. */
 export const ERROR_RECOVERIES = [
   'no_recommendation',
   'component_restart',
@@ -111,24 +111,24 @@ export const ERROR_RECOVERIES = [
 ] as const
 export type ErrorRecovery = (typeof ERROR_RECOVERIES)[number]
 
-/** The smallest thing that is started, watched and stopped: a program and its processes. */
+/** The smallest entity that is started, monitored and stopped: a program and its processes. */
 export interface Component {
   readonly name: string
   readonly category: ComponentCategory
   readonly capability: ComponentCapability
-  /** Types of component service instances that it can take. */
+  /** The types of component service instances that this component can be assigned. */
   readonly types: readonly string[]
   readonly maxActive: number
   readonly maxStandby: number
   readonly recovery: ErrorRecovery
   readonly isRestarted: boolean
-  /** The component service instance of its proxy. */
+  /** For a proxied component, the component service instance that identifies its proxy. */
   readonly proxyInstance: string | undefined
   /** Components of lower levels start first. */
   readonly level: number
   readonly commands: Readonly<Partial<Record<CommandName, ComponentCommand>>>
   readonly monitor?: PeriodicMonitor
-  /** From SIGTERM to SIGKILL, for a program without a stop command. Absent: the timeout of its start. */
+  /** The time between SIGTERM and SIGKILL for a program without a stop command. Defaults to the start timeout. */
   readonly stopTimeoutMs?: number
   readonly environment: Readonly<Record<string, string>>
   readonly healthchecks: readonly Healthcheck[]
@@ -145,22 +145,24 @@ export interface Component {
 export type CommandName = 'instantiate' | 'terminate' | 'cleanup' | 'startMonitor' | 'stopMonitor'
 
 export interface ComponentCommand {
-  /** Absolute. */
+  /** The absolute path of the executable. */
   readonly path: string
   readonly arguments: readonly string[]
   readonly timeoutMs: number
-  /** In addition to that of the component. */
+  /** Environment variables added to the component's environment for this command. */
   readonly environment?: Readonly<Record<string, string>>
 }
 
 /** A command that exits with 0 while the component runs on this host. */
 export interface PeriodicMonitor extends ComponentCommand {
   readonly intervalMs: number
-  /** The exit codes for a component that has stopped; others mean that it has failed. Absent: all but 0. */
+  /**
+   * Exit codes that mean "stopped"; other non-zero codes mean "failed". By default, all non-zero codes mean "stopped".
+   */
   readonly stoppedCodes?: readonly number[]
 }
 
-/** How long a component may take to answer, in ms. */
+/** The component callbacks that have a response timeout, given in milliseconds. */
 export type CallbackName = 'terminate' | 'set' | 'remove' | 'quiesce'
 
 export interface Healthcheck {
@@ -169,7 +171,9 @@ export interface Healthcheck {
   readonly maxDurationMs: number
 }
 
-/** Work that a service unit does: a component service instance for each of several components. */
+/**
+ * A workload assigned to a service unit. It consists of component service instances, which go to the unit's components.
+ */
 export interface ServiceInstance {
   readonly name: string
   readonly group: string
@@ -177,9 +181,9 @@ export interface ServiceInstance {
   readonly activeAssignments: number
   readonly standbyAssignments: number
   readonly parts: readonly ComponentServiceInstance[]
-  /** Units of its group that are preferred for it, with their ranks. */
+  /** The service units preferred for this instance, with their ranks. */
   readonly rankedUnits: Readonly<Record<string, number>>
-  /** Other instances that must be active, and for how long they may be missing. */
+  /** The service instances that must be active for this one, and how long their absence is tolerated. */
   readonly dependencies: readonly InstanceDependency[]
 }
 
@@ -192,6 +196,6 @@ export interface ComponentServiceInstance {
   readonly name: string
   readonly type: string
   readonly attributes: Readonly<Record<string, readonly string[]>>
-  /** Others of the same service instance, which are set before it. */
+  /** The component service instances of the same service instance that must be assigned before this one. */
   readonly dependencies: readonly string[]
 }

@@ -1,14 +1,14 @@
-// Takes the attributes, blocks and objects out of one object of amf.conf. In: the object; what is asked for, with its
-// type. Out: values, or defaults. Afterwards, `finish` reports whatever nobody has asked for.
+// Typed access to the attributes, blocks and child objects of one object in amf.conf. In: the object, and the keys to
+// read. Out: values or defaults. `finish` then reports every key that was not read as unknown.
 
 import type { AmfObject } from './grammar.js'
 import { splitWords } from './words.js'
 
 export interface AmfProblem {
-  /** 0: the file as a whole, or a model from a program. */
+  /** The line number, or 0 if the problem concerns the whole file or a model from a client. */
   readonly line: number
   readonly message: string
-  /** How to correct it. */
+  /** Advice on how to fix the problem. */
   readonly help: string
 }
 
@@ -44,12 +44,12 @@ export class ObjectReader {
     return this.object.attributes.some(attribute => attribute.key === key)
   }
 
-  /** The line of an attribute, or else that of the object. */
+  /** Returns the line number of an attribute, or of the object if the attribute is absent. */
   lineOf(key: string): number {
     return this.object.attributes.find(attribute => attribute.key === key)?.line ?? this.object.line
   }
 
-  /** A value that is split as a shell would. Undefined if it is missing or wrong. */
+  /** Splits a value into words with shell quoting rules. Returns undefined if it is missing or invalid. */
   words(key: string): readonly string[] | undefined {
     const words = splitWords(this.text(key) ?? '')
     if ('message' in words) this.report(`${key} ${words.message}`, words.help, this.lineOf(key))
@@ -58,7 +58,7 @@ export class ObjectReader {
     return undefined
   }
 
-  /** Words of that attribute that are `NAME=VALUE`. Errors do not quote values, which may be passwords. */
+  /** Parses an attribute's `NAME=VALUE` words. Errors do not quote values, which may be passwords. */
   pairs(key: string, words: readonly string[]): Readonly<Record<string, string>> {
     const pairs = new Map<string, string>()
     for (const [i, word] of words.entries()) {
@@ -86,7 +86,7 @@ export class ObjectReader {
     return this.#take(key)?.value
   }
 
-  /** Reports it if it is missing. */
+  /** Returns a required attribute, and reports a problem if it is missing. */
   needed(key: string, what: string): string {
     const value = this.text(key)
     if (value === undefined) this.report(`${key} is missing in ${describeObject(this.object)}`, `say ${what}`)
@@ -98,7 +98,7 @@ export class ObjectReader {
     if (found === undefined) return otherwise
     const number = Number(found.value)
     if (/^\d+$/.test(found.value) && Number.isSafeInteger(number) && number >= least) {
-      // Pacemaker counts in seconds.
+      // A very small value was probably meant as seconds, the unit that Pacemaker uses.
       if (/_(timeout|interval)$/.test(key) && number < SHORT_MS)
         this.warn(`${key} is only ${number} ms`, 'times are in milliseconds', found.line)
       return number
@@ -130,7 +130,7 @@ export class ObjectReader {
     return otherwise ?? words[0]!
   }
 
-  /** All values of an attribute that may be there several times. */
+  /** Returns all values of a repeatable attribute. */
   all(key: string): readonly string[] {
     this.#asked.add(key)
     return this.object.attributes.filter(attribute => attribute.key === key).map(({ value }) => value)

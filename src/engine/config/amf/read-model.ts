@@ -1,5 +1,5 @@
-// Makes a model out of the text of amf.conf. In: text. Out: the model, or everything that is wrong with it, each with
-// its line. What a value means beyond its own object is checked in check-model.ts.
+// Builds a model from the text of amf.conf. In: text. Out: the model, or all problems with their line numbers. Checks
+// that span several objects are in check-model.ts.
 
 import { checkAmfModel } from './check-model.js'
 import { COMPONENT_TYPES, readComponentSetup } from './component-types.js'
@@ -41,7 +41,7 @@ const CAPABILITIES: readonly ComponentCapability[] = [
   '1_active',
   'non_preinstantiable',
 ]
-/** As openais spelt it. */
+/** The misspelling of `no_recommendation` that openais used. */
 const OLD_RECOVERY = 'no_recomondation'
 
 const COMMANDS: readonly (readonly [CommandName, string])[] = [
@@ -53,7 +53,7 @@ const COMMANDS: readonly (readonly [CommandName, string])[] = [
 ]
 
 const STARTUP_MS = 5000
-/** Of limits, where the file does not say them. */
+/** Defaults for the restart and failover limits. */
 const LIMIT_MS = 60_000
 const LIMIT_MAX = 3
 const ADJUST_AFTER_MS = 60_000
@@ -61,7 +61,7 @@ const ANSWER_MS = 10_000
 const COMMAND_MS = 10_000
 const HEALTHCHECK_KEY_BYTES_MAX = 32
 
-/** `text`: with plain blanks and line feeds (see base/wire/text-file.ts). */
+/** Parses amf.conf. `text` must have normalized whitespace and line endings (see base/wire/text-file.ts). */
 export function readAmfModel(text: string): AmfReading {
   try {
     return readAmfTree(parseAmf(text))
@@ -89,10 +89,10 @@ export function readAmfTree(file: AmfObject): AmfReading {
   return { model, warnings: [...warnings, ...adviceOnModel(model)] }
 }
 
-/** The type of parts and components that name none. */
+/** The default type of component service instances and components. */
 const DEFAULT_TYPE = 'work'
 
-/** One object of each class, with all defaults. Throws a RangeError for an unknown capability. */
+/** Returns a model with one object of each class and all defaults. Throws a RangeError for an unknown capability. */
 export function defaultModel(capability = 'x_active_or_y_standby'): AmfModel {
   const reading = readAmfModel(`safAmfCluster = cluster {
 safAmfNode = node {
@@ -123,11 +123,11 @@ saAmfCSTypeName = ${DEFAULT_TYPE}
   return reading.model
 }
 
-/** Where commands without an absolute path are: of the innermost object that says it. */
+/** The directory for relative command paths: the `clccli_path` of the innermost object that sets one. */
 type CommandFolder = string | undefined
 
 function readCluster(reader: ObjectReader): AmfModel {
-  // Kept by openais, and never used.
+  // This key is accepted and ignored, as in openais.
   reader.text('saAmfClusterClmCluster')
   return {
     name: reader.name,
@@ -159,7 +159,7 @@ function readLimit(reader: ObjectReader, within: string, max: string): AmfNode['
 function readApplication(reader: ObjectReader): AmfApplication {
   const folder = reader.text('clccli_path')
   const groups = reader.objects('safSg', group => readGroup(group, folder))
-  // Informative only.
+  // `safCSType` objects are informational and are ignored.
   reader.objects('safCSType', type => type.all('safAmfCSAttrName'))
   return {
     name: reader.name,
@@ -193,7 +193,7 @@ function readGroup(reader: ObjectReader, outer: CommandFolder): ServiceGroup {
   return group
 }
 
-/** 0 stands for no rank, and comes last. */
+/** A rank of 0 means unranked, and sorts last. */
 function readRank(reader: ObjectReader, key: string): number {
   return reader.whole(key, 0) || Number.POSITIVE_INFINITY
 }
@@ -214,7 +214,7 @@ function readUnit(reader: ObjectReader, outer: CommandFolder): ServiceUnit {
   return unit
 }
 
-/** A number that the file could leave out. Old files have wrong ones. */
+/** Warns if an optional count differs from the actual number of objects. Old files often have wrong counts. */
 function warnOfCount(reader: ObjectReader, key: string, count: number): void {
   const said = reader.whole(key, count)
   if (said === count) return
@@ -259,7 +259,7 @@ function readComponent(reader: ObjectReader, outer: CommandFolder): Component {
   return complete
 }
 
-/** Adds what the keys of the short form say. */
+/** Merges the short-form keys, such as `run` and `ocf`, into a long-form component. */
 function withSetup(reader: ObjectReader, component: Component): Component {
   const setup = readComponentSetup(reader)
   const type = COMPONENT_TYPES.find(key => reader.has(key))

@@ -1,5 +1,5 @@
-// Finds the keys of amf.conf that are valid, but have no effect where they stand. In: an object of the file, and what
-// was read from it. Out: warnings.
+// Finds keys in amf.conf that are valid but have no effect in their context. In: an object of the file and its parsed
+// value. Out: warnings.
 
 import { COMPONENT_TYPES } from './component-types.js'
 import type { AmfNode, Component, ServiceGroup, ServiceInstance } from './model.js'
@@ -13,7 +13,7 @@ interface Things {
   readonly instance: ServiceInstance & { readonly redundancy: ServiceGroup['redundancy'] | undefined }
 }
 
-/** Keys, when they have no effect, and that condition as text. */
+/** A key pattern, a predicate that is true when those keys have no effect, and the reason to print. */
 type Rule<Thing> = readonly [keys: RegExp, isUnused: (thing: Thing, reader: ObjectReader) => boolean, reason: string]
 
 const COMMAND_KEYS = ['Instantiate', 'Terminate', 'Cleanup', 'AmStart', 'AmStop']

@@ -1,5 +1,5 @@
-// Splits a value of amf.conf into words, with the quoting rules of a shell. Nothing is expanded. In: text. Out: words,
-// or what is wrong.
+// Splits a value of amf.conf into words, using shell quoting rules without expansion. In: text. Out: words, or an
+// error.
 
 export type Words = readonly string[] | { readonly message: string; readonly help: string }
 

@@ -1,15 +1,15 @@
-// What the parts of a translation share: the lines of the new file, the notes for the administrator, and the keys of a
-// section as one can read and change them.
+// State shared by the steps of a translation: the lines of the new file, the notes for the administrator, and read and
+// write access to a section's keys.
 
 import type { ItemEvent } from '../grammar.js'
 import type { FileSection, LineEdits } from './lines.js'
 
-/** `todo`: the old file does not say it, so the administrator has to. */
+/** `todo` marks information that the old file lacks and the administrator must supply. */
 type NoteKind = 'todo' | 'changed' | 'dropped'
 
 export interface TranslationNote {
   readonly kind: NoteKind
-  /** Line of the old file. */
+  /** The line number in the old file. */
   readonly line?: number
   readonly text: string
 }
@@ -19,13 +19,13 @@ export interface TranslationDraft {
   readonly notes: TranslationNote[]
 }
 
-/** The keys of all sections of one name. As in the parser, the last value of a repeated key counts. */
+/** The keys of all sections with the same name. As in the parser, the last value of a repeated key wins. */
 export class SectionKeys {
   readonly #draft: TranslationDraft
   readonly #path: string
   readonly #sections: readonly FileSection[]
 
-  /** There is at least one section. */
+  /** `sections` must not be empty. */
   constructor(draft: TranslationDraft, path: string, sections: readonly FileSection[]) {
     this.#draft = draft
     this.#path = path
@@ -40,7 +40,7 @@ export class SectionKeys {
     return this.#items(key).at(-1)?.value
   }
 
-  /** Without `why` there is no note. */
+  /** Sets a key. Adds a note for the administrator only if `why` is given. */
   set(key: string, value: string, why?: string): void {
     const { edits, notes } = this.#draft
     const items = this.#items(key)
@@ -62,7 +62,7 @@ export class SectionKeys {
     }
   }
 
-  /** What changes although the file does not have the key. */
+  /** Adds a note about behaviour that changes even though the file does not set the key. */
   remark(key: string, text: string): void {
     this.#draft.notes.push({ kind: 'changed', text: `${this.#path}.${key}. ${text}` })
   }

@@ -1,9 +1,9 @@
-// Edits a configuration file line by line, so that lines without a change keep their text, comments included. In: the
-// text and the events of the parser. Out: the new text. Must not know: keys and their meaning.
+// Edits a configuration file line by line, so that unchanged lines and comments are preserved. In: the text and the
+// parser's events. Out: the new text. It does not interpret keys.
 
 import type { ConfigEvent, ItemEvent } from '../grammar.js'
 
-/** A section with the lines of its brackets. */
+/** A section, with the line numbers of its opening and closing braces. */
 export interface FileSection {
   readonly name: string
   readonly line: number
@@ -12,7 +12,7 @@ export interface FileSection {
   readonly sections: FileSection[]
 }
 
-/** The file as a section without a name or brackets. */
+/** Builds the section tree. The root is an unnamed section that represents the whole file. */
 export function sectionsOf(events: readonly ConfigEvent[]): FileSection {
   const root: FileSection = { name: '', line: 0, end: 0, items: [], sections: [] }
   const open = [root]
@@ -38,7 +38,7 @@ export class LineEdits {
     this.#lines = text.replace(/\n$/, '').split('\n')
   }
 
-  /** Number of the last line. */
+  /** The number of the last line. */
   get last(): number {
     return this.#lines.length
   }
@@ -47,7 +47,7 @@ export class LineEdits {
     return /^[ \t]*/.exec(this.#lines[line - 1] ?? '')![0]
   }
 
-  /** Comments right above a dropped line belong to it, and go with it. Those at the top belong to the file. */
+  /** Deletes lines, along with the comments directly above them. Comments at the top of the file are kept. */
   drop(from: number, to = from): void {
     for (let line = from; line <= to; line++) this.#dropped.add(line)
   }
@@ -56,7 +56,7 @@ export class LineEdits {
     this.#lines[line - 1] = text
   }
 
-  /** Several insertions in one place stay in their order. */
+  /** Inserts lines before `line`. Multiple insertions at the same position keep their order. */
   insertBefore(line: number, texts: readonly string[]): void {
     this.#inserted.set(line, [...(this.#inserted.get(line) ?? []), ...texts])
   }
@@ -86,7 +86,7 @@ export class LineEdits {
   }
 }
 
-/** Leaves out the blank lines that separated what was dropped. */
+/** Collects the output lines, omitting blank lines left over from deletions. */
 class Output {
   readonly lines: string[] = []
   gap = false

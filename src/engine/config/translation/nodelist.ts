@@ -1,5 +1,5 @@
-// The nodelist of a translated file: written from what the interface sections said, or that of 2.x with what corosync 3
-// needs besides.
+// Writes the nodelist of a translated file: either builds it from 1.x interface sections, or extends a 2.x nodelist
+// with the keys that corosync 3 requires.
 
 import { resolveAddress } from '../addresses.js'
 import { integer } from '../keys.js'
@@ -10,14 +10,14 @@ import { chooseIds, type FoundNode, hostNameOf, NODE_ID_MAX } from './nodes.js'
 
 interface NodelistPlan {
   readonly nodes: readonly FoundNode[]
-  /** The old file has a member list. */
+  /** True if the old file has a member list, so all nodes are known. */
   readonly isComplete: boolean
   readonly links: number
-  /** quorum.votes of the old file, which are those of this node. */
+  /** The old file's quorum.votes, which applies to this node only. */
   readonly votes: string | undefined
 }
 
-/** Adds the section behind `line`. */
+/** Inserts a nodelist section after `line`. */
 export function writeNodelist(draft: TranslationDraft, line: number, plan: NodelistPlan): void {
   const { nodes, isComplete, links, votes } = plan
   const lines = ['', 'nodelist {']
@@ -57,7 +57,10 @@ export function writeNodelist(draft: TranslationDraft, line: number, plan: Nodel
   draft.edits.insertBefore(line + 1, [...lines, '}'])
 }
 
-/** The nodelist of 2.x: knet needs small node ids, and names with several links. Returns the number of links. */
+/**
+ * Adapts a 2.x nodelist to knet, which needs small node ids, and names if there are several links. Returns the link
+ * count.
+ */
 export function translateNodelist(draft: TranslationDraft, lists: readonly FileSection[], host: HostInfo): number {
   const sections = lists.flatMap(list => list.sections.filter(({ name }) => name === 'node'))
   const nodes = sections.map(section => new SectionKeys(draft, 'nodelist.node', [section]))

@@ -1,13 +1,13 @@
-// The nodes of an old file, for the nodelist of the new one. In: the interface sections and the facts about the host.
-// Out: the nodes with their ids, names and addresses as far as the file says them. The result is the same on every
-// host whose file lists the same members.
+// Extracts the nodes of an old file for the new file's nodelist. In: the interface sections and information about the
+// host. Out: the nodes with their ids, names and addresses, as far as the file provides them. The result is the same on
+// every host whose file lists the same members.
 
 import { addressBytes, numericAddress, resolveAddress, sameAddress } from '../addresses.js'
 import { sameNetwork } from '../ip.js'
 import { LEGACY_IP_VERSION } from '../legacy-members.js'
 import { type HostInfo, type HostInterface, matchInterface } from '../localnode.js'
 
-/** What an interface section says about addresses. */
+/** The addresses in an old interface section. */
 export interface OldInterface {
   readonly link: number
   readonly bindnetaddr?: string
@@ -18,20 +18,20 @@ export interface FoundNode {
   readonly nodeId: number
   readonly name?: string
   readonly isLocal: boolean
-  /** Texts for ringN_addr; undefined where the file does not say the address. */
+  /** The ringN_addr values, indexed by ring. An entry is undefined if the old file does not provide that address. */
   readonly addresses: readonly (string | undefined)[]
 }
 
-/** Highest node id of knet. */
+/** The highest node id that knet allows. */
 export const NODE_ID_MAX = 65535
 
 interface NodeAddress {
-  /** As written in the file. */
+  /** The address or host name as written in the file. */
   readonly text: string
   readonly numeric: string
 }
 
-/** `nodeId`: the id that the file gives to this host, if any. */
+/** Lists the nodes of an old file. `nodeId` is the id that the file assigns to this host, if any. */
 export function findNodes(
   interfaces: readonly OldInterface[],
   host: HostInfo,
@@ -41,7 +41,7 @@ export function findNodes(
   const lists = interfaces.map((each, i) => addressesOn(each, own[i], host))
   const first = lists[0] ?? []
   const local = first.findIndex(({ numeric }) => isAddressOf(own[0], numeric))
-  // The lists of two rings are in the same order if this host has the same place in both.
+  // Assume that two rings list their members in the same order if this host has the same index in both lists.
   const isParallel = (list: readonly NodeAddress[], i: number) =>
     list.length === first.length && list.findIndex(({ numeric }) => isAddressOf(own[i], numeric)) === local
   const nodes = first.map((address, place) => {
@@ -86,15 +86,15 @@ function isAddressOf(own: HostInterface | undefined, address: string): boolean {
   return own !== undefined && sameAddress(own.address, address)
 }
 
-/** Host names have their domain on all nodes or on none. */
+/** Returns a node's host name. It includes the domain only if this host's name does. */
 export function hostNameOf({ text, numeric }: NodeAddress, host: HostInfo): string | undefined {
   const name = numericAddress(text) === undefined ? text : host.reverse?.(numeric)
   return host.hostname.includes('.') ? name : name?.replace(/\..*/, '')
 }
 
 /**
- * The part of the address behind the network, 3 for 10.0.0.3: all hosts choose the same ids, whatever they know of each
- * other. Where that does not work, the order of the addresses decides.
+ * Chooses node ids. Each id is the host part of the address, such as 3 for 10.0.0.3, so all hosts choose the same ids
+ * independently. If that is impossible, ids are assigned in address order.
  */
 export function chooseIds(
   nodes: readonly { readonly address: string; readonly given?: number | undefined }[],

@@ -1,5 +1,5 @@
-// Quorum and the services of a translated file: 1.x had other names for providers, and started programs such as
-// Pacemaker, which counted votes itself there.
+// Translates the quorum section. Corosync 1.x used other provider names, and needed no provider for Pacemaker, which
+// counted votes itself.
 
 import { SectionKeys, type TranslationDraft } from './draft.js'
 import type { FileSection } from './lines.js'
@@ -11,9 +11,9 @@ const UNUSED = ['disallowed', 'quorumdev_poll', 'leaving_timeout']
 interface QuorumPlan {
   /** A service section starts Pacemaker. */
   readonly pacemaker: boolean
-  /** How many nodes the cluster has, if the file says it. */
+  /** The number of nodes in the cluster, if the file lists them. */
   readonly nodes: number | undefined
-  /** Where a new section goes: behind this line. */
+  /** The line after which a new quorum section is inserted. */
   readonly line: number
 }
 

@@ -1,4 +1,4 @@
-// The sections that only 1.x has: services that the daemon loaded or started, the settings of openais.
+// Translates the sections that only corosync 1.x has: services that the daemon loaded or started, and openais settings.
 
 import type { LoadOptions } from '../load.js'
 import { createReadState, readServiceFile } from '../read.js'
@@ -13,7 +13,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
   event: 'The event service ended with openais.',
 }
 
-/** Drops them, and says whether one started Pacemaker. With `options`, the files of service.d are looked at as well. */
+/** Removes the 1.x-only sections, and returns whether one started Pacemaker. With `options`, also reads service.d. */
 export function dropServices(draft: TranslationDraft, file: FileSection, options: LoadOptions | undefined): boolean {
   const { edits, notes } = draft
   for (const { key, value, line } of file.items) {
@@ -23,7 +23,7 @@ export function dropServices(draft: TranslationDraft, file: FileSection, options
   }
   const names: { name: string; line?: number }[] = []
   for (const { name, line, end, items } of file.sections) {
-    // Its applications are in a file of their own, which stays as it is.
+    // Keep an enabled amf section. Its applications are in a separate file, which needs no translation.
     if (name === 'amf' && items.some(({ key, value }) => key === 'mode' && value === 'enabled')) continue
     const why = SECTIONS[name]
     if (why !== undefined) notes.push({ kind: 'dropped', line, text: `${name}. ${why}` })
@@ -57,7 +57,7 @@ function filesOfServices({ path, list, read }: LoadOptions): string[] {
     try {
       readServiceFile(state, file, read(file))
     } catch {
-      // Old daemons ignore such files too.
+      // Skip unreadable files, as corosync 1.x does.
     }
   }
   return state.services.map(({ name }) => name)

@@ -1,5 +1,5 @@
-// The totem section of a translated file: transport, security, links and timers of 1.x and 2.x in the keys of 3.x.
-// Which nodes there are is not decided here.
+// Translates the totem section: maps the transport, security, link and timer settings of 1.x and 2.x to the keys of
+// 3.x. The nodelist is handled elsewhere.
 
 import type { SectionKeys } from './draft.js'
 
@@ -20,21 +20,21 @@ const DROPPED: Readonly<Record<string, string>> = {
   rrp_autorecovery_check_timeout: 'knet links recover by themselves.',
 }
 
-/** Timers that were chosen for a certain token timeout. */
+/** Timer keys whose values were tuned for the old token timeout. */
 const TIMERS = ['token', 'consensus', 'token_retransmit', 'hold']
 const OLD_TOKEN_MS = '1000'
 
 interface TotemFacts {
-  /** Interface sections instead of a nodelist. */
+  /** True if the file has interface sections instead of a nodelist. */
   readonly oldStyle: boolean
-  /** How many links the nodes have. */
+  /** The number of links per node. */
   readonly links: number
-  /** Interface sections with a list of members. */
+  /** True if the interface sections list members. */
   readonly members?: boolean
 }
 
 export function translateTotem(totem: SectionKeys, { oldStyle, links, members = false }: TotemFacts): void {
-  // In 2.4 the token timeout of such files grows as it does in 3.x.
+  // With a member list, corosync 2.4 scales the token timeout with the node count, as 3.x does.
   const grows = members && totem.value('wire') === '2.4'
   totem.drop('wire')
   const transport = totem.value('transport') ?? 'udp'
@@ -57,7 +57,9 @@ export function translateTotem(totem: SectionKeys, { oldStyle, links, members = 
   }
 }
 
-/** Both generations encrypt unless secauth is off, and 2.x has keys of its own for cipher and hash. */
+/**
+ * Translates the encryption settings. 1.x and 2.x encrypt unless secauth is off, and 2.x also has cipher and hash keys.
+ */
 function translateSecurity(totem: SectionKeys, oldStyle: boolean): void {
   const type = totem.value('crypto_type')
   const chosen = totem.value('crypto_cipher') ?? (type !== undefined && CIPHERS.includes(type) ? type : undefined)
@@ -87,7 +89,10 @@ function keyReason(key: string): string | undefined {
   return key === 'crypto_type' || key === 'crypto_accept' ? 'Corosync 3 encrypts with aes256 and sha256.' : undefined
 }
 
-/** The token timeout stays what it was, and others may depend on it. `grows`: with the number of nodes. */
+/**
+ * Preserves the old token timeout if any timer is set, because other timers may depend on it. `grows` is true if the
+ * old timeout already scaled with the node count.
+ */
 function translateTimers(totem: SectionKeys, grows: boolean): void {
   if (TIMERS.every(key => totem.value(key) === undefined)) {
     totem.remark(

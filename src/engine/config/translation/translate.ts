@@ -1,6 +1,6 @@
-// `corosync --translate`: turns a configuration file of corosync 1.x or 2.x into one for corosync 3. In: the old file
-// and the facts about the host. Out: the text of the new file, and notes about what changes, what is left out and what
-// only the administrator knows. The new file is not checked here.
+// Implements `corosync --translate`, which converts a corosync 1.x or 2.x configuration file for corosync 3. In: the
+// old file and information about the host. Out: the new file's text, and notes on what changed, what was dropped and
+// what the administrator must fill in. The new file is not validated here.
 
 import { textBytes } from '../../../base/wire/text.js'
 import { textFileText, withPlainBlanks } from '../../../base/wire/text-file.js'
@@ -33,7 +33,7 @@ export function translateConfiguration(options: LoadOptions): Translation {
   try {
     text = withPlainBlanks(textFileText(options.read(options.path))).replaceAll('\r\n', '\n')
   } catch {
-    // The result of loading says why.
+    // `loaded` already contains the read error.
   }
   const { events, error } = parseText(textBytes(text))
   if (!loaded.ok && (text === '' || error !== undefined)) return { kind: 'unreadable', result: loaded }
@@ -81,7 +81,7 @@ interface PortedInterface extends OldInterface {
   readonly port: number | undefined
 }
 
-/** Takes the section out of the file. */
+/** Reads an interface section and removes it from the file. */
 function readInterface(draft: TranslationDraft, section: FileSection): PortedInterface {
   const keys = new SectionKeys(draft, 'totem.interface', [section])
   const members = section.sections.flatMap(({ name, items }) =>
@@ -97,7 +97,7 @@ function readInterface(draft: TranslationDraft, section: FileSection): PortedInt
   }
 }
 
-/** The ports stay, for the sake of firewalls. */
+/** Preserves non-default ports, so that firewall rules keep working. */
 function writePorts(draft: TranslationDraft, totem: FileSection, interfaces: readonly PortedInterface[]): void {
   for (const { link, port } of interfaces) {
     if (port === undefined || port === DEFAULT_PORT + link) continue
@@ -109,7 +109,7 @@ function writePorts(draft: TranslationDraft, totem: FileSection, interfaces: rea
   }
 }
 
-/** Names that 1.x had for keys of the logging section. */
+/** Logging keys that were renamed after 1.x, as pairs of old and new name. */
 const LOGGING_NAMES = [
   ['to_file', 'to_logfile'],
   ['syslog_level', 'syslog_priority'],
