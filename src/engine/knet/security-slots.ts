@@ -1,7 +1,7 @@
-// The keys of an endpoint: the current one and, during a key change, also the next and the previous one, so that no
-// packet is lost. In: encrypted datagrams. Out: decrypted ones, or a log line per cause and sender. The phases of a
-// change: load (accept both keys), activate (send with the new one), clean up (forget the old one after some seconds)
-// (spec: knet 8.5, 8.6).
+// Holds an endpoint's keys: the current one and, during key rotation, the next and previous ones, so that no packet is
+// lost. In: encrypted datagrams. Out: decrypted datagrams, or a log line per cause and sender. Rotation has three
+// phases: load (accept both keys), activate (send with the new key) and clean up (discard the old key after a few
+// seconds) (spec: knet 8.5, 8.6).
 
 import { SenderLog } from '../../base/log-rate-limit.js'
 import type { LogSink } from '../../base/log-types.js'
@@ -9,7 +9,7 @@ import { isClearPing, isPacket } from './packets.js'
 import type { KnetRefusalCause } from './refusals.js'
 import type { OpenFailure, PacketSecurity } from './types.js'
 
-/** The log messages of the C library, because people search for them. */
+/** The same log messages as libknet, because administrators search for them. */
 const FAILURES: Readonly<Record<OpenFailure, string>> = {
   size: 'Received incorrect packet size',
   digest: 'Digest does not match. Check crypto key and configuration.',
@@ -18,40 +18,40 @@ const FAILURES: Readonly<Record<OpenFailure, string>> = {
 }
 
 /**
- * Each node decides for itself when a change is over, and one that missed a message of it still sends with the old
- * keys: until the others send that again, which they do only if they hear it. libknet forgets at once, and such rings
- * break. In ms; some retransmissions of a token that times out late.
+ * How long old keys are still accepted after a rotation, in ms; enough for several token retransmissions. A node that
+ * missed a rotation message keeps sending with the old key, and its peers retransmit that message only if they can read
+ * its requests. Libknet discards old keys immediately, which breaks the ring in that case.
  */
 const LINGER_MS = 5000
 /** Maximum number of old keys that are tried. */
 const LAST_MAX = 3
 
-/** Undefined keys: packets in the clear. */
+/** One key slot. An undefined `security` means unencrypted packets. */
 interface Slot {
   readonly security: PacketSecurity | undefined
 }
 
 export class SecuritySlots {
-  /** What packets leave with; undefined: in the clear. */
+  /** The key for outgoing packets, or undefined to send them unencrypted. */
   current: PacketSecurity | undefined
-  /** Where the datagram opened last lies. */
+  /** The offset and length of the plaintext of the last opened datagram. */
   off = 0
   length = 0
-  /** It came sealed. */
+  /** True if the last opened datagram was encrypted or authenticated. */
   sealed = false
   /** The sender of the last datagram already uses the key that is loaded here, but not active yet. */
   ahead = false
-  /** The last datagram used a key that is out of use here: the sender is late, or missed the key change. */
+  /** True if the last datagram used a retired key: its sender is late, or missed the key rotation. */
   behind = false
-  /** Why the datagram dropped last was, or the one that is `behind` would have been. */
+  /** The reason why the last datagram was dropped or, if `behind` is set, why it would have been. */
   refusal: Extract<KnetRefusalCause, 'key' | 'unsealed' | 'version'> = 'key'
-  /** Loaded and not yet in use. */
+  /** The next key, which is loaded but not yet used for sending. */
   #next: Slot | undefined
-  /** Out of use and forgotten in time, the newest first. */
+  /** Retired keys that are still accepted until they expire, newest first. */
   #last: readonly (Slot & { until: number })[] = []
-  /** When the first of them is. */
+  /** The earliest expiry time of a retired key. */
   #forgetAt = Number.POSITIVE_INFINITY
-  /** All keys that count, those in use first, and whether packets in the clear do. */
+  /** All accepted keys, with the current one first, and whether unencrypted packets are accepted. */
   #keys: readonly PacketSecurity[] = []
   #clearAllowed = false
   readonly #lines: Readonly<Record<OpenFailure, SenderLog>>
@@ -70,7 +70,7 @@ export class SecuritySlots {
     this.#arrange()
   }
 
-  /** False when nothing was loaded. */
+  /** Starts sending with the loaded key. Returns false if no key was loaded. */
   activate(): boolean {
     if (this.#next === undefined) return false
     this.#last = [{ security: this.current, until: Number.POSITIVE_INFINITY }, ...this.#last].slice(0, LAST_MAX)
@@ -80,13 +80,13 @@ export class SecuritySlots {
     return true
   }
 
-  /** A change that was loaded meanwhile continues. */
+  /** Schedules the retired keys for expiry. A key that was loaded in the meantime is not affected. */
   cleanUp(now: number): void {
     for (const slot of this.#last) slot.until = Math.min(slot.until, now + LINGER_MS)
     this.#arrange()
   }
 
-  /** Opens a datagram in place. False when it is to be dropped. */
+  /** Authenticates and decrypts a datagram in place. Returns false if it must be dropped. */
   open(now: number, buf: Uint8Array, off: number, len: number, from: string): boolean {
     if (now >= this.#forgetAt) {
       this.#last = this.#last.filter(({ until }) => now < until)
@@ -95,8 +95,8 @@ export class SecuritySlots {
     this.ahead = false
     this.behind = false
     const keys = this.#keys
-    // Where only the cipher changes, the digest is right for both, and the wrong cipher leaves nothing for the right
-    // one.
+    // Keep a copy: if only the cipher changed, the digest matches both keys, and decrypting in place with the wrong
+    // cipher destroys the data.
     const sealed = keys.length > 1 ? new Uint8Array(buf.subarray(off, off + len)) : undefined
     let failure: OpenFailure | undefined
     for (let i = 0; i < keys.length; i++) {
@@ -108,7 +108,8 @@ export class SecuritySlots {
       failure ??= problem
       if (sealed !== undefined) buf.set(sealed, off)
     }
-    // Where this node seals, what is neither sealed with a known key nor a packet in the clear has another key.
+    // If this node encrypts, a datagram that matches no known key and is not a valid plaintext packet uses an unknown
+    // key.
     if (this.#clearAllowed && (this.current === undefined || isPacket(buf, off, len))) {
       this.off = off
       this.length = len
@@ -122,7 +123,7 @@ export class SecuritySlots {
     return false
   }
 
-  /** Whether these keys, which are not those in use, are to come or gone. */
+  /** Classifies a key other than the current one as the next key (`ahead`) or a retired key (`behind`). */
   #place(security: PacketSecurity | undefined): void {
     if (this.#next !== undefined && this.#next.security === security) this.ahead = true
     else {

@@ -20,15 +20,15 @@ export interface SenderOptions {
 
 export class Sender {
   compression: PacketCompression | undefined
-  /** Of the last packet; 0 before the first. Peers take a count that begins anew from the pings. */
+  /** The sequence number of the last packet; 0 before the first. Peers detect a restarted sequence from the pings. */
   number = 0
-  /** Bytes of a packet in one fragment. */
+  /** The payload bytes that fit in one fragment. */
   room = 0
-  /** Of the last packet: its datagrams, and their bytes. */
+  /** The number of datagrams in the last packet, and their total size. */
   fragments = 0
   sentBytes = 0
   readonly #options: SenderOptions
-  /** Where the datagram under way begins, and the length of the packet compressed last. */
+  /** The offset of the datagram being built, and the length of the last compressed packet. */
   #at = 0
   #compressed = 0
 
@@ -36,15 +36,15 @@ export class Sender {
     this.#options = options
   }
 
-  /** The number of the next packet. */
+  /** Advances the sequence number and returns it. */
   count(): number {
     this.number = this.number === NUMBER_MAX ? 1 : this.number + 1
     return this.number
   }
 
   /**
-   * Sends one packet of totem, under the last number, along `paths`. `compressible`: all who get it can read it
-   * compressed.
+   * Sends one Totem packet on `paths` with the current sequence number. `compressible` is true if all receivers can
+   * decompress it.
    */
   send(
     buf: Uint8Array,
@@ -75,7 +75,10 @@ export class Sender {
     }
   }
 
-  /** Where a datagram of `length` bytes, unsealed, is to be written in the driver's memory. */
+  /**
+   * Reserves space in the driver's memory for a datagram of `length` plaintext bytes, and returns the offset to write
+   * at.
+   */
   begin(length: number): number {
     const { output, security } = this.#options
     const { current } = security
@@ -83,7 +86,7 @@ export class Sender {
     return this.#at + (current?.headroom ?? 0)
   }
 
-  /** Seals and sends what was begun; its length on the wire. */
+  /** Encrypts and sends the datagram started by `begin`. Returns its length on the wire. */
   end(length: number, paths: readonly number[], kind: SentKind): number {
     const { output, security } = this.#options
     const sealed = security.current?.seal(output.bytes, this.#at, length) ?? length
@@ -91,13 +94,13 @@ export class Sender {
     return sealed
   }
 
-  /** The same for a probe. */
+  /** Encrypts and sends an MTU probe started by `begin`. */
   endProbe(length: number, path: number): ProbeResult {
     const { output, security } = this.#options
     return output.probe(security.current?.seal(output.bytes, this.#at, length) ?? length, path)
   }
 
-  /** The model used; 0 for none. */
+  /** Compresses a packet if possible. Returns the id of the compression model, or 0 if it is uncompressed. */
   #compress(buf: Uint8Array, off: number, len: number, compressible: boolean): number {
     const { compression } = this
     const outgoing = compression?.outgoing

@@ -1,28 +1,24 @@
-// Detects duplicate packets of one peer (spec: knet 4.2). A peer numbers its packets from 1 to 65535 and starts again;
-// a packet has the same number for all nodes and on all links. In: numbers. Out: new or not. Must not know: the
-// contents.
+// Detects duplicate packets from one peer (spec: knet 4.2). A peer numbers its packets from 1 to 65535 and wraps
+// around; a packet has the same number for all nodes and on all links. In: sequence numbers. Out: whether each is new.
 //
-// The last 16384 numbers are remembered. What to make of one further away, ahead or behind, only a ping can tell: it
-// may be a packet after many that were lost, or one that somebody recorded and sends again. (libknet remembers 4096,
-// and takes one further away for the first of a new count.)
+// The window covers the last 16384 numbers. A number outside it could follow heavy loss or be a replay, so only a ping
+// can move the window that far. (Libknet's window is 4096, and it treats a number outside it as a restarted sequence.)
 
 /**
- * Twice as many as pass between two pings, of which one may get lost: a node that passes the token on uses a number
- * each time, and all but its successor hear of these by pings alone.
+ * The window is twice the number of packets between two pings, so one lost ping is tolerated. Each token pass uses a
+ * sequence number, and all nodes except the successor learn of those numbers only from pings.
  */
 const WINDOW = 16_384
 const NUMBERS = 0x1_0000
 
-/**
- * Whether a number comes before another, where that is one (not 0); half the round is behind it, the other half ahead.
- */
+/** Whether `number` precedes `other` in serial number arithmetic. Always false if `other` is 0 (none). */
 export function isBehind(number: number, other: number): boolean {
   const distance = (other - number + NUMBERS) % NUMBERS
   return other !== 0 && distance > 0 && distance < NUMBERS / 2
 }
 
 export class SequenceWindow {
-  /** The highest number so far; 0 for none. */
+  /** The highest sequence number seen, or 0 if there is none. */
   #last = 0
   readonly #delivered = new Uint8Array(WINDOW)
   readonly #begun = new Uint8Array(WINDOW)
@@ -31,20 +27,20 @@ export class SequenceWindow {
     return this.#last
   }
 
-  /** The count begins anew: nothing has come. */
+  /** Resets the window after the peer restarted its sequence. */
   clear(): void {
     this.#last = 0
     this.#forget()
   }
 
-  /** Moves on to this number. False when it was delivered before, or is far from the others. */
+  /** Advances the window to this number. Returns false if it was already delivered or is outside the window. */
   isNew(number: number): boolean {
     if (this.#isFar(number)) return false
     this.moveTo(number)
     return this.#delivered[number % WINDOW] === 0
   }
 
-  /** For the first fragment of a packet that is new: false when it was begun before. */
+  /** Whether reassembly of this packet has never been started. */
   isUnbegun(number: number): boolean {
     return this.#begun[number % WINDOW] === 0
   }
@@ -57,12 +53,12 @@ export class SequenceWindow {
     this.#begun[number % WINDOW] = 1
   }
 
-  /** Whether a number is among the `count` before the highest, itself included. */
+  /** Whether a number is among the `count` most recent ones, including the highest. */
   isWithin(number: number, count: number): boolean {
     return (this.#last - number + NUMBERS) % NUMBERS < count
   }
 
-  /** Makes this number the highest, unless it is one of the last; far from them, all are forgotten. */
+  /** Makes this number the highest, unless it is already in the window. A distant number clears the window. */
   moveTo(number: number): void {
     if (this.#last === 0) {
       this.#last = number
@@ -81,7 +77,7 @@ export class SequenceWindow {
     this.#last = number
   }
 
-  /** Further ahead of the highest, or behind it, than is remembered. */
+  /** Whether a number is more than one window ahead of or behind the highest. */
   #isFar(number: number): boolean {
     if (this.#last === 0 || this.isWithin(number, WINDOW)) return false
     return (number - this.#last + NUMBERS) % NUMBERS >= WINDOW

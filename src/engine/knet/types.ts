@@ -1,37 +1,36 @@
-// The interfaces of a knet endpoint, which connects one node to its peers if the transport is knet (spec: knet 1 to 9).
-// Above it is the node, below it a driver that moves datagrams: the native loop, the simulator or a test. An endpoint
-// is pure: time is a number of milliseconds, bytes are (buffer, offset, length).
+// The interfaces of a knet endpoint, which connects a node to its peers when the transport is knet (spec: knet 1 to 9).
+// The node is above it, and below it is a driver that moves datagrams: the native loop, the simulator or a test. An
+// endpoint performs no I/O: time is a number of milliseconds, and bytes are (buffer, offset, length).
 
 import type { LogSink } from '../../base/log-types.js'
 
-/** Links of one host are numbered 0 to 7, alike on all nodes: the X of ringX_addr. */
+/** The maximum number of links. They are numbered 0 to 7, the X in ringX_addr, identically on all nodes. */
 export const KNET_LINKS_MAX = 8
-/** The largest packet that totem may hand over, and the largest that comes out of fragments. */
+/** The maximum size of a Totem packet, both for sending and after reassembly. */
 export const KNET_PACKET_MAX = 65536
 
-/** How data use several links (totem.link_mode). */
+/** The policy for spreading data over several links (totem.link_mode). */
 export type LinkMode = 'passive' | 'active' | 'rr'
 
-/** Of a link number, the same towards all peers (totem.interface.X.knet_*). */
+/** The settings of one link number, which apply to all peers (totem.interface.X.knet_*). */
 export interface KnetLinkParameters {
-  /** 0 to 255; the highest usable one carries the data in passive mode. */
+  /** The link's priority, 0 to 255. In passive mode, the usable link with the highest priority carries the data. */
   readonly priority: number
   readonly pingIntervalMs: number
   readonly pingTimeoutMs: number
-  /** How many latencies the average weighs at most. */
+  /** The maximum number of samples in the average latency. */
   readonly pingPrecision: number
-  /** Answers in a row, less one, before a link is up. */
+  /** The link comes up after this many consecutive pongs plus one. */
   readonly pongCount: number
 }
 
-/** One way to one peer. */
+/** A network path to one peer over one link. */
 export interface KnetPath {
-  /** Link number. */
   readonly link: number
-  /** Address of the peer, numeric text as `receive` will name it. */
+  /** The peer's numeric address, in the same form that is passed to `receive`. */
   readonly address: string
   readonly family: 4 | 6
-  /** A small integer by which the driver knows this way. */
+  /** The driver's id for this path, a small integer. */
   readonly path: number
 }
 
@@ -40,84 +39,82 @@ export interface KnetPeer {
   readonly paths: readonly KnetPath[]
 }
 
-/** What may change while an endpoint runs. */
+/** The settings that can change while an endpoint is running. */
 export interface KnetSettings {
-  /** By link number; undefined where this node has no such link. */
+  /** The link settings, indexed by link number. An entry is undefined if this node has no such link. */
   readonly links: readonly (KnetLinkParameters | undefined)[]
-  /** totem.knet_pmtud_interval, in ms. */
+  /** The interval between path MTU discoveries (totem.knet_pmtud_interval), in ms. */
   readonly pmtudIntervalMs: number
-  /** totem.knet_mtu: size of IP packets; 0 measures it. */
+  /** A fixed IP packet size (totem.knet_mtu), or 0 to use path MTU discovery. */
   readonly manualMtu: number
-  /** totem.block_unlisted_ips: control packets count only from the address of their link. */
+  /** If true, control packets are accepted only from their link's configured address (totem.block_unlisted_ips). */
   readonly blockUnlistedIps: boolean
 }
 
-/** How a probe of the path MTU left. */
+/** The result of sending a path MTU probe. */
 export type ProbeResult =
   | 'sent'
-  /** The kernel did not take it and does not say what it would. */
+  /** The kernel rejected the probe as too large, without reporting the path MTU. */
   | 'too big'
-  /** Nothing can be sent this way now. */
+  /** Nothing can currently be sent on this path. */
   | 'failed'
-  /** The kernel did not take it: IP packets of this size are the largest it would. */
+  /** The kernel rejected the probe as too large, and reported this path MTU. */
   | number
 
 /** Why a link is not up: the port is closed, no answers arrive, or there is no route. */
 export type LinkDown = 'unreachable' | 'no-answer' | 'no-route'
 
-/** What a datagram carries, for those who count. */
+/** The kind of a sent datagram, for statistics. */
 export type SentKind = 'data' | 'ping' | 'pong' | 'pmtu'
 
-/**
- * The driver, as the endpoint sees it. Datagrams are put together in the driver's memory, where they stay until sent.
- */
+/** The driver's interface to the endpoint. Datagrams are built in the driver's memory and stay there until sent. */
 export interface KnetOutput {
-  /** Where datagrams are put together. */
+  /** The buffer in which datagrams are built. */
   readonly bytes: Uint8Array
-  /** Where a datagram of up to `length` bytes may be put together now; makes room by sending what waits. */
+  /** Returns an offset with room for a datagram of up to `length` bytes, sending queued datagrams if necessary. */
   reserve(length: number): number
   /**
-   * The datagram that was put together at the place reserved last goes to each of `paths`, not before those sent
-   * earlier. It may wait for `flush` or the end of the driver's turn. The array must not change any more.
+   * Queues the datagram at the last reserved offset for each of `paths`, preserving send order. It is sent by `flush`
+   * or at the end of the driver's loop iteration. The caller must not modify `paths` afterwards.
    */
   send(length: number, paths: readonly number[], kind: SentKind): void
-  /** Everything that waits leaves now. */
+  /** Sends all queued datagrams now. */
   flush(): void
-  /** As `send`, to one path and at once; never cut into IP fragments. */
+  /** Sends the datagram at the last reserved offset immediately on one path, without IP fragmentation. */
   probe(length: number, path: number): ProbeResult
 }
 
-/** The node, as the endpoint sees it. */
+/** The callbacks from the endpoint to the node above it. */
 export interface KnetUpper {
-  /** One packet of totem, valid for the length of the call. `from`: as given to `receive`. */
+  /** Delivers one Totem packet, valid only during the call. `from` is the source address passed to the endpoint. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   /** The host of a peer has refused a datagram, and no other link to it is up. */
   refused?(now: number, nodeId: number): void
 }
 
-/** Why a received packet was not opened. */
+/** The reason why a received packet could not be authenticated or decrypted. */
 export type OpenFailure = 'size' | 'digest' | 'short' | 'padding'
 
 /**
- * One cipher, one hash, one key (spec: knet 8). Implementations are in runtime/crypto/. A sealed packet is
- * [salt][body][digest].
+ * Encrypts and authenticates packets with one cipher, hash and key (spec: knet 8). Implementations are in
+ * runtime/crypto/. A sealed packet is [salt][body][digest].
  */
 export interface PacketSecurity {
-  /** For the log: 'nss/aes256/sha256'. */
+  /** A description for the log, such as 'nss/aes256/sha256'. */
   readonly name: string
   /** Bytes in front of the body: the salt, or 0 without a cipher. */
   readonly headroom: number
-  /** Cipher block, 0 without a cipher. */
+  /** The cipher's block size, or 0 without a cipher. */
   readonly block: number
   readonly digest: number
   /**
-   * Seals the `length` bytes that lie at `off + headroom`, in place; the packet then begins at `off`. There must be
-   * room for padding and digest behind. Its length.
+   * Seals the `length` bytes at `off + headroom` in place, and returns the length of the packet, which starts at `off`.
+   * The buffer must have room for the padding and digest after the data.
    */
   seal(bytes: Uint8Array, off: number, length: number): number
   /**
-   * Checks and opens a packet in place; nothing is changed unless its digest is right. Where the plaintext is then
-   * stands in `opened`. Undefined, or why not.
+   * Verifies and decrypts a packet in place; the buffer is unchanged unless the digest matches. On success, returns
+   * undefined and stores the plaintext's position in `opened`. Otherwise returns the reason for the failure.
    */
   open(bytes: Uint8Array, off: number, length: number): OpenFailure | undefined
   readonly opened: { off: number; length: number }
@@ -125,19 +122,16 @@ export interface PacketSecurity {
 
 /** Compression of whole packets (spec: knet 9). Implementations are in runtime/crypto/. */
 export interface PacketCompression {
-  /** For packets on their way out; undefined sends them as they are. Packets up to `threshold` bytes are left alone. */
+  /** The model for outgoing packets, or undefined for none. Packets of up to `threshold` bytes are not compressed. */
   readonly outgoing: { readonly id: number; readonly threshold: number } | undefined
-  /** Other nodes are told: zstd goes only to those that read it, since it ends some that do not. */
+  /** Whether this node can decompress zstd. It is announced to peers, because zstd packets crash some libknet nodes. */
   readonly readsZstd: boolean
   /**
-   * Compresses with the outgoing model. The compressed bytes are in `result` until the next call; 0 where that is not
-   * shorter than the packet or did not work.
+   * Compresses a packet with the outgoing model into `result`, which is valid until the next call. Returns the
+   * compressed length, or 0 if compression failed or saved no space.
    */
   compress(buf: Uint8Array, off: number, length: number): number
-  /**
-   * The length of the packet, which is then in `result`; -1 for an unknown model, -2 for bytes that are not of this
-   * model.
-   */
+  /** Decompresses a packet into `result` and returns its length: -1 for an unknown model, -2 for invalid data. */
   decompress(id: number, buf: Uint8Array, off: number, length: number): number
   readonly result: Uint8Array
 }
@@ -149,15 +143,15 @@ export interface KnetEndpointOptions {
   readonly output: KnetOutput
   readonly upper: KnetUpper
   readonly log: LogSink
-  /** Left out: packets travel in the clear. */
+  /** The packet encryption. If omitted, packets are not encrypted. */
   readonly security?: PacketSecurity | undefined
   readonly compression?: PacketCompression | undefined
   /**
-   * What the clock of the host showed when `now` was 0, in ms. Pings tell the host's time, so that those of a node that
-   * has just restarted are newer than those before.
+   * The host's clock, in ms, when `now` was 0. Pings carry the host's time, so that a restarted node's pings are newer
+   * than those from before the restart.
    */
   readonly hostClockMs?: number | undefined
-  /** For statistics of how long security and compression take, in ns; left out, these stay 0. */
+  /** A nanosecond clock for the encryption and compression timing statistics. If omitted, they stay 0. */
   readonly nanoseconds?: (() => number) | undefined
 }
 
@@ -193,13 +187,14 @@ export interface KnetLinkStats {
   latency_samples: number
   down_count: number
   up_count: number
-  /** Beyond the C engine. Mean deviation between successive latencies (RFC 3550), in microseconds. */
+  /** The mean deviation between successive latencies (RFC 3550), in microseconds. The C engine lacks this counter. */
   jitter: number
   /**
-   * Beyond the C engine. Share of the last pings that were never answered, in thousandths; all while the link is down.
+   * The share of recent pings that were lost, in thousandths; 1000 while the link is down. The C engine lacks this
+   * counter.
    */
   loss: number
-  /** The same without outages, when the peer was not there: what says that the network is bad. No key of its own. */
+  /** The ping loss excluding outages of the peer, which indicates network quality. It has no cmap key of its own. */
   loss_between_outages: number
 }
 
@@ -233,13 +228,16 @@ export interface KnetLinkView {
   readonly link: number
   readonly enabled: boolean
   readonly connected: boolean
-  /** What is known at present of a link that is not connected. */
+  /** The reason why the link is down, if it is not connected. */
   readonly down?: LinkDown | undefined
-  /** Only packets with the current keys count: a sender with other keys will soon reject this node's packets. */
+  /**
+   * The number of pings received. Pings with a retired key are not counted: their sender will soon reject this node's
+   * packets.
+   */
   readonly pings: number
   /** Data bytes that one fragment may hold on this link. */
   readonly mtu: number
-  /** See MtuDiscovery; absent for the loopback link. */
+  /** The size above which the path drops packets silently (see MtuDiscovery). Absent for the loopback link. */
   readonly blackHoleMtu?: number
   readonly stats: KnetLinkStats
 }
@@ -247,47 +245,47 @@ export interface KnetLinkView {
 export interface KnetHostView {
   readonly nodeId: number
   readonly reachable: boolean
-  /** In the order of their numbers. For the own node: the loopback link, 0. */
+  /** The links, sorted by number. The local node has only the loopback link, 0. */
   readonly links: readonly KnetLinkView[]
 }
 
 /**
- * What a driver, a status source and the simulator may call. `KnetEndpoint` in endpoint.ts is the one implementation.
+ * The endpoint's interface to drivers, status sources and the simulator. `KnetEndpoint` in endpoint.ts implements it.
  */
 export interface KnetEndpointApi {
-  /** Whom there is to talk to, this node not among them. Those that stay, with the same path, keep their state. */
+  /** Sets the list of peers, excluding this node. Links whose peer and path are unchanged keep their state. */
   setPeers(now: number, peers: readonly KnetPeer[]): void
   setSettings(now: number, settings: KnetSettings): void
   setCompression(compression: PacketCompression | undefined): void
-  /** First phase of a change of keys: accept both, send as before. Undefined: packets in the clear from now on. */
+  /** Key rotation, phase 1: accept both keys, but keep sending with the old one. Undefined disables encryption. */
   loadSecurity(security: PacketSecurity | undefined): void
-  /** Second phase: send with what was loaded. */
+  /** Key rotation, phase 2: send with the loaded key. */
   activateSecurity(now: number): void
-  /** Third phase: forget the old one, some seconds from now. */
+  /** Key rotation, phase 3: discard the old key after a few seconds. */
   cleanUpSecurity(now: number): void
-  /** One packet of totem for one other node; waits for nothing. False when it cannot be reached. */
+  /** Sends one Totem packet to one peer immediately. Returns false if the peer is unreachable. */
   unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean
-  /** One packet of totem for all other nodes that can be reached. */
+  /** Sends one Totem packet to all reachable peers. */
   multicast(now: number, buf: Uint8Array, off: number, len: number): void
-  /** A datagram; it is opened in place. `from`: numeric text of its source address, as in `KnetPath.address`. */
+  /** Processes a datagram, decrypting it in place. `from` is its numeric source address, as in `KnetPath.address`. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
   expire(now: number): void
   nextDeadline(): number
-  /** Pings a peer on each of its links, out of turn. */
+  /** Pings a peer on each of its links immediately, outside the normal interval. */
   ping(now: number, nodeId: number): void
-  /** When the last datagram of a peer came, on any link; -Infinity if none has. */
+  /** Returns the arrival time of a peer's last datagram on any link, or -Infinity if there was none. */
   heardAt(nodeId: number): number
   /** An ICMP error for this path: the port is closed, or there is no route. */
   pathRefused(now: number, path: number, why?: Exclude<LinkDown, 'no-answer'>): void
-  /** The kernel says that IP packets on this path may have `mtu` bytes, fewer than we sent. */
+  /** Reports that the kernel lowered this path's MTU to `mtu` bytes, below the size that was sent. */
   pathShrunk(now: number, path: number, mtu: number): void
-  /** A datagram could not be sent this way. */
+  /** Reports that a datagram could not be sent on this path. */
   sendFailed(path: number, kind: SentKind): void
-  /** Every peer in the order of its id, this node included. */
+  /** Returns the status of all peers and this node, sorted by node id. */
   hosts(): readonly KnetHostView[]
-  /** One of them; the cost does not grow with the number of peers. */
+  /** Returns the status of one node, in constant time. */
   host(nodeId: number): KnetHostView | undefined
-  /** Data bytes in one fragment at the moment. */
+  /** The current payload size of one fragment, in bytes. */
   readonly dataMtu: number
   readonly stats: KnetHandleStats
   clearStats(): void

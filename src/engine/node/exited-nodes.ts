@@ -5,7 +5,7 @@ import type { TotemEvent } from '../totem/events.js'
 
 export class ExitedNodes {
   readonly #exited = new Set<number>()
-  /** Their death notice was accepted, and they are still members. */
+  /** Nodes whose death notice was accepted, but that are still members of the ring. */
   readonly #noticed = new Set<number>()
 
   get nodeIds(): readonly number[] {

@@ -1,9 +1,9 @@
-// What a node sends to itself: its own joins and hold cancels, and every token while it is alone (spec: totem 7.6).
-// The datagrams never reach a socket: they wait here until the call that sent them has returned.
+// Queues the datagrams that a node sends to itself: its own join and hold-cancel messages, and every token while it is
+// the only member (spec: totem 7.6). They never reach a socket, and are delivered after the sending call has returned.
 
-/** One round is bounded, so that a ring of one cannot keep the driver from its sockets. */
+/** The maximum datagrams per `drain`, so that a single-node ring cannot starve the driver's sockets. */
 const ROUND_MAX = 64
-/** Room of a place at first; nearly every datagram that comes this way is a token or a short join. */
+/** The initial size of a slot. Nearly every looped-back datagram is a token or a short join message. */
 const PLACE_SIZE = 2048
 
 interface Place {
@@ -12,8 +12,8 @@ interface Place {
 }
 
 export class Loopback {
-  // A circle of places that are used again and again: a ring of one sends itself a token at every visit, and while it
-  // is busy one is always under way.
+  // A circular buffer of reusable slots. A single-node ring sends itself a token on every rotation, so a busy one
+  // always has a datagram queued.
   #places: Place[] = [createPlace()]
   #first = 0
   #count = 0
@@ -22,7 +22,7 @@ export class Loopback {
     return this.#count > 0
   }
 
-  /** How many datagrams there is room for at the moment; it grows to the most that ever waited at once. */
+  /** The current capacity in datagrams. It grows to fit the largest backlog so far. */
   get places(): number {
     return this.#places.length
   }
@@ -36,11 +36,11 @@ export class Loopback {
     this.#count++
   }
 
-  /** Hands over what waited when the round began; what is pushed meanwhile belongs to the next. */
+  /** Delivers the datagrams that were queued before the call. Any pushed during the call wait for the next one. */
   drain(receive: (buf: Uint8Array, len: number) => void): void {
     for (let left = Math.min(this.#count, ROUND_MAX); left > 0 && this.#count > 0; left--) {
       const place = this.#places[this.#first]!
-      // The place stays taken while its bytes are being read.
+      // The slot stays occupied while the receiver reads it.
       receive(place.bytes, place.length)
       if (this.#count === 0) return
       this.#first = (this.#first + 1) % this.#places.length

@@ -1,6 +1,6 @@
-// One whole cluster node without I/O: the single ring, process groups, synchronisation and services, put together. The
-// real loop, the node:dgram driver, the embedded library and the simulator all use this class. In: datagrams, passed
-// deadlines, requests of local processes. Out: NodeOutput. It knows nothing of sockets, files, threads, clocks.
+// A complete cluster node without I/O: the single-ring protocol, process groups, synchronisation and services. The
+// native loop, the node:dgram driver, the embedded library and the simulator all use this class. In: datagrams, expired
+// deadlines and client requests. Out: NodeOutput. It uses no sockets, files, threads or clocks.
 
 import { GenerationLog } from '../../base/generation-log.js'
 import type { LogSink } from '../../base/log-types.js'
@@ -35,9 +35,9 @@ import type { NodeMembership, NodeOptions } from './types.js'
 
 export class ClusterNode {
   readonly nodeId: number
-  /** The single-ring machine: state, ring, counters. */
+  /** The Totem single-ring state machine, with the ring's state and counters. */
   readonly ring: SingleRing
-  /** Everything above the ring. */
+  /** The layers above the ring: message packing, synchronisation and services. */
   readonly layer: ServiceLayer<SingleRing>
   /** The configuration map of this node. */
   readonly map: LiveMap
@@ -45,7 +45,7 @@ export class ClusterNode {
   readonly cmap: CmapService
   readonly cpg: CpgService
   readonly quorum: QuorumService
-  /** Only where the map has it as quorum.provider. */
+  /** The votequorum service, if quorum.provider selects it. */
   readonly votequorum: VotequorumService | undefined
   readonly #loopback = new Loopback()
   readonly #readyCallbacks: (() => void)[] = []
@@ -54,7 +54,7 @@ export class ClusterNode {
   readonly #scheduleMisses: ScheduleMisses | undefined
   readonly #quorumRules: QuorumRules | undefined
   #now = 0
-  /** The ring is to be formed anew as soon as the call under way has ended. */
+  /** True if a new membership round must start once the current call returns. */
   #gatherWanted = false
   #lastBuf: Uint8Array = new Uint8Array(2)
   #lastOff = 0
@@ -121,7 +121,7 @@ export class ClusterNode {
     })
     this.cfg = new CfgService({ port, map, log, host: options.host })
     this.cpg = new CpgService({ port, log })
-    // In the order of the C daemon; some have something to say when they are made.
+    // Register in the same order as the C daemon, because some services log when they are created.
     layer.register(this.cmap)
     layer.register(this.cfg)
     layer.register(this.cpg)
@@ -167,37 +167,39 @@ export class ClusterNode {
     }
   }
 
-  /** The interface is up for the first time; `ringSequence` comes from the ring-id file, 0 when there was none. */
+  /** Starts the node when its interface first comes up. `ringSequence` comes from the ring id file, or is 0. */
   start(now: number, ringSequence: number): void {
     this.#now = now
     this.layer.table.start()
     this.ring.start(now, ringSequence)
   }
 
-  /** One datagram that passed the transport's checks. Valid for the length of the call; `from` is for log text. */
+  /**
+   * Processes a datagram that passed the transport's checks. It is valid only during the call; `from` is for logging.
+   */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     this.#now = now
     this.#receive(buf, off, len, from)
   }
 
-  /** The host of that node has refused a datagram: its port is closed. */
+  /** Reports that a node's host rejected a datagram because its port is closed. */
   refused(now: number, nodeId: number): void {
     this.#now = now
     this.ring.refused(now, nodeId)
   }
 
-  /** A death notice in the name of that node has arrived. `hash` is that of the whole datagram. */
+  /** Processes a death notice for a node. `hash` is the hash of the whole datagram. */
   deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
     this.#now = now
     this.ring.deathNotice(now, nodeId, hash)
   }
 
-  /** Time has passed: before requests of programs are handed to services, which set timers by it. */
+  /** Updates the node's clock. Call it before passing client requests to services, which use it to set timers. */
   advance(now: number): void {
     this.#now = now
   }
 
-  /** A deadline has passed. */
+  /** Runs the timers that are due and delivers looped-back datagrams. */
   expire(now: number): void {
     this.#now = now
     this.#scheduleMisses?.expire(now)
@@ -210,14 +212,14 @@ export class ClusterNode {
     this.layer.table.expire(now)
   }
 
-  /** When to call `expire`, in ms; in the past while datagrams to this node itself wait; Infinity when never. */
+  /** Returns when `expire` is next due, in ms: a past time if work is pending, or Infinity if no timer is set. */
   nextDeadline(): number {
     if (this.#loopback.pending || this.#gatherWanted) return Number.NEGATIVE_INFINITY
     const deadline = Math.min(this.ring.nextDeadline(), this.layer.table.nextDeadline())
     return this.#scheduleMisses === undefined ? deadline : Math.min(deadline, this.#scheduleMisses.nextDeadline())
   }
 
-  /** Other timers and limits of the ring from now on. */
+  /** Replaces the ring's timers and limits at run time. */
   setTotemParameters(now: number, parameters: TotemParameters): void {
     this.#now = now
     this.ring.setParameters(now, parameters)
@@ -229,37 +231,40 @@ export class ClusterNode {
   }
 
   /**
-   * Orderly end, first half: services say their last words. Call `leave` when `drained`, or when waiting has been long
-   * enough: a ring that does not turn would never drain.
+   * Clean shutdown, step 1: services send their final messages. Call `leave` once `drained` is true, or after a
+   * timeout, because a stalled ring never drains.
    */
   prepareToLeave(now: number): void {
     this.#now = now
     this.layer.exit()
   }
 
-  /** Everything that was to be said has been delivered. */
+  /** True once all of this node's outgoing messages have been delivered. */
   get drained(): boolean {
     return this.layer.drained
   }
 
-  /** Orderly end, second half: the leave message. Nothing is sent or delivered afterwards. */
+  /** Clean shutdown, step 2: sends the leave message. Nothing is sent or delivered afterwards. */
   leave(now: number): void {
     this.#now = now
     this.#loopback.clear()
     this.ring.leave(now)
   }
 
-  /** What was refused with TRY_AGAIN is worth another try. */
+  /** Registers a callback that runs when requests rejected with TRY_AGAIN can be retried. */
   onReady(callback: () => void): void {
     this.#readyCallbacks.push(callback)
   }
 
-  /** After each regular configuration change, and again when its synchronisation is complete. */
+  /**
+   * Registers a callback that runs after each regular configuration change, and again when its synchronisation
+   * completes.
+   */
   onMembership(callback: (membership: NodeMembership) => void): void {
     this.#membershipCallbacks.push(callback)
   }
 
-  /** Ascending by id. */
+  /** The registered services, sorted by id. */
   get services(): readonly Service[] {
     return this.layer.table.counters.map(entry => entry.service)
   }
@@ -274,7 +279,7 @@ export class ClusterNode {
     this.ring.receive(this.#now, buf, off, len, from)
   }
 
-  /** What runtime.blackbox.dump_state asks for. */
+  /** Logs the engine's state, as requested through runtime.blackbox.dump_state. */
   #logState(log: LogSink): void {
     const { ring, layer } = this
     const members = ring.members.join(' ')

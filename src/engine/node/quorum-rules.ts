@@ -1,11 +1,11 @@
-// Answers the membership protocol's questions about quorum, whichever provider the node uses. In: the state of the
-// quorum services. Out: predictions for sets of nodes. It changes nothing.
+// Lets the membership protocol query quorum, independent of the provider. In: the state of the quorum services. Out:
+// predictions for sets of nodes. It has no side effects.
 
 import type { QuorumService } from '../services/quorum/service.js'
 import type { VotequorumService } from '../services/votequorum/service.js'
 import type { QuorumRules } from '../totem/types.js'
 
-/** Undefined without a provider: every ring has quorum then. */
+/** Returns undefined if there is no quorum provider, in which case every ring is quorate. */
 export function quorumRulesOf(
   quorum: QuorumService,
   votequorum: VotequorumService | undefined,

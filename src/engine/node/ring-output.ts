@@ -1,5 +1,5 @@
-// The way out of the ring: to other nodes through the network, to this node itself through the loopback. Joins and hold
-// cancels go both ways. In: datagrams of the single-ring machine. Out: the driver's network. Copies nothing for others.
+// Routes the ring's outgoing datagrams: to other nodes through the driver's network, and to this node through the
+// loopback queue. Join and hold-cancel messages go to both. Datagrams for other nodes are not copied.
 
 import type { LifeSigns, OwnDeathNotice, TotemLower } from '../totem/types.js'
 import type { Loopback } from './loopback.js'

@@ -1,5 +1,5 @@
-// The record in which a host remembers its ring sequence number: eight bytes in the host's order (spec: totem 4.1). The
-// ring-id file of the daemon and the disks of the simulator both hold it. Must not know: where it is kept.
+// Encodes the stored ring sequence number: eight bytes in host byte order (spec: totem 4.1). The daemon's ring id file
+// and the simulator's disks both use this format.
 
 export const RING_SEQUENCE_LENGTH = 8
 
@@ -7,7 +7,7 @@ export function writeRingSequence(sequence: number, into: DataView, littleEndian
   into.setBigUint64(0, BigInt(sequence), littleEndian)
 }
 
-/** `length`: the bytes there are. A record that is absent, cut short, or beyond what can be counted says 0. */
+/** Decodes a record of `length` bytes. Returns 0 if it is missing, truncated, or exceeds the safe integer range. */
 export function readRingSequence(record: DataView, length: number, littleEndian: boolean): number {
   if (length !== RING_SEQUENCE_LENGTH) return 0
   const stored = record.getBigUint64(0, littleEndian)

@@ -1,5 +1,5 @@
-// Turns the events of the single-ring machine into log lines: the C engine's wording first, because tools and people
-// search for it, then whatever we know beyond it as key=value (spec: totem 2.9, 4.2, 4.15).
+// Turns events of the single-ring state machine into log lines. Each line starts with the C engine's wording, because
+// tools and people search for it, and adds any further facts as key=value (spec: totem 2.9, 4.2, 4.15).
 
 import type { LogSink } from '../../base/log-types.js'
 import type { Evidence } from '../../base/wire/generation.js'
@@ -13,13 +13,13 @@ const EVIDENCE_TEXTS: Readonly<Record<Evidence, string>> = {
   silent: 'its host does not answer',
 }
 
-/** A cause of refused datagrams is reported at most once in this time; a flood must not become a flood of lines. */
+/** Each cause of rejected datagrams is logged at most once in this interval, so a packet flood cannot flood the log. */
 const REFUSAL_INTERVAL_MS = 1000
 
 export class TotemLog {
   readonly #log: LogSink
   readonly #addressesOf: AddressesOf | undefined
-  /** By cause: when it was last reported, and how often it came since. */
+  /** For each cause, the time it was last logged and the number of occurrences suppressed since. */
   readonly #refusals = new Map<string, { reported: number; suppressed: number }>()
 
   constructor(log: LogSink, addressesOf?: AddressesOf) {
@@ -27,7 +27,7 @@ export class TotemLog {
     this.#log = log
   }
 
-  /** `guess` names what may have sent a datagram with an unknown header; asked only when a line is written. */
+  /** Logs one event. `guess` names the likely sender of a datagram with an unknown header. */
   write(now: number, event: TotemEvent, guess: () => string): void {
     const log = this.#log
     switch (event.kind) {
@@ -152,7 +152,10 @@ export class TotemLog {
     }
   }
 
-  /** A node id that was generated from an IPv4 address tells a reader nothing, so the line names the address too. */
+  /**
+   * Formats the addresses of nodes whose ids were generated from IPv4 addresses, because such ids are hard to
+   * recognise.
+   */
   #addresses(nodeIds: readonly number[]): string {
     const pairs = [...new Set(nodeIds)].flatMap(nodeId => {
       const address = this.#addressesOf?.(nodeId).find(text => isGeneratedFrom(nodeId, text))
@@ -173,7 +176,7 @@ export class TotemLog {
   }
 }
 
-/** In either byte order, with or without `clear_node_high_bit`. */
+/** Whether a node id was derived from this address, in either byte order, with or without `clear_node_high_bit`. */
 function isGeneratedFrom(nodeId: number, address: string): boolean {
   const bytes = address.split('.').map(Number)
   const matches = (order: readonly number[]): boolean =>

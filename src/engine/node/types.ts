@@ -1,5 +1,6 @@
-// The edges of a whole node (totem, process groups, synchronisation, services) without I/O. The real loop, the
-// node:dgram driver and the simulator each give it a NodeOutput and call ClusterNode; nothing else touches a node.
+// The interfaces of a complete node (Totem, process groups, synchronisation and services), which performs no I/O. The
+// native loop, the node:dgram driver and the simulator each supply a NodeOutput and call ClusterNode; nothing else
+// accesses a node.
 
 import type { LogSink } from '../../base/log-types.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
@@ -20,35 +21,37 @@ export interface NodeConfig {
   readonly wire: WireGeneration
 }
 
-/** The network as a node sees it. Bytes are valid for the length of the call. */
+/** The network interface that a driver provides to a node. Buffers are valid only during the call. */
 export interface NodeNetwork {
-  /** To one other node. Before it leaves, everything multicast earlier leaves. */
+  /** Sends a datagram to one other node, after flushing all earlier multicasts. */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
-  /** To all other nodes. May be queued until the next unicast or the end of the driver's turn. */
+  /** Sends a datagram to all other nodes. It may be queued until the next unicast or the end of the loop iteration. */
   multicast(buf: Uint8Array, off: number, len: number): void
-  /** Throws away datagrams that were received but not handed in yet, kernel queue included; returns how many. */
+  /** Discards received datagrams that have not been processed, including those in the kernel. Returns their number. */
   discardInput(): number
-  /** How many bytes the receive buffers hold before something is lost. Left out: more than any window has. */
+  /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */
   receiveRoom?(): number
   /** A member requests lost messages. Called before they are retransmitted. */
   lossReported?(): void
-  /** A counter of the datagrams that the receive buffers have dropped. Left out: they drop none. */
+  /** Returns the number of datagrams that the receive buffers have dropped. If omitted, none are dropped. */
   droppedInput?(): number
-  /** Left out where the driver reports no refusals. Only timeouts find failed nodes then. */
+  /** Liveness information about peers. If the driver omits it, failed nodes are detected only by timeouts. */
   readonly signs?: LifeSigns | undefined
-  /** A node that does not hear another one stops sending to it, as over knet. */
+  /** True if link failures are symmetric: a node stops sending to a peer that it cannot hear, as knet does. */
   readonly cutsAreMutual?: boolean
-  /** The datagram being received is a join of that node; 0: a leave message. Left out: nobody needs to know. */
+  /** Called when the current datagram is a join message from this node id, or with 0 for a leave message. */
   joinReceived?(nodeId: number): void
 }
 
 export interface NodeOutput {
   readonly network: NodeNetwork
-  /** Left out: the node announces no death notice, and gets none. */
+  /** This node's own death notice. If omitted, the node neither announces one nor accepts any. */
   readonly deathNotice?: OwnDeathNotice | undefined
-  /** Writes the ring-id file; synchronous; throws when it cannot (fatal). */
+  /** Writes the ring id file synchronously. Throws on failure, which is fatal. */
   persistRingSequence(seq: number): void
-  /** The node wants to end (a fatal condition or a newer configuration elsewhere): leave the ring and stop. */
+  /**
+   * Asks the driver to leave the ring and stop, after a fatal error or because other nodes have a newer configuration.
+   */
   shutdownRequested(reason: string): void
   readonly log: LogSink
 }
@@ -56,36 +59,36 @@ export interface NodeOutput {
 export interface NodeOptions {
   readonly config: NodeConfig
   readonly output: NodeOutput
-  /** Uniform in [0, 1). */
+  /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
-  /** The configuration map; services read it and write their state to it. Left out: an empty one. */
+  /** The configuration map, which services read and publish their state to. Defaults to an empty map. */
   readonly map?: LiveMap
-  /** What administrators' orders are carried out by. Left out: they are logged and nothing happens. */
+  /** Executes administrative commands. If omitted, they are only logged. */
   readonly host?: CfgEnvironment | undefined
-  /** What services know of the host. Left out: nothing; nobody monitors it, and missed turns are not noticed. */
+  /** The host's clock and resource readings. If omitted, resources and scheduling delays are not monitored. */
   readonly readings?: HostReadings | undefined
-  /** Addresses of a node in the order of its links, as text; for the map. Left out: none are known. */
+  /** Returns a node's addresses in link order, for publishing in cmap. If omitted, no addresses are known. */
   readonly addressesOf?: AddressesOf | undefined
-  /** Sends of the transport that failed in a row. Left out: none ever do. */
+  /** Returns the number of consecutive failed sends. If omitted, sends never fail. */
   readonly sendFailures?: (() => number) | undefined
-  /** An administrator wants flight data to be written. */
+  /** Called when an administrator requests a flight data dump. */
   readonly dumpFlightData?: (() => void) | undefined
-  /** Where votequorum keeps the highest expected votes, if it is to track them beyond this life. */
+  /** Persistent storage for the highest expected votes, if votequorum tracks them across restarts. */
   readonly expectedVotes?: TrackingStore | undefined
   readonly observer?: TotemObserver | undefined
-  /** Each time that the token is here. */
+  /** Called each time this node receives the token. */
   readonly tokenReceived?: ((now: number) => void) | undefined
-  /** Messages were delivered that have yet to be sent. Programs that wait for them can be told at once. */
+  /** Called when messages were delivered locally before being sent, so waiting clients can be notified immediately. */
   readonly deliveredEarly?: (() => void) | undefined
-  /**
-   * How late the node was told that a deadline has passed: a sample, three times per token timeout. Needs `readings`.
-   */
+  /** Receives samples of timer lateness in ms, three times per token timeout. Requires `readings`. */
   readonly late?: ((ms: number) => void) | undefined
-  /** Told of what happens to the ring, after the log. */
+  /** Called for each ring event, after it is logged. */
   readonly totemEvent?: ((now: number, event: TotemEvent) => void) | undefined
-  /** Tests only: sequence number from which a new ring counts, so that the wrap is near. */
+  /** For tests only: the first sequence number of a new ring, which lets tests reach the wraparound quickly. */
   readonly firstSeq?: number
-  /** Tests and the simulator: a broken invariant of the ring throws. Otherwise it is logged, and the ring continues. */
+  /**
+   * If true (tests and the simulator), a violated ring invariant throws. Otherwise it is logged and the ring continues.
+   */
   readonly strict?: boolean
 }
 
@@ -93,22 +96,22 @@ export interface NodeMembership {
   readonly ring: RingIdentity
   /** Node ids in ring order; empty before the first ring. */
   readonly members: readonly number[]
-  /** Services have exchanged their state: ordinary messages flow. */
+  /** True once services have exchanged their state and ordinary messages flow again. */
   readonly synchronised: boolean
 }
 
-/** What a driver of a node calls. ClusterNode is one; tests of drivers bring their own. */
+/** The interface through which a driver runs a node. ClusterNode implements it, and driver tests use fakes. */
 export interface DrivenNode {
-  /** The interface is up the first time (or missing, where the transport may start alone). */
+  /** Called when the interface first comes up, or without an interface if the transport can start as a single node. */
   start(now: number, ringSequence: number): void
-  /** One datagram that passed the checks of runtime/net/. `from` is only for log text. */
+  /** Processes a datagram that passed the checks of runtime/net/. `from` is used only for logging. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void
-  /** The host of that node has refused a datagram. Datagrams that came earlier have been handed in. */
+  /** Reports that a node's host rejected a datagram. All datagrams received before that have already been passed in. */
   refused?(now: number, nodeId: number): void
-  /** A death notice in the name of that node has arrived. `hash` is that of the whole datagram. */
+  /** Processes a death notice for a node. `hash` is the hash of the whole datagram. */
   deathNotice?(now: number, nodeId: number, hash: Uint8Array): void
   expire(now: number): void
-  /** When `expire` is wanted; Infinity if never, in the past when work is pending. */
+  /** Returns when `expire` is next due: Infinity if never, or a past time if work is pending. */
   nextDeadline(): number
   interfaceChanged(now: number): void
   leave(now: number): void

@@ -1,12 +1,12 @@
-// How much a send queue takes (spec: totem 6.5, services 1.4): places that a message needs, reservations made for
-// requests before they are handled, and the level that throttles clients. In: sizes and fill. Out: yes, no, and a
-// level. Must not know: who asks. The numbers are those of corosync, so that clients meet the same limits.
+// Admission control for the send queue (spec: totem 6.5, services 1.4): the slots that a message needs, reservations
+// made before a request is handled, and the fill level that throttles clients. In: message sizes and queue usage. Out:
+// accept or reject, and a level. The thresholds match the C engine, so clients see the same limits.
 
 import type { FrameQueue } from './types.js'
 
 export type QueueLevel = 'low' | 'good' | 'high' | 'critical'
 
-/** What a packet is reckoned to lose to headers, so that the count of places errs to the safe side. */
+/** The assumed header bytes per packet, chosen so that the slot count is never underestimated. */
 const PACKET_OVERHEAD = 24
 
 export class QueueLimits {
@@ -14,7 +14,7 @@ export class QueueLimits {
   readonly #perPacket: number
   /** Requests of this size or more can never be sent. */
   readonly sizeLimit: number
-  // One place is always held back.
+  // The number of reserved slots. One slot is always reserved.
   #reserved = 1
   #level: QueueLevel = 'good'
 
@@ -24,14 +24,14 @@ export class QueueLimits {
     this.sizeLimit = (queue.available() - 1) * this.#perPacket
   }
 
-  /** Places in the queue that a message of this many bytes needs. */
+  /** Returns the number of queue slots that a message of this size needs. */
   places(bytes: number): number {
     return Math.floor(bytes / this.#perPacket) + 1
   }
 
   /**
-   * Reserves places for a request of this many bytes: their number, to be released when the request has been handled;
-   * 0 when there are too few at the moment; -1 when there will never be enough.
+   * Reserves slots for a request of this size. Returns their number, to be released after the request is handled; 0 if
+   * too few are free now; or -1 if the request can never fit.
    */
   reserve(bytes: number): number {
     if (bytes >= this.sizeLimit) return -1
@@ -45,7 +45,7 @@ export class QueueLimits {
     this.#reserved -= places
   }
 
-  /** Fill of the queue in bands; between two bands it keeps the level it had. */
+  /** Returns the queue's fill level, with hysteresis: between two bands, the previous level is kept. */
   level(): QueueLevel {
     const used = 100 - Math.trunc(((this.#queue.available() - this.#reserved) * 100) / this.#queue.queueSize)
     if (used >= 75) this.#level = 'critical'

@@ -1,13 +1,12 @@
-// The way of messages to the ring: packs them into frames and cuts those that are larger than a frame (spec: totem 6.1
-// to 6.3). In: messages to one of the groups, in two parts (a service's header and a user's bytes). Out: filled frames,
-// to the ring's queue. Bytes are written straight to their place in the frame. Must not know: who receives, when the
-// token comes.
+// Packs outgoing messages into frames, and fragments those larger than a frame (spec: totem 6.1 to 6.3). In: messages
+// for a group, in two parts (a service's header and the client's payload). Out: filled frames, to the ring's queue.
+// Bytes are written directly into the frame. It knows nothing about receivers or the token.
 //
-// Rules of our sender, beyond what the format asks for:
-// - A message that fits a frame whole is never cut, so small ones cost no packet of their own for a tail.
-// - The last fragment of a message travels alone. A node that joined in the middle of the message throws that
-//   packet away as a whole (6.4); alone, it takes nothing with it that the joiner should have had.
-// - All packets of a long message but the last are exactly full, so that they can leave in one segmented send.
+// The sender follows these rules in addition to the format:
+// - A message that fits in one frame is never fragmented, so its tail never costs an extra packet.
+// - The last fragment of a message is sent alone. A node that joined mid-message discards that whole packet (6.4),
+//   and would otherwise lose the messages packed with it.
+// - All packets of a long message except the last are completely full, so they can use one segmented send.
 
 import { copyBytes } from '../../base/wire/copy.js'
 import {
@@ -26,21 +25,21 @@ import type { Frame } from '../totem/frame.js'
 import { QueueLimits } from './limits.js'
 import { type FrameQueue, type GroupBit, GroupBits } from './types.js'
 
-/** The longest message that may be sent, group header aside. */
+/** The maximum message size, excluding the group header. */
 export const MESSAGE_SIZE_MAX = 1024 * 1024
 
-/** Fragments are numbered 1 to this, then 1 again: 0 stands for "whole". */
+/** Fragment numbers run from 1 to this value and then wrap to 1; 0 means unfragmented. */
 export const FRAGMENT_NUMBER_MAX = 255
-/** Places for lengths added at once when a packet turns out to hold more messages than its first one let expect. */
+/** The number of length fields added at a time when a packet holds more messages than estimated. */
 const LENGTHS_STEP = 8
 
 const NOTHING: Uint8Array = new Uint8Array(0)
 
-/** Counters, all since start. */
+/** The packer's counters since startup. */
 export interface PackerStats {
   sentMessages: number
   sentPackets: number
-  /** Messages that did not fit at the moment. */
+  /** The number of messages rejected because the queue was full. */
   refusedMessages: number
 }
 
@@ -52,11 +51,11 @@ export class Packer {
   readonly #syncHeader: Uint8Array
   readonly #ykdHeader: Uint8Array
   readonly #syncV2Header: Uint8Array
-  /** Longest packet, header included. */
+  /** The maximum packet size, including its header. */
   readonly #packetSize: number
 
-  // The open packet. The lengths stand before the data and their number is not known beforehand: places are reserved
-  // for as many messages as would fit if all were like the first, and the data is moved when that was wrong.
+  // The packet being filled. Length fields precede the data, and their number is not known in advance. Space is
+  // reserved as if all messages had the size of the first, and the data is moved if that estimate is wrong.
   #frame: Frame | null = null
   #count = 0
   #reserved = 0
@@ -71,8 +70,8 @@ export class Packer {
   #bodyOff = 0
 
   /**
-   * `netMtu`: the largest frame that a link carries, in bytes (TotemParameters.netMtu). `headers`: multicast headers
-   * for which a full packet leaves room. The second is that of the wrapper in recovery (spec: totem 6.3).
+   * `netMtu` is the largest frame that a link carries, in bytes (TotemParameters.netMtu). `headers` is the number of
+   * multicast headers to leave room for; the second one is for encapsulation during recovery (spec: totem 6.3).
    */
   constructor(queue: FrameQueue, netMtu: number, headers = 2) {
     const packetSize = netMtu - headers * queue.headerLength
@@ -86,7 +85,7 @@ export class Packer {
     this.limits = new QueueLimits(queue, packetSize)
   }
 
-  /** Whether a packet is open: it needs one place in the queue. */
+  /** Whether a partly filled packet exists. It will need one queue slot. */
   get open(): boolean {
     return this.#frame !== null
   }
@@ -137,7 +136,7 @@ export class Packer {
     return true
   }
 
-  /** Queues the open packet, if there is one: when the token comes, and before the queue in use changes. */
+  /** Queues the partly filled packet, if any. Called when the token arrives and before the active queue changes. */
   flush(): void {
     if (this.#frame !== null) this.#close(0, 0)
   }
@@ -147,7 +146,7 @@ export class Packer {
     return group === GroupBits.ykd ? this.#ykdHeader : this.#syncV2Header
   }
 
-  /** Bytes of one further message that the open packet can take. */
+  /** Returns the size of the largest message that still fits in the current packet. */
   #room(): number {
     return this.#packetSize - PG_HEADER_LENGTH - PG_PIECE_LENGTH * (this.#count + 1) - this.#dataLength
   }
@@ -197,12 +196,12 @@ export class Packer {
     return frame
   }
 
-  /** Where the next piece goes, from the start of the packet. */
+  /** Returns the offset of the next piece from the start of the packet. */
   #end(): number {
     return PG_HEADER_LENGTH + PG_PIECE_LENGTH * this.#reserved + this.#dataLength
   }
 
-  /** Makes room for exactly that many lengths. */
+  /** Resizes the packet's length table to exactly `lengths` entries, moving the data if necessary. */
   #reserve(lengths: number): void {
     if (lengths === this.#reserved) return
     if (this.#dataLength > 0) {
@@ -227,7 +226,7 @@ export class Packer {
     this.#queue.queue(frame)
   }
 
-  /** Copies `length` bytes of the message, from `from` on, wherever they come from. */
+  /** Copies `length` bytes from offset `from` of the message, which spans the group header, head and body. */
   #gather(from: number, length: number, to: Uint8Array, toOff: number): void {
     const groupLength = this.#group.length
     const bodyStart = groupLength + this.#headLen

@@ -1,9 +1,9 @@
-// The way of messages from the ring: takes packets apart, puts cut messages together again, per originating node, and
-// hands each to the groups that it names (spec: totem 6.4, 6.6). In: packets in total order. Out: whole messages, in
-// place where they arrived whole. Must not know: what messages mean, why a configuration changed.
+// Unpacks incoming packets, reassembles fragmented messages per sender, and dispatches each message to its groups
+// (spec: totem 6.4, 6.6). In: packets in total order. Out: complete messages, without copying if they were not
+// fragmented. It does not interpret messages or configuration changes.
 //
-// A node that joins in the middle of a message throws away every packet up to and including the first that ends with a
-// whole message. All joiners do the same, so what else these packets hold is lost to all of them alike.
+// A node that joins mid-message discards every packet up to and including the first one that ends with a complete
+// message. All joining nodes do the same, so they all miss the same messages.
 
 import { copyBytes } from '../../base/wire/copy.js'
 import { PROCESSOR_COUNT_MAX } from '../../base/wire/generation.js'
@@ -23,18 +23,18 @@ import {
 import { MESSAGE_SIZE_MAX } from './packer.js'
 import type { GroupReceivers } from './types.js'
 
-/** What a receiver puts together at most: the longest message and one frame of the largest kind. */
+/** The maximum size of a reassembly buffer: the longest message plus the largest frame. */
 export const ASSEMBLY_SIZE_MAX = MESSAGE_SIZE_MAX + 65536
-/** The first buffer of an assembly; it doubles from there. */
+/** The initial size of a reassembly buffer, which doubles as needed. */
 const ASSEMBLY_SIZE_START = 4096
 
 const NOTHING = new Uint8Array(0)
 
-/** One origin's half message. */
+/** A partially received message from one sender. */
 class Assembly {
   buf = NOTHING
   length = 0
-  /** Number of the fragment seen last; 0: no message is under way. */
+  /** The number of the last fragment received, or 0 if no message is in progress. */
   lastFragment = 0
   throwAway = false
 
@@ -59,20 +59,20 @@ class Assembly {
   }
 }
 
-/** Counters, all since start. */
+/** The reassembly counters since startup. */
 export interface ReassemblyStats {
   receivedPackets: number
-  /** Whole messages handed up. */
+  /** The number of complete messages delivered. */
   receivedMessages: number
   /** Packets whose counts and lengths do not agree. */
   malformedPackets: number
   /** Messages without a proper group header. */
   malformedMessages: number
-  /** Messages to groups that nobody here knows. */
+  /** The number of messages addressed to an unknown group. */
   unknownGroups: number
   /** Packets thrown away because the beginning of their first message is missing (spec: totem 6.4). */
   thrownAwayPackets: number
-  /** Messages that grew beyond what may be put together. */
+  /** The number of messages dropped for exceeding ASSEMBLY_SIZE_MAX. */
   oversizedMessages: number
 }
 
@@ -86,30 +86,33 @@ export class Reassembly {
     thrownAwayPackets: 0,
     oversizedMessages: 0,
   }
-  // Messages of the transitional phase overtake those that were half sent before it, so each phase has its own halves.
+  // Transitional-phase messages overtake messages that were partly sent before it, so each phase has its own buffers.
   readonly #normal = new Map<number, Assembly>()
   readonly #transitional = new Map<number, Assembly>()
   #current = this.#normal
   readonly #receivers: GroupReceivers
   readonly #littleEndian: boolean
 
-  /** `littleEndian`: the byte order of this node, against which packets are `foreign`. */
+  /** `littleEndian` is this node's byte order; a `foreign` packet uses the opposite one. */
   constructor(littleEndian: boolean, receivers: GroupReceivers) {
     this.#littleEndian = littleEndian
     this.#receivers = receivers
   }
 
-  /** All members are at the same point of the total order again: half messages go on where they stopped. */
+  /** Resumes the interrupted messages, once all members are at the same point in the total order again. */
   useNormal(): void {
     this.#current = this.#normal
   }
 
-  /** The ring has delivered the last packets of the old configuration (spec: totem 4.6 step 8). */
+  /**
+   * Switches to the transitional buffers, after the old configuration's last packets were delivered (spec: totem 4.6
+   * step 8).
+   */
   useTransitional(): void {
     this.#current = this.#transitional
   }
 
-  /** Forgets what nodes that have gone left half sent. */
+  /** Discards the partial messages of nodes that have left. */
   drop(nodes: readonly number[]): void {
     for (const node of nodes) {
       // rule: drop-partial-messages
@@ -118,12 +121,12 @@ export class Reassembly {
     }
   }
 
-  /** Origins whose half messages are kept in either phase, or were. */
+  /** The number of senders that have a reassembly buffer, in whichever phase has more. */
   get heldOrigins(): number {
     return Math.max(this.#normal.size, this.#transitional.size)
   }
 
-  /** Bytes held for half messages, buffers grown earlier included. */
+  /** The total size of all reassembly buffers, including unused capacity. */
   get heldBytes(): number {
     let sum = 0
     for (const assembly of this.#normal.values()) sum += assembly.buf.length
@@ -131,7 +134,7 @@ export class Reassembly {
     return sum
   }
 
-  /** A packet in total order. */
+  /** Processes the next packet in total order. */
   receive(buf: Uint8Array, off: number, len: number, origin: number, foreign: boolean): void {
     this.stats.receivedPackets++
     const little = this.#littleEndian !== foreign
@@ -145,7 +148,7 @@ export class Reassembly {
     // rule: assembly-per-origin
     let assembly = this.#current.get(origin)
     if (assembly === undefined) {
-      // More origins than a ring can have members: somebody makes them up.
+      // There are more senders than a ring can have members, so the ids are forged.
       if (this.#current.size >= PROCESSOR_COUNT_MAX) {
         this.stats.malformedPackets++
         return
@@ -171,7 +174,7 @@ export class Reassembly {
     origin: number,
     little: boolean,
   ): void {
-    // Delivery may switch the phase but never comes back to this assembly; its state is settled before all the same.
+    // Update the state before delivering. Delivery may switch the phase, although it never re-enters this buffer.
     const continued = assembly.lastFragment !== 0
     assembly.lastFragment = fragmented
     const complete = fragmented === 0 ? count : count - 1
@@ -201,7 +204,7 @@ export class Reassembly {
       at += length
     }
   }
-  /** A whole message, group header first. */
+  /** Dispatches a complete message, which starts with its group header. */
   #deliver(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const header = checkGroupHeader(buf, off, len, little)
     if (header < 0) {

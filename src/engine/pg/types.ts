@@ -1,9 +1,9 @@
-// The edges of packing and reassembly: the queue of the ring below (FrameQueue), and the receivers of messages above,
-// one for each group.
+// The interfaces of message packing and reassembly: the ring's send queue below (FrameQueue), and one message receiver
+// per group above.
 
 import type { Frame, FramePool } from '../totem/frame.js'
 
-/** What the single-ring machine offers to whoever fills its frames. */
+/** The send queue that the single-ring state machine provides to the packer. */
 export interface FrameQueue {
   /** Pool of frames; a payload goes at `frame.off + headerLength`, and `frame.len` counts the header too. */
   readonly pool: FramePool
@@ -13,15 +13,15 @@ export interface FrameQueue {
   readonly headerLength: number
   /** Size of one send queue in frames. */
   readonly queueSize: number
-  /** The place in the order of the ring of the packet delivered last, or being delivered. */
+  /** The position in the ring's total order of the current or most recently delivered packet. */
   readonly position: number
-  /** Free places in the send queue in use (size - used - 2). */
+  /** Returns the number of free slots in the active send queue (size - used - 2). */
   available(): number
   /** Queues a filled frame for the next token; ownership passes. */
   queue(frame: Frame): void
-  /** Somebody wants the token: cancels a hold if there is one (spec: totem 4.8). */
+  /** Signals that this node has data to send, which cancels a token hold (spec: totem 4.8). */
   requestToken(): void
-  /** Ends the transitional phase: sending goes on from the ordinary queue (spec: totem 10.4). */
+  /** Ends the transitional phase and resumes sending from the regular queue (spec: totem 10.4). */
   transitionalAck(): void
 }
 
@@ -29,12 +29,11 @@ export interface FrameQueue {
 export const GroupBits = { services: 1, sync: 2, ykd: 4, syncV2: 8 } as const
 export type GroupBit = (typeof GroupBits)[keyof typeof GroupBits]
 
-/** Takes the messages to one group. */
+/** Receives the messages addressed to one group. */
 export interface GroupReceiver {
   /**
-   * A whole message in total order, without its group header. `little` is the byte order in which its origin wrote it.
-   * The bytes are valid for the length of the call and must not be changed: the ring may have to send the frame again
-   * as it is.
+   * Delivers a complete message in total order, without its group header. `little` is the sender's byte order. The
+   * bytes are valid only during the call and must not be modified, because the ring may retransmit the frame.
    */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void
 }
@@ -42,8 +41,8 @@ export interface GroupReceiver {
 export interface GroupReceivers {
   readonly services: GroupReceiver
   readonly sync: GroupReceiver
-  /** Undefined where nobody listens to this group; its messages are dropped. */
+  /** The receiver for the ykd group. If undefined, its messages are dropped. */
   ykd: GroupReceiver | undefined
-  /** On rings of 1.4 only. */
+  /** The receiver for the syncv2 group, which only 1.4 rings use. */
   readonly syncV2?: GroupReceiver | undefined
 }

@@ -1,17 +1,17 @@
-// rrp_mode: active. Packets leave on all rings, and a token is passed on when it has arrived on each (spec: legacy
-// 13.5). A copy that does not come in time is a problem of its ring; time forgives problems, too many of them make the
-// ring FAULTY. In: packets to send, packets received, the passing of time. Out: rings, verdicts, each token once or
-// more. Must not know: what else packets hold, how a ring recovers.
+// Implements `rrp_mode: active`. Packets are sent on all rings, and a token is forwarded once it has arrived on each
+// (spec: legacy 13.5). A late token copy increments its ring's problem counter, which decays over time; at the
+// threshold, the ring is marked FAULTY. In: outgoing and incoming packets, and the time. Out: the rings to use, ring
+// state changes, and each token at least once. Ring recovery is in ring-tests.ts.
 
 import { seqLess } from '../totem/sequence.js'
 import type { RingStates } from './ring-states.js'
 import type { RingAlgorithm, RingsOutput, RrpParameters } from './types.js'
 
-/** Longer than any token. Whatever claims to be one and is longer does not wait: the node rejects it. */
+/** An upper bound on the token length. A longer "token" is passed straight to the node, which rejects it. */
 const TOKEN_LENGTH_MAX = 2048
 /**
- * A token waits for its other copies for this part of the time after which a missing one is a problem. The C engine
- * waits for all of it, at every node and visit: with four nodes, the ring loses its token.
+ * A token waits for its other copies for only 1/WAIT_SHARE of rrp_token_expired_timeout. The C engine waits for the
+ * full timeout at every node, which makes a four-node ring lose its token.
  */
 const WAIT_SHARE = 8
 const NEVER = Number.POSITIVE_INFINITY
@@ -20,17 +20,17 @@ export class ActiveRings implements RingAlgorithm {
   readonly #states: RingStates
   readonly #output: RingsOutput
   readonly #parameters: RrpParameters
-  /** The last token: its number, and the rings on which it has arrived. */
+  /** The last token's sequence number, and the bit mask of rings on which it has arrived. */
   #seq = 0xffffffff
   #seen = 0
-  /** Rings on which the token before it arrived: the others are not waited for again. */
+  /** The rings on which the previous token arrived. Only those are waited for. */
   #awaited = 0
   /** The first copy of the last new token, while it waits for the others. */
   readonly #waiting = new Uint8Array(TOKEN_LENGTH_MAX)
   #waitingLength = 0
   #waitingFrom = ''
   #waitsUntil = NEVER
-  /** When rings are judged, and those on which any token has arrived since the first copy of one. */
+  /** The deadline for counting missing token copies, and the rings that have delivered any token since it was set. */
   #judgesAt = NEVER
   #heard = 0
   readonly #problems: Uint32Array
@@ -56,7 +56,8 @@ export class ActiveRings implements RingAlgorithm {
       this.#output.deliver(now, buf, off, len, from)
       return
     }
-    // A late copy of an earlier token, or the first one of a new ring, which counts from 0: the node can tell.
+    // This is a late copy of an earlier token, or the first token of a new ring, which starts at 0. The node tells them
+    // apart.
     if (this.#waitsUntil !== NEVER && seqLess(seq, this.#seq)) {
       this.#output.deliver(now, buf, off, len, from)
       return
@@ -71,7 +72,7 @@ export class ActiveRings implements RingAlgorithm {
         this.#heard = 0
       }
     }
-    // Lower numbers, too.
+    // Record the number even if it is lower than the last one.
     this.#seq = seq
     this.#seen |= 1 << ring
     this.#heard |= 1 << ring
@@ -80,7 +81,7 @@ export class ActiveRings implements RingAlgorithm {
       this.#waitsUntil = NEVER
       this.#output.deliver(now, buf, off, len, from)
     } else if (isNew || this.#waitsUntil === NEVER) {
-      // One that is not new may be the first of a ring, on the only one that works.
+      // A token that does not look new may be the first of a new ring, arriving on the only working network.
       for (let i = 0; i < len; i++) this.#waiting[i] = buf[off + i]!
       this.#waitingLength = len
       this.#waitingFrom = from

@@ -1,10 +1,10 @@
-// What redundant rings read of packets, and the two messages that they exchange themselves (spec: legacy 13.3, 13.6):
+// The packet fields that the redundant ring protocol reads, and its own two messages (spec: legacy 13.3, 13.6):
 //
 //   0       1   2        4             8               12
 //   | type  | 0 | 0xff22 | ring number | activator     |     type 6: ring test, 7: ring activate
-//   | 0     | 0 | 0xff22 | node id     | seq           | token_seq ...     the beginning of a token
+//   | 0     | 0 | 0xff22 | node id     | seq           | token_seq ...     the start of a token
 //
-// Numbers are in the byte order of the sender, which the bytes of 0xff22 tell.
+// Numbers are in the sender's byte order, which the 0xff22 marker indicates.
 
 const TOKEN = 0
 const RING_TEST = 6
@@ -17,7 +17,7 @@ export const RING_TEST_LENGTH = 12
 
 export type RingPacketKind = 'token' | 'test' | 'activate' | 'other'
 
-/** Too short ones are 'other', as is every type that does not exist: the node rejects them. */
+/** Classifies a packet. Truncated packets and unknown types are 'other', and the node rejects them later. */
 export function ringPacketKind(buf: Uint8Array, off: number, len: number): RingPacketKind {
   if (len < RING_TEST_LENGTH) return 'other'
   const type = buf[off]
@@ -43,7 +43,7 @@ export function writeRingTest(buf: Uint8Array, ring: number, activator: number):
   writeNumber(buf, ACTIVATOR_AT, activator)
 }
 
-/** Makes an activate message of the test that is there. */
+/** Turns the ring test in `buf` into an activate message. */
 export function toActivate(buf: Uint8Array): void {
   buf[0] = RING_ACTIVATE
 }

@@ -1,18 +1,21 @@
-// rrp_mode: passive. Packets take the rings in turn, and a ring on which fewer arrive than on the other is FAULTY
-// (spec: legacy 13.4). With one ring this is rrp_mode: none. In: packets to send, packets received. Out: the ring for
-// each, verdicts. Must not know: what packets hold, how a ring recovers.
+// Implements `rrp_mode: passive`. Packets alternate between the rings, and a ring that delivers too few compared with
+// the other is marked FAULTY (spec: legacy 13.4). With one ring, this is `rrp_mode: none`. In: outgoing and incoming
+// packets. Out: the ring for each packet, and ring state changes. Ring recovery is in ring-tests.ts.
 
 import type { RingStates } from './ring-states.js'
 import type { RingAlgorithm, RingsOutput, RrpParameters } from './types.js'
 
-/** From here on counters are made smaller. */
+/** When a counter exceeds this value, all counters are reduced. */
 const COUNT_MAX = 2 ** 30 - 1
 /**
- * A ring that lags is forgiven one lost packet each time that this number has arrived on it. So a loss of some per cent
- * does not add up to a verdict in the course of hours, as it does in the C engine. It changes nothing for a dead ring.
+ * A lagging ring is credited one lost packet for every this many that arrive on it. A few percent of loss therefore
+ * never accumulate into a FAULTY state, as they do over hours in the C engine. A dead ring gets no credit.
  */
 const ARRIVED_PER_LOSS = 5
-/** After a token that was sent again, as many as a ring may lose before it is FAULTY. */
+/**
+ * The number of tokens sent on all rings after a retransmission. It matches how many a ring may lose before it is
+ * FAULTY.
+ */
 const DOUBLED_TOKENS = 10
 
 export class PassiveRings implements RingAlgorithm {
@@ -21,13 +24,13 @@ export class PassiveRings implements RingAlgorithm {
   readonly #tokens: ArrivalCounts
   readonly #mcasts: ArrivalCounts
   readonly #parameters: RrpParameters
-  // Rings are advanced before they are used: with two of them, the first packet leaves on ring 1.
+  // The rings last used. They advance before use, so with two rings the first packet is sent on ring 1.
   #lastToken = 0
   #lastMcast = 0
-  /** The token that arrived last, and whether none has been sent since. */
+  /** The sequence number of the last token received, and whether it has not been forwarded yet. */
   #seq = 0xffffffff
   #isNew = false
-  /** So many tokens still leave on all rings. */
+  /** The number of upcoming tokens to send on all rings. */
   #doubled = 0
 
   constructor(states: RingStates, parameters: RrpParameters, output: RingsOutput) {
@@ -44,15 +47,16 @@ export class PassiveRings implements RingAlgorithm {
   }
 
   /**
-   * In turn, too. A token that is sent again may have been lost, and so may the next one: these leave on all rings.
-   * Otherwise a dead ring would cost every node a token_retransmit at each visit, and five nodes their membership.
+   * Tokens also alternate between rings, but after a retransmission they are sent on all rings for a while. Otherwise a
+   * dead ring would cost each node one token_retransmit timeout per rotation, and a five-node ring would lose its
+   * token.
    */
   tokenRings(): number {
     if (!this.#isNew) this.#doubled = DOUBLED_TOKENS
     else if (this.#doubled > 0) this.#doubled--
     this.#isNew = false
     const next = this.#states.after(this.#lastToken)
-    // No ring has its turn then: each has to carry as many as the other.
+    // Do not advance the rotation, so that both rings carry the same number of tokens.
     if (this.#doubled > 0 && next >= 0) return this.#states.working
     if (next >= 0) this.#lastToken = next
     return 1 << this.#lastToken
@@ -70,7 +74,7 @@ export class PassiveRings implements RingAlgorithm {
     this.#mcasts.add(now, ring, this.#parameters.problemCountMcastThreshold)
   }
 
-  /** Every ring starts again, whichever was enabled: the others were ahead of it. */
+  /** Resets the counters of all rings, because the other rings are ahead of the re-enabled one. */
   enabled(): void {
     this.#tokens.clear()
     this.#mcasts.clear()
@@ -87,7 +91,7 @@ export class PassiveRings implements RingAlgorithm {
 class ArrivalCounts {
   readonly #states: RingStates
   readonly #counts: Float64Array
-  /** Per ring: packets since it began to lag, or since a loss was forgiven. */
+  /** For each ring, the packets received since it started to lag or was last credited for a loss. */
   readonly #arrived: Uint32Array
 
   constructor(states: RingStates) {
@@ -127,7 +131,7 @@ class ArrivalCounts {
     return most
   }
 
-  /** Keeps the differences, except to a ring that is FAULTY and received nothing. */
+  /** Reduces all counters by the same amount. A FAULTY ring that has received nothing stays at 0. */
   #lower(): void {
     const counts = this.#counts
     const least = Math.min(...counts)

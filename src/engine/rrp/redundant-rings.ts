@@ -1,5 +1,5 @@
-// Redundant rings: sends the packets of one node on the ring or rings that the mode names, hands it what arrives on any
-// of them, and stops using a ring that fails until it works again (spec: legacy 13). types.ts has the interface.
+// The redundant ring protocol: sends a node's packets on the rings that the mode selects, delivers packets from any
+// ring, and stops using a failed ring until it recovers (spec: legacy 13). The interface is in types.ts.
 
 import { ActiveRings } from './active.js'
 import { ringPacketKind, tokenSeqOf } from './packets.js'

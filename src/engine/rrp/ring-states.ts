@@ -1,5 +1,5 @@
-// Which rings are FAULTY, and what happened to each last. The algorithms and the tests of rings share it. In: verdicts.
-// Out: events, the ring that has the next turn. Must not know: how verdicts come about.
+// Tracks which rings are FAULTY and each ring's last event. The active and passive algorithms share it with the ring
+// tests. In: state changes. Out: events, and the next ring to use. It does not detect faults itself.
 
 import { RINGS_MAX, type RingStatus, type RrpEvent } from './types.js'
 

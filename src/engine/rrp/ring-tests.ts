@@ -1,16 +1,15 @@
-// The way back of a FAULTY ring (spec: legacy 13.6). A node that calls a ring FAULTY sends a test on it, from node to
-// node, from time to time. If the test comes back, the ring carries packets all the way round: an activate message then
-// tells every node to use it. In: verdicts, messages, the passing of time. Out: messages, the end of verdicts. Must not
-// know: what makes a ring FAULTY.
+// Recovers a FAULTY ring (spec: legacy 13.6). A node that has marked a ring FAULTY periodically sends a test message
+// around it, from node to node. If the test returns, the whole ring works, and an activate message re-enables it on
+// every node. In: fault events, messages and the time. Out: messages and recovery events.
 
 import { activatorOf, RING_TEST_LENGTH, toActivate, writeRingTest } from './packets.js'
 import type { RingStates } from './ring-states.js'
 import type { RingsOutput } from './types.js'
 
 const NEVER = Number.POSITIVE_INFINITY
-/** No node: this one is a ring of its own, or has not sent a token yet. */
+/** The target when there is no successor: this node is the only member, or has not sent a token yet. */
 export const NO_TARGET = 0
-/** Recent messages that are told from new ones: a test and an activate message of each node, of 64 at least. */
+/** The size of the duplicate filter: one test and one activate message for each of at least 64 nodes. */
 const RECENT_MAX = 128
 
 export interface RingTestsOptions {
@@ -21,7 +20,7 @@ export interface RingTestsOptions {
 }
 
 export class RingTests {
-  /** Where tokens go, and tests with them. */
+  /** The node that receives this node's tokens, and therefore its ring tests. */
   target = NO_TARGET
   readonly #options: RingTestsOptions
   readonly #dueAt: Float64Array
@@ -37,7 +36,7 @@ export class RingTests {
     this.#dueAt = new Float64Array(options.states.rings).fill(NEVER)
   }
 
-  /** A ring has become FAULTY. */
+  /** Starts testing a ring that has become FAULTY. */
   begin(now: number, ring: number): void {
     this.#dueAt[ring] = now + this.#periodMs
   }
@@ -56,7 +55,7 @@ export class RingTests {
     for (let ring = 0; ring < this.#dueAt.length; ring++) {
       if (now < this.#dueAt[ring]!) continue
       this.#dueAt[ring] = now + this.#periodMs
-      // Nobody is there to test with, and whoever looks for this node may do so on this ring alone.
+      // There is no peer to test with. Re-enable the ring, because other nodes may reach this node only through it.
       if (this.target === NO_TARGET) this.#options.states.tell(now, { kind: 'recovered', ring })
       else {
         writeRingTest(this.#message, ring, this.#options.activatorId)
@@ -74,7 +73,7 @@ export class RingTests {
       states.tell(now, { kind: tellsEveryRecovery || !states.works(ring) ? 'recovered' : 'enabled', ring })
       if (own) return
     }
-    // Passed on as it came, in the byte order of the activator.
+    // Forward the message unchanged, in the activator's byte order.
     for (let i = 0; i < RING_TEST_LENGTH; i++) this.#message[i] = buf[off + i]!
     if (own) toActivate(this.#message)
     this.#send(ring)
@@ -87,8 +86,8 @@ export class RingTests {
   }
 
   /**
-   * True if the same message was here a moment ago. The test of a node that has left the ring would go round for ever,
-   * as fast as the network is.
+   * Whether the same message was seen recently. Without this check, the test of a node that has left the ring would
+   * circulate forever at network speed.
    */
   #isRepeated(now: number, ring: number, kind: 'test' | 'activate', activator: number): boolean {
     const message = activator * 4 + ring * 2 + (kind === 'test' ? 0 : 1)

@@ -1,107 +1,115 @@
-// The interface of redundant rings: one node on up to two networks, as corosync 1.x and 2.x have them (spec: legacy
-// 13). `RedundantRings` in redundant-rings.ts is the machine. Above it is the node, below it a driver with one set of
-// sockets per ring: the executive's transport, the simulator or a test.
+// The interface of the redundant ring protocol, which connects a node to up to two networks as in corosync 1.x and 2.x
+// (spec: legacy 13). `RedundantRings` in redundant-rings.ts implements it. The node is above it, and below it is a
+// driver with one set of sockets per ring: the executive's transport, the simulator or a test.
 //
-//   out   node -> driver, which asks `multicastRings` or `tokenRings` and sends the packet on the rings in the answer
-//   in    driver -> `receive`, one call for each packet, opened and checked -> `RingsOutput.deliver` -> node
+//   out   node -> driver, which sends the packet on the rings that `multicastRings` or `tokenRings` returns
+//   in    driver -> `receive`, once for each decrypted and validated packet -> `RingsOutput.deliver` -> node
 //
-// The machine owns what is known of the rings: counters, FAULTY, timers, the token that waits for its second copy, and
-// to which node the last token went. The driver owns sockets, addresses and packet security. Time is a number of
-// milliseconds, bytes are (buffer, offset, length), valid for the length of a call; nothing is allocated per packet.
+// The state machine owns the ring state: counters, FAULTY flags, timers, the token waiting for its second copy, and the
+// last token's destination. The driver owns sockets, addresses and packet security. Time is a number of milliseconds.
+// Bytes are (buffer, offset, length), valid only during a call; nothing is allocated per packet.
 
 export const RINGS_MAX = 2
 
-/** totem.rrp_mode */
+/** The redundant ring mode, set by totem.rrp_mode. */
 export type RrpMode = 'none' | 'passive' | 'active'
 
-/** totem.rrp_*, with the defaults of derivation filled in. */
+/** The totem.rrp_* settings, with derived defaults filled in. */
 export interface RrpParameters {
-  /** active: a ring has a problem if no token comes on it within this time after one on the other. */
+  /** In active mode, a ring's problem counter rises if a token arrives this much later than on the other ring. */
   readonly tokenExpiredTimeoutMs: number
-  /** active: after this time one problem of each ring is forgiven. */
+  /** In active mode, each ring's problem counter is decremented at this interval. */
   readonly problemCountTimeoutMs: number
-  /** active: problems; passive: tokens that are missing against the other ring. */
+  /**
+   * The limit for marking a ring FAULTY: problems in active mode, or tokens missing relative to the other ring in
+   * passive mode.
+   */
   readonly problemCountThreshold: number
-  /** passive: other packets that are missing against it. */
+  /** In passive mode, the limit for non-token packets missing relative to the other ring. */
   readonly problemCountMcastThreshold: number
   /** How often a FAULTY ring is tested. */
   readonly autorecoveryCheckTimeoutMs: number
 }
 
-/** What happened to a ring. Each event changes the ring's status; words.ts has the texts. */
+/** A change in a ring's status. The corresponding texts are in words.ts. */
 export type RrpEvent =
-  /** active: tokens came on the other ring only. */
+  /** In active mode, a token arrived only on the other ring. */
   | { readonly kind: 'problem'; readonly ring: number; readonly tokenSeq: number; readonly problems: number }
-  /** active: time has passed, and one problem is forgiven; `problems` are left. */
+  /** In active mode, the problem counter was decremented after a timeout; `problems` is its new value. */
   | { readonly kind: 'forgiven'; readonly ring: number; readonly problems: number }
-  /** Nothing is sent on the ring any more. `tokenSeq`: active only. */
+  /** The ring was marked FAULTY and is no longer used. `tokenSeq` is set in active mode only. */
   | { readonly kind: 'faulty'; readonly ring: number; readonly tokenSeq?: number }
   /** The ring is used again: a test has passed all nodes on it. */
   | { readonly kind: 'recovered'; readonly ring: number }
-  /** The ring is used from now on, as an administrator says or another node has found, whatever it was before. */
+  /** The ring was enabled by an administrator or by another node's test, regardless of its previous state. */
   | { readonly kind: 'enabled'; readonly ring: number }
 
 /**
- * The driver and the node, as the machine sees them. Within these calls packets may be sent, but neither `receive` nor
- * `expire` is to be called.
+ * The state machine's callbacks to the driver and the node. They may send packets, but must not call `receive` or
+ * `expire`.
  */
 export interface RingsOutput {
-  /** One packet for the node. It may be an earlier token, whose copy did not come. `from`: as given to `receive`. */
+  /**
+   * Delivers a packet to the node. It may be a delayed token whose other copy never arrived. `from` is as passed to
+   * `receive`.
+   */
   deliver(now: number, buf: Uint8Array, off: number, len: number, from: string): void
-  /** A ring test or activate message leaves at once, on this ring, to this node, sealed like any other packet. */
+  /** Immediately sends a ring test or activate message to a node on one ring, encrypted like any other packet. */
   sendTest(ring: number, nodeId: number, buf: Uint8Array, off: number, len: number): void
   event(now: number, event: RrpEvent): void
 }
 
 export interface RedundantRingsOptions {
   readonly mode: RrpMode
-  /** 1 or 2. */
+  /** The number of rings: 1 or 2. */
   readonly rings: number
   readonly parameters: RrpParameters
-  /** Names this node in ring tests; any number that no other node has, node ids for example. */
+  /** Identifies this node in ring tests. Any cluster-unique number works, such as the node id. */
   readonly activatorId: number
-  /** 1.4 logs the recovery of a ring also if it was not FAULTY here. */
+  /** If true, a ring's recovery is logged even if it was not FAULTY on this node, as in corosync 1.4. */
   readonly tellsEveryRecovery: boolean
   readonly output: RingsOutput
 }
 
 export interface RingStatus {
   readonly faulty: boolean
-  /** What happened to it last; undefined as long as nothing did. */
+  /** The ring's most recent event, if any. */
   readonly last: RrpEvent | undefined
 }
 
-/** What a driver, a status source and the simulator may call. */
+/** The interface that drivers, status sources and the simulator call. */
 export interface RedundantRingsApi {
-  /** On which rings the next multicast leaves: bit 0 is ring 0. Every call counts as one packet. */
+  /** Returns the bit mask of rings for the next multicast; bit 0 is ring 0. Each call counts as one packet. */
   multicastRings(): number
-  /** The same for a token or commit token, which goes to this node. Ring tests go there too from now on. */
+  /**
+   * Returns the bit mask of rings for a token or commit token to `nodeId`, which also becomes the target of ring tests.
+   */
   tokenRings(nodeId: number): number
   /**
-   * A packet has come on this ring: 1.x and 2.x name its kind in the first byte. Before a token, the driver hands in
-   * the multicasts that wait in the sockets of all rings: they may have been sent earlier.
+   * Processes a packet from one ring; in 1.x and 2.x its first byte is the type. Before a token, the driver must pass
+   * in the multicasts queued on all rings' sockets, because they may have been sent earlier.
    */
   receive(now: number, ring: number, buf: Uint8Array, off: number, len: number, from: string): void
   /**
-   * This node has formed a ring of its own, until it sends another node a token. There is nobody to test FAULTY rings
-   * with: they are used again after the time of a test.
+   * Reports that this node is the ring's only member, until it next sends a token to another node. With no peer to test
+   * with, FAULTY rings are re-enabled after one test interval.
    */
   alone(): void
   expire(now: number): void
-  /** When `expire` is wanted; Infinity if never. */
+  /** Returns when `expire` is next due, or Infinity if never. */
   nextDeadline(): number
-  /** An administrator calls all rings sound (corosync-cfgtool -r, on all nodes). */
+  /** Re-enables all rings at an administrator's request (corosync-cfgtool -r, which acts on all nodes). */
   enableAll(now: number): void
   status(ring: number): RingStatus
 }
 
-/** What differs between the modes. One ring without redundancy is passive with one ring. */
+/** The behaviour that differs between the modes. `rrp_mode: none` is passive mode with one ring. */
 export interface RingAlgorithm {
   multicastRings(): number
   tokenRings(): number
   receiveToken(now: number, ring: number, seq: number, buf: Uint8Array, off: number, len: number, from: string): void
   receiveOther(now: number, ring: number, buf: Uint8Array, off: number, len: number, from: string): void
-  /** The ring is used from now on, whatever it was before. */
+  /** Called when a ring is enabled, regardless of its previous state. */
   enabled(ring: number): void
   expire(now: number): void
   nextDeadline(): number

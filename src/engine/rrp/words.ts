@@ -1,13 +1,13 @@
-// The words for rings, as administrators know them: the status of a ring in corosync-cfgtool -s, and the lines of the
-// log, which are the same texts (spec: legacy 13.4 to 13.8). Programs search them for FAULTY.
+// The ring status texts that corosync-cfgtool -s prints and the log repeats (spec: legacy 13.4 to 13.8). Other programs
+// search them for the word FAULTY.
 
 import type { RingStatus, RrpEvent } from './types.js'
 
-/** What the texts name besides the event. */
+/** The values that the status texts include besides the event. */
 export interface RingText {
-  /** Own address on the ring. */
+  /** This node's address on the ring. */
   readonly address: string
-  /** rrp_problem_count_threshold */
+  /** The value of rrp_problem_count_threshold. */
   readonly threshold: number
 }
 
@@ -16,12 +16,12 @@ export interface RingLogLine {
   readonly text: string
 }
 
-/** The status of a ring, as RINGSTATUSGET of 1.x and 2.x has it. */
+/** Returns a ring's status text, as RINGSTATUSGET returns it in 1.x and 2.x. */
 export function ringStatusText(ring: number, { last }: RingStatus, names: RingText): string {
   return last === undefined ? noFaults(ring) : statusAfter(last, names)
 }
 
-/** Undefined for what an administrator did: the tool says so itself. */
+/** Returns the log line for an event, or undefined for `enabled`, which corosync-cfgtool reports itself. */
 export function ringLogLine(event: RrpEvent, names: RingText): RingLogLine | undefined {
   switch (event.kind) {
     case 'faulty':

@@ -1,13 +1,13 @@
-// Dispatches a program's request to its service (spec: ipc 13.3, services 1.4). Invalid requests are refused at once;
-// requests that the ring cannot accept now wait in their channel. In: requests with a valid header. Out: calls of
-// handlers, refusals. Must not know: what a request means, how programs are connected.
+// Dispatches a client's request to its service (spec: ipc 13.3, services 1.4). Invalid requests are rejected
+// immediately; requests that the ring cannot accept yet stay queued in their channel. In: requests with a valid header.
+// Out: handler calls and error responses. It does not interpret requests or depend on the IPC transport.
 
 import { CsError } from '../../base/cs-errors.js'
 import { readS32 } from '../../base/wire/cursor.js'
 import { RESPONSE_HEADER_LENGTH, writeResponseHeader } from '../../base/wire/service.js'
 import type { Client, LibraryInterface } from './library.js'
 
-/** What a cluster message may be longer than the request that it comes from: their headers and names differ. */
+/** The most that a cluster message can exceed its request in size, because their headers and name fields differ. */
 const MESSAGE_GROWTH = 256
 
 export interface GatePort {
@@ -16,7 +16,7 @@ export interface GatePort {
    */
   canSend(bytes: number): boolean
   /**
-   * Too many messages are waiting for the ring, so no request is accepted, not even one that needs no room. `ready` is
+   * True while so much is queued for the ring that all requests must wait, even those that send nothing. `ready` is
    * called when this is over.
    */
   readonly crowded: boolean
@@ -24,7 +24,10 @@ export interface GatePort {
   readonly sizeLimit: number
 }
 
-/** `later`: not now, offer it again. `invalid`: answered with an error (or dropped, where no answer is expected). */
+/**
+ * `later` means that the caller must retry. `invalid` means that an error was returned, or a silent request was
+ * dropped.
+ */
 export type GateResult = 'handled' | 'later' | 'invalid'
 
 export class LibraryGate {
@@ -35,12 +38,12 @@ export class LibraryGate {
     this.#port = port
   }
 
-  /** A request of at least a header, whose size is `len`. */
+  /** Dispatches one request of `len` bytes, which must contain at least a header. */
   request(library: LibraryInterface, client: Client, buf: Uint8Array, off: number, len: number): GateResult {
     const request = library.requests[readS32(buf, off, true)]
     if (request === undefined || len < request.minLength || len >= this.#port.sizeLimit) {
       if (request?.silent === true) return 'invalid'
-      // Refusals have the number 0, whatever was asked (spec: services 10, trap 2).
+      // Error responses always have id 0, regardless of the request (spec: services 10, trap 2).
       writeResponseHeader(this.#refusal, 0, 0, RESPONSE_HEADER_LENGTH, CsError.INVALID_PARAM, true)
       client.respond(this.#refusal, 0, RESPONSE_HEADER_LENGTH)
       return 'invalid'

@@ -1,12 +1,12 @@
 // The facts about the host that services need. The driver of a node provides them; simulations have none.
 
 export interface HostReadings {
-  /** ms since 1970. */
+  /** Returns the wall-clock time, in ms since 1970. */
   timeOfDayMs(): number
-  /** The host's clock that never goes back, as programs of this host read it, ns. */
+  /** Returns the host's monotonic clock in ns, the same clock that local clients read. */
   monotonicNs(): bigint
-  /** Memory and swap in use, whole percent of all there is. */
+  /** Returns the used share of memory plus swap, as a whole percentage. */
   memoryUsedPercent(): number
-  /** Mean length of the run queue in the last 15 minutes. */
+  /** Returns the 15-minute load average. */
   load15(): number
 }

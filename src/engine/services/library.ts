@@ -1,72 +1,76 @@
-// The interface of a service to programs: requests, responses, events (libqb IPC; spec: ipc 6 and 13, services 1.2 and
-// 1.4). In: messages of programs, header first, in the byte order of this machine (little endian). Out: responses and
-// events. Must not know: the transport of the bytes (shared memory, a socket or a test).
+// A service's interface to clients: requests, responses and events (libqb IPC; spec: ipc 6 and 13, services 1.2 and
+// 1.4). In: client messages, header first, in host byte order (little-endian). Out: responses and events. It is
+// independent of the transport, which may be shared memory, a socket or a test.
 
-/** Memory of a program that a service can read. The program can change it at any moment. */
+/** Client memory that a service can read. The client can modify it at any time. */
 export interface SharedBuffer {
   readonly bytes: Uint8Array
-  /** Bytes that the program can write; `bytes` may be longer. */
+  /** The number of bytes that the client can write; `bytes` may be longer. */
   readonly length: number
   release(): void
 }
 
-/** One program's connection to one service. */
+/** One client's connection to one service. */
 export interface Client {
-  /** Unique in the life of the node; higher for newer connections. Names the connection in the statistics. */
+  /**
+   * The connection's id in the statistics. It is unique until the daemon restarts, and higher for newer connections.
+   */
   readonly serial: number
-  /** Credentials of the program when it connected. */
+  /** The client's credentials at the time it connected. */
   readonly pid: number
   readonly uid: number
   readonly gid: number
   /**
-   * Answers the oldest request that has none yet; during the request or later. The bytes are copied. Exactly one answer
-   * per request (none for silent ones), never longer than the request's answer is by specification: programs read
-   * into a structure of that size. Nothing happens when the program has gone.
+   * Responds to the oldest pending request, during its handler or later. The bytes are copied. Every request except
+   * silent ones needs exactly one response, no longer than specified, because clients read it into a fixed-size
+   * structure. Does nothing if the client has disconnected.
    */
   respond(buf: Uint8Array, off: number, len: number): void
   /**
-   * An event of two parts, copied. Events keep their order; while the program does not read they wait. Nothing happens
-   * when the program has gone.
+   * Sends an event given in two parts, which are copied. Events keep their order and are queued while the client is not
+   * reading. Does nothing if the client has disconnected.
    */
   notify(head: Uint8Array, headOff: number, headLen: number, body: Uint8Array, bodyOff: number, bodyLen: number): void
   /**
-   * As `notify`, for an event that goes to many programs: written once, and never changed again. It may be kept as it
-   * is, and reaches the program in a later turn when much is to be written in this one.
+   * Like `notify`, for an immutable event that goes to many clients. It may be retained without copying and, under
+   * heavy output, be written in a later loop iteration.
    */
   notifyShared(event: Uint8Array): void
   /**
-   * The first bytes of a file that the program made to share memory (cpg's zero copy). The file is removed. Undefined
-   * if that is impossible; missing where programs have no such files.
+   * Maps the first `length` bytes of a file that the client created for CPG zero copy, and unlinks the file. Returns
+   * undefined on failure. Transports without shared files omit this method.
    */
   share?(path: string, length: number): SharedBuffer | undefined
-  /** Closes the connection. The program can still read what was sent. `disconnected` follows. */
+  /**
+   * Closes the connection. The client can still read what was already sent, and `disconnected` is called afterwards.
+   */
   drop(reason: string): void
 }
 
-/** One request. Its place in the table is its number in the messages. */
+/** The definition of one request type. Its index in the table is its request id. */
 export interface LibraryRequest {
   readonly name: string
-  /** Shorter messages are answered with INVALID_PARAM. */
+  /** The minimum request length. Shorter requests are rejected with INVALID_PARAM. */
   readonly minLength: number
-  /** Runs only while the ring takes messages; else the program is told to try again. */
+  /** If true, the request is handled only while the ring accepts messages, and must otherwise be retried. */
   readonly flowControl: boolean
-  /** Never answered, not even when it is refused (cpg's multicast). */
+  /** If true, the request gets no response, not even an error. CPG multicasts are silent. */
   readonly silent?: boolean
   /**
-   * The message, header first, `len` as its header says. Valid for the length of the call; it may lie in memory that
-   * the program can change at any moment, so look at each field once and check what was looked at.
+   * Handles a request, which starts with its header and is valid only during the call. It may be in memory that the
+   * client can modify at any time, so read each field once and validate that copy.
    */
   handle(client: Client, buf: Uint8Array, off: number, len: number): void
 }
 
 export interface LibraryInterface {
-  /** Name of the socket: cmap, cfg, cpg, quorum, votequorum. */
+  /** The name of the service's IPC socket: cmap, cfg, cpg, quorum or votequorum. */
   readonly name: string
   readonly requests: readonly LibraryRequest[]
-  /** Serves on while a ring forms and its services synchronise. */
+  /** If true, requests are also served while a ring forms and its services synchronise. */
   readonly servesDuringSync?: boolean
-  /** A program has connected; requests follow. */
+  /** Called when a client connects, before any of its requests. */
   connected(client: Client): void
-  /** It has gone, or was dropped. Called once; no request follows. */
+  /** Called once when a client disconnects or is dropped. No requests follow. */
   disconnected(client: Client): void
 }

@@ -1,7 +1,7 @@
-// All messages of services are sent through this class (spec: totem 6.6, 11.3). During a synchronisation only its own
-// messages pass. Others are refused, and those that cannot be refused (a leave for a client that has gone) wait here:
-// behind this node's last barrier in the queue, they would be delivered in the wrong phase. In: messages of services.
-// Out: messages to the packer, and one call when a refused message may be sent again.
+// The send path for all service messages (spec: totem 6.6, 11.3). During a synchronisation, only sync messages are
+// sent. Others are rejected, and those that must not be lost (such as the leave of a disconnected client) are held
+// here, because after this node's last barrier they would be delivered in the wrong phase. In: service messages. Out:
+// messages to the packer, and a callback when a rejected message can be retried.
 
 import { readS32 } from '../../base/wire/cursor.js'
 import { ServiceId, serviceOf } from '../../base/wire/service.js'
@@ -13,8 +13,9 @@ import type { RingPort } from './types.js'
 
 const NOTHING = new Uint8Array(0)
 /**
- * Kept messages beyond which requests of programs wait: some requests send without asking for room, and a ring that
- * does not form takes nothing. What is no request (programs that end, a file that is read again) comes on top.
+ * The number of held messages at which client requests must wait. Some requests send without checking for room, and a
+ * ring that cannot form drains nothing. Messages from other sources, such as client exits and reloads, may exceed the
+ * limit.
  */
 export const CROWDED_MESSAGES = 1024
 
@@ -24,7 +25,7 @@ export interface OutboxOptions {
   readonly ring: FrameQueue
   readonly packer: Packer
   readonly table: ServiceTable
-  /** A message was refused earlier, and would be accepted now. */
+  /** Called when a previously rejected message would now be accepted. */
   readonly ready: () => void
 }
 
@@ -36,16 +37,19 @@ export class ServiceOutbox implements RingPort {
   readonly #packer: Packer
   readonly #table: ServiceTable
   readonly #ready: () => void
-  /** Closed from start and from each change until synchronisation is complete. */
+  /**
+   * Whether ordinary messages may be sent. False from startup and each configuration change until synchronisation
+   * completes.
+   */
   #open = false
   /**
-   * Messages that wait for the door to open or for room, oldest first. Their number is bounded by CROWDED_MESSAGES and
-   * the number of local clients.
+   * Messages held until synchronisation completes or the queue has room, oldest first. Their number is bounded by
+   * CROWDED_MESSAGES and the number of local clients.
    */
   #held: Uint8Array[] = []
-  /** A message of another service than that of groups waits for the token, or did so at its last visit. */
+  /** True if a non-CPG message is waiting for the token, or was waiting at the last token visit. */
   #hasOthers = false
-  /** Length of the longest message refused since the last call of `ready`; -1: none was. */
+  /** The length of the longest message rejected since `ready` was last called, or -1 if there was none. */
   #refused = -1
 
   constructor(options: OutboxOptions) {
@@ -82,7 +86,7 @@ export class ServiceOutbox implements RingPort {
     return true
   }
 
-  /** Whether `send` would take a message of this many bytes; when it would not, `ready` says when to ask again. */
+  /** Whether `send` would accept a message of this size. If not, `ready` is called when it is worth retrying. */
   canSend(bytes: number): boolean {
     if (this.#open && this.#held.length === 0 && this.#packer.fits(bytes)) return true
     if (bytes > this.#refused) this.#refused = bytes
@@ -107,7 +111,7 @@ export class ServiceOutbox implements RingPort {
   }
 
   sendSurely(buf: Uint8Array, off: number, len: number): void {
-    // Not slice: that of a Buffer copies nothing.
+    // Do not use `slice`, which does not copy when `buf` is a Buffer.
     this.#held.push(new Uint8Array(buf.subarray(off, off + len)))
     if (this.#open) this.#sendHeld()
   }
@@ -117,30 +121,30 @@ export class ServiceOutbox implements RingPort {
   }
 
   /**
-   * Whether all that waits is for process groups. Other messages may change how this node sends: with another key, to
-   * other nodes, not at all.
+   * Whether all queued messages are CPG messages. Other messages may change how this node sends, by changing its key or
+   * its peers, or by stopping it.
    */
   get isForGroupsOnly(): boolean {
     return this.#open && !this.#hasOthers
   }
 
-  /** Nothing waits any more. */
+  /** Called when all queued messages have been sent. */
   allSent(): void {
     this.#hasOthers = false
   }
 
-  /** A configuration changes. */
+  /** Blocks ordinary messages at a configuration change. */
   close(): void {
     this.#open = false
   }
 
-  /** Synchronisation is complete and the ordinary queue in use again. */
+  /** Resumes ordinary messages once synchronisation is complete and the regular queue is active again. */
   open(): void {
     this.#open = true
     this.tokenSent()
   }
 
-  /** The queue may have got shorter. */
+  /** Retries held and rejected messages after a token visit, which may have freed queue space. */
   tokenSent(): void {
     if (!this.#open || (this.#held.length === 0 && this.#refused < 0)) return
     this.#sendHeld()
@@ -165,7 +169,7 @@ export class ServiceOutbox implements RingPort {
     const { wire, littleEndian } = this
     if (!wire.differs) return this.#packer.send(GroupBits.services, head, headOff, headLen, body, bodyOff, bodyLen)
     if (!wire.speaks(readS32(head, headOff, littleEndian))) return true
-    // The packer copies the bytes, and the service finds its header as it wrote it.
+    // Translate the header in place and restore it afterwards. This is safe because the packer copies the bytes.
     wire.toRing(head, headOff, littleEndian)
     try {
       return this.#packer.send(GroupBits.services, head, headOff, headLen, body, bodyOff, bodyLen)

@@ -1,6 +1,6 @@
-// Everything above the single ring: the services, with their synchronisation barrier and their messages (spec: totem
-// 11). In: deliveries of the ring (TotemUpper). Out: frames to the ring's queue, calls of the services. Must not know:
-// how the ring works, which services exist.
+// The layer above the single ring: the services, their synchronisation barrier and their messages (spec: totem 11). In:
+// the ring's deliveries (TotemUpper). Out: frames to the ring's queue, and calls to the services. It is independent of
+// the ring protocol and of the specific services.
 
 import type { LogSink } from '../../base/log-types.js'
 import type { WireGeneration } from '../../base/wire/generation.js'
@@ -19,31 +19,28 @@ import type { RingPort, Service } from './types.js'
 import { Ykd, type YkdOptions } from './ykd/ykd.js'
 
 const NOTHING = new Uint8Array(0)
-/** Places of a send queue that its free places never include (spec: totem 6.5). */
+/** The number of send queue slots that never count as free (spec: totem 6.5). */
 const QUEUE_SPARE = 2
 
-/** What the layer needs of a WireGeneration. */
+/** The parts of a WireGeneration that this layer uses. */
 export type RingGeneration = Pick<WireGeneration, 'name' | 'behaviour' | 'ringAddressOf'>
 
 export interface ServiceLayerOptions<Ring extends FrameQueue> {
   readonly nodeId: number
-  /** Made by the caller: the ring and what stands on it need each other. */
+  /** Creates the ring. It is a factory because the ring and this layer refer to each other. */
   readonly createRing: (upper: TotemUpper) => Ring
   /** Largest frame that a link carries, in bytes (TotemParameters.netMtu). */
   readonly netMtu: number
-  /** That of the ring. Left out: 3.x. */
+  /** The ring's wire protocol version. Defaults to 3.x. */
   readonly generation?: RingGeneration | undefined
-  /** Of a ring of 1.4. */
+  /** The compatibility mode; used on 1.4 rings only. */
   readonly compatibility?: Compatibility | undefined
   readonly log: LogSink
-  /**
-   * Sends that were refused (TRY_AGAIN) are worth another try. Called after a token or at the end of a
-   * synchronisation.
-   */
+  /** Called after a token visit or a synchronisation, when sends that were rejected with TRY_AGAIN can be retried. */
   readonly ready: () => void
-  /** A token has arrived; called before anything is done with it. */
+  /** Called when a token arrives, before it is processed. */
   readonly tokenReceived?: () => void
-  /** Messages were delivered, and the token is still here. */
+  /** Called when messages were delivered while this node still holds the token. */
   readonly deliveredEarly?: () => void
   /** Called after each regular configuration change, and again when its synchronisation is complete. */
   readonly membershipChanged?: () => void
@@ -100,12 +97,12 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     }
   }
 
-  /** What services send by, and what says whether a request of a program can be handled now. */
+  /** The interface through which services send, and which decides whether a client request can be handled now. */
   get port(): RingPort & GatePort {
     return this.#outbox
   }
 
-  /** Adds a service; all of them before the first ring. */
+  /** Adds a service. All services must be added before the first ring forms. */
   register(service: Service): void {
     this.table.register(service)
     const { id, name, sync } = service
@@ -113,7 +110,7 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     if (sync !== null) this.sync.register({ id: wire.numberOf(id), name, sync, listed: wire.synchronises(id) })
   }
 
-  /** The quorum provider that has a group of its own and takes no part in synchronisations. */
+  /** Enables the ykd quorum provider, which uses its own group and does not take part in synchronisation. */
   useYkd(options: Omit<YkdOptions, 'send' | 'requestToken' | 'littleEndian'>): void {
     this.#ykd = new Ykd({
       ...options,
@@ -129,12 +126,12 @@ export class ServiceLayer<Ring extends FrameQueue = FrameQueue> implements Totem
     this.table.exit()
   }
 
-  /** Whether everything handed over has left, and what services said at their exit has been delivered here. */
+  /** Whether all queued messages have been sent, and the services' final messages have been delivered locally. */
   get drained(): boolean {
     return this.sent && this.table.exited()
   }
 
-  /** Whether everything handed over has left. */
+  /** Whether all queued messages have been sent. */
   get sent(): boolean {
     const waiting = this.ring.queueSize - QUEUE_SPARE - this.ring.available()
     return waiting <= 0 && !this.packer.open && this.#outbox.heldMessages === 0

@@ -1,6 +1,6 @@
-// The table of services: dispatches cluster messages to the functions that they name, and defines the order in which
-// services start and stop (spec: totem 11.2, services 1.1, 1.5). In: messages of group `a` in total order. Out: calls
-// of handlers, counters. Must not know: what any message means.
+// The service table. It dispatches cluster messages to their handlers, and defines the order in which services start
+// and stop (spec: totem 11.2, services 1.1, 1.5). In: messages of the services group (`a`) in total order. Out: handler
+// calls and counters. It does not interpret messages.
 
 import type { LogSink } from '../../base/log-types.js'
 import { functionOf, SERVICE_COUNT_MAX, serviceOf } from '../../base/wire/service.js'
@@ -8,7 +8,7 @@ import { SERVICE_WIRE, type ServiceWire } from '../../base/wire/service-wire.js'
 import type { ConfigurationChange } from '../totem/types.js'
 import type { Service } from './types.js'
 
-/** Messages of one service, by function. */
+/** One service's message counters, indexed by function number. */
 export interface ServiceCounters {
   readonly service: Service
   readonly sent: Float64Array
@@ -16,12 +16,12 @@ export interface ServiceCounters {
 }
 
 export interface TableStats {
-  /** No header, or a size that is not there. */
+  /** The number of messages with a missing header or an invalid size. */
   malformed: number
-  /** For services that this node does not have; silently dropped. */
+  /** The number of messages silently dropped because this node lacks their service. */
   unknownService: number
   unknownFunction: number
-  /** Shorter than the function's message. */
+  /** The number of messages shorter than their handler's minimum length. */
   short: number
 }
 
@@ -29,7 +29,7 @@ export class ServiceTable {
   readonly stats: TableStats = { malformed: 0, unknownService: 0, unknownFunction: 0, short: 0 }
   /** Services with timers. */
   readonly #timed: Service[] = []
-  /** Services that hear how far the ring is safe. */
+  /** The services that are notified of the ring's safe position. */
   readonly #cautious: Service[] = []
   readonly #byId: (ServiceCounters | null)[] = new Array<ServiceCounters | null>(SERVICE_COUNT_MAX).fill(null)
   readonly #log: LogSink
@@ -52,12 +52,12 @@ export class ServiceTable {
     this.#log('notice', 'SERV', `Service engine loaded: ${service.name} [${this.#wire.numberOf(service.id)}]`)
   }
 
-  /** Ascending by id. */
+  /** The counters of all services, sorted by service id. */
   get counters(): readonly ServiceCounters[] {
     return this.#byId.filter(entry => entry !== null)
   }
 
-  /** A message of group `a`. */
+  /** Dispatches one message of the services group (`a`). */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const id = this.#wire.identify(buf, off, len, little)
     if (id < 0) {
@@ -72,7 +72,7 @@ export class ServiceTable {
     const fn = functionOf(id)
     const handler = entry.service.handlers[fn]
     if (handler === undefined) {
-      // One line for the first of them: what a peer sends must not fill the disk.
+      // Log only the first unknown message, so that a peer cannot fill the disk.
       if (this.stats.unknownFunction++ === 0) {
         const max = entry.service.handlers.length
         this.#log('warning', 'SERV', `discarded unknown message ${fn} for service ${serviceOf(id)} (max id ${max})`)
@@ -118,7 +118,7 @@ export class ServiceTable {
     for (const service of this.#timed) service.expire?.(now)
   }
 
-  /** Ends the services: highest priority first, then ascending by id. */
+  /** Stops the services: highest priority first, then in ascending order of id. */
   exit(): void {
     const services = this.counters.map(entry => entry.service)
     services.sort((a, b) => b.priority - a.priority || a.id - b.id)

@@ -5,15 +5,15 @@ import type { SyncSteps } from '../sync/types.js'
 import type { ConfigurationChange } from '../totem/types.js'
 import type { LibraryInterface } from './library.js'
 
-/** One cluster message of a service. Its place in the service's table is its function number on the wire. */
+/** The handler of one cluster message type. Its index in the service's table is its function number on the wire. */
 export interface RingHandler {
   readonly name: string
-  /** Shorter messages are dropped before they get here. */
+  /** The minimum message length. Shorter messages are dropped before `receive` is called. */
   readonly minLength: number
   /**
-   * The message, header first, in total order; the sender's own come the same way. `little` is the byte order that it
-   * is written in. The bytes are valid for the length of the call and must not be changed: they may lie in a frame
-   * that has to be sent again.
+   * Handles a message, header first, in total order; a node's own messages arrive the same way. `little` is the
+   * message's byte order. The bytes are valid only during the call and must not be modified, because the ring may
+   * retransmit the frame.
    */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void
 }
@@ -22,50 +22,50 @@ export interface Service {
   readonly id: number
   /** Name for logs and for the list of services. */
   readonly name: string
-  /** Services end in descending order of priority. */
+  /** The shutdown priority. Services with a higher value stop first. */
   readonly priority: number
   readonly handlers: readonly RingHandler[]
-  /** Its part in each synchronisation; null when it has none. */
+  /** The service's synchronisation steps, or null if it has none. */
   readonly sync: SyncSteps | null
-  /** What it offers to programs; left out: nothing, and no socket is opened. */
+  /** The service's client interface. If omitted, no IPC socket is opened for it. */
   readonly library?: LibraryInterface
   configurationChanged?(change: ConfigurationChange): void
-  /** See TotemUpper. */
+  /** Called when every node has the messages up to `position`; see TotemUpper. */
   safeReached?(position: number): void
   awaitsSafe?(): boolean
-  /** The node is about to look for others; what is sent here is in its first ring. */
+  /** Called just before the node starts looking for peers. Messages sent here are delivered in its first ring. */
   start?(): void
-  /** When `expire` is wanted, in ms; Infinity for never. */
+  /** Returns when `expire` is next due, in ms, or Infinity if never. */
   nextDeadline?(): number
-  /** Time has passed; a deadline may have. */
+  /** Runs any timers that are due. It may also be called before the deadline. */
   expire?(now: number): void
   /** The node is about to leave cleanly: last messages are sent now. */
   exit?(): void
-  /** After exit: whether all that was to be said has been delivered. */
+  /** After `exit`, returns whether the service's final messages have been delivered. */
   exited?(): boolean
 }
 
 /**
- * The way from a service to the ring. A message starts with its header, id and size filled in as in 3.x. One that the
- * ring's generation does not have counts as sent, and goes nowhere.
+ * The interface through which a service sends to the ring. A message starts with a 3.x header, with its id and size
+ * filled in. A message that the ring's protocol version lacks is discarded and reported as sent.
  */
 export interface RingPort {
   readonly nodeId: number
-  /** What the ring's generation has otherwise than 3.x. */
+  /** Describes how the ring's protocol version differs from 3.x. */
   readonly wire: ServiceWire
   /** The byte order in which this node writes its messages. */
   readonly littleEndian: boolean
-  /** The place in the order of the ring of what was delivered last, or is being delivered. */
+  /** The position in the ring's total order of the current or most recently delivered message. */
   readonly position: number
   /**
-   * An ordinary message of two parts. False when it cannot go now, because the queue is full or a synchronisation
-   * runs: the caller is to be told to try again, and `ready` of the executive says when.
+   * Sends an ordinary message given in two parts. Returns false if the queue is full or a synchronisation is running;
+   * the request must then be retried after the executive's `ready` callback.
    */
   send(head: Uint8Array, headOff: number, headLen: number, body: Uint8Array, bodyOff: number, bodyLen: number): boolean
-  /** A message that is part of a synchronisation; false when the queue is full. */
+  /** Sends a synchronisation message. Returns false if the queue is full. */
   sendInSync(buf: Uint8Array, off: number, len: number): boolean
-  /** A message that nobody could send again: it is kept until it can go. */
+  /** Sends a message that its caller cannot retry. It is held until it can be sent. */
   sendSurely(buf: Uint8Array, off: number, len: number): void
-  /** A synchronisation that waited for this service can go on; it is asked after the next token. */
+  /** Requests the token, so that a synchronisation waiting for this service polls it again. */
   requestToken(): void
 }

@@ -1,5 +1,5 @@
-// The requests of programs to the configuration service (spec: services 6.1). In: requests as bytes. Out: calls of the
-// service, responses, the only event. Must not know: the effects of a request.
+// Decodes client requests to the cfg service (spec: services 6.1). In: requests as bytes. Out: calls to the service,
+// responses, and the shutdown event. The service implements the requests.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import * as ipc from '../../../base/wire/cfg-ipc.js'
@@ -9,7 +9,7 @@ import type { CfgService } from './service.js'
 import type { CfgProgram } from './types.js'
 
 const NOTHING = new Uint8Array(0)
-/** What a program votes when it is asked whether the node may go. */
+/** The vote with which a client agrees to a shutdown. */
 const VOTE_YES = 1
 
 const { CfgResponse } = ipc
@@ -19,13 +19,13 @@ export class CfgLibrary implements LibraryInterface {
   readonly requests: readonly LibraryRequest[]
   readonly #service: CfgService
   readonly #programs = new Map<Client, Program>()
-  /** Room for the longest answer; every answer is made here and copied by the connection. */
+  /** A buffer that fits the longest response. Every response is built here, and the connection copies it. */
   readonly #bytes = new Uint8Array(ipc.CFG_RING_STATUS_LENGTH)
 
   constructor(service: CfgService) {
     this.#service = service
     const bytes = this.#bytes
-    // In the order of their numbers.
+    // The handlers are indexed by request id.
     this.requests = [
       controlled('ringstatusget', SERVICE_HEADER_LENGTH, client => this.#ringStatus(client)),
       controlled('ringreenable', SERVICE_HEADER_LENGTH, client => service.reenableRings(this.#program(client))),
@@ -104,7 +104,7 @@ export class CfgLibrary implements LibraryInterface {
   }
 }
 
-/** A connected program, as the service sees it. */
+/** A connected client, as seen by the service. */
 class Program implements CfgProgram {
   readonly #client: Client
   readonly #bytes: Uint8Array

@@ -1,9 +1,9 @@
-// Applies a reload to the configuration map, in the order of steps that programs rely on (spec: services 6.4, config
-// 13). In: the new values of this node's file. Out: changes of the map, log lines, a result. Must not know: the origin
-// of the request, how files are read.
+// Applies a reload to the configuration map, in the sequence of steps that clients rely on (spec: services 6.4, config
+// 13). In: the new values from this node's file. Out: map changes, log lines and a result. It does not read files or
+// know which node requested the reload.
 //
-// Unlike in the C daemon, a reload that fails changes nothing, not even the keys that the file lacks. It always leaves
-// its reason in the map, and the in-progress flag is always cleared.
+// Unlike in the C daemon, a failed reload changes nothing, not even keys that were removed from the file. It always
+// records its reason in the map, and the in-progress flag is always cleared.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -17,15 +17,15 @@ export const RELOAD_KEY = 'config.reload_in_progress'
 export const RELOAD_STATUS_KEY = 'config.reload_status'
 /** Why the last reload failed on this node; absent after one that succeeded. */
 export const RELOAD_ERROR_KEY = 'config.reload_error_message'
-/** Maximum length of that reason, in characters: it may quote the file, and map values are limited. */
+/** The maximum length of the reload error, in characters. It may quote the file, and map values are limited in size. */
 export const RELOAD_ERROR_MAX = 1024
 
-/** Keys that start like this belong to the file: those that it lacks go. In the order in which they are looked at. */
+/** Keys with these prefixes come from the file, so a reload deletes those that the file lacks, in this order. */
 const OWNED_PREFIXES = ['logging.', 'totem.', 'nodelist.', 'quorum.', 'uidgid.config.', 'nozzle.']
 
 /** Maximum number of changed keys in the log. */
 export const CHANGES_TOLD_MAX = 20
-/** Written at the start of files that have a nodelist; a reload takes them away, and nothing changes by it. */
+/** Keys derived at startup from a nodelist. A reload deletes them without effect, so their removal is not logged. */
 const OF_THE_START = /^totem\.interface\.\d+\.(bindnetaddr|mcastaddr|mcastport)$/
 
 const OF_NODE = 'node '
@@ -36,12 +36,12 @@ export interface ReloadOptions {
   readonly host: Pick<CfgEnvironment, 'refuses' | 'apply'>
 }
 
-/** From here on the map says that it is about to change. */
+/** Sets the map's reload-in-progress flag. */
 export function beginReload(map: LiveMap): void {
   map.set(RELOAD_TOTEM_KEY, u8(1))
 }
 
-/** The result is OK or INVALID_PARAM, and the map has settled when this returns. */
+/** Completes a reload and returns OK or INVALID_PARAM. All map changes are applied before it returns. */
 export function finishReload(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
   const { map } = options
   if (read.kind === 'unreadable') {
@@ -52,7 +52,7 @@ export function finishReload(read: ConfigurationRead, options: ReloadOptions): C
   map.set(RELOAD_KEY, u8(1))
   const result = accept(read, options)
   map.set(RELOAD_STATUS_KEY, { type: 'i32', value: result })
-  // Votes and logging take their part of the map when the first falls, everything else with the second.
+  // Votequorum and logging reread their keys when the first flag is cleared; everything else, with the second.
   map.set(RELOAD_TOTEM_KEY, u8(0))
   map.set(RELOAD_KEY, u8(0))
   return result
@@ -60,7 +60,7 @@ export function finishReload(read: ConfigurationRead, options: ReloadOptions): C
 
 function fail(reason: string, { map, log }: ReloadOptions): CsErrorCode {
   log('error', 'CFG', reason)
-  // Tools print the value as it is, on one line.
+  // Replace control characters, because tools print the value verbatim on one line.
   map.set(RELOAD_ERROR_KEY, { type: 'str', value: reason.slice(0, RELOAD_ERROR_MAX).replace(/\p{Cc}/gu, ' ') })
   return CsError.INVALID_PARAM
 }
@@ -70,7 +70,8 @@ function accept(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
   if (read.kind !== 'valid') return fail(read.problem, options)
   const refused = host.refuses(read)
   if (refused !== undefined) return fail(refused, options)
-  // Not when the reload begins: the tool that requested the previous one may not have read the reason yet.
+  // Clear the old error now rather than when the reload begins, because the previous requester may not have read it
+  // yet.
   map.delete(RELOAD_ERROR_KEY)
   const file = new Map(read.file.map(entry => [entry.key, entry.value]))
   const kept = new Set<string>()
@@ -91,7 +92,7 @@ function accept(read: ConfigurationRead, options: ReloadOptions): CsErrorCode {
   return CsError.OK
 }
 
-/** Everything that the file says and that follows from it, in the order of the keys. */
+/** Writes all file values and derived values to the map, in key order. */
 function copy(read: ValidConfiguration, kept: ReadonlySet<string>, map: LiveMap): void {
   const all = new Map<string, MapValue>()
   for (const { key, value } of read.file) all.set(key, value)
@@ -106,7 +107,7 @@ function owned(map: LiveMap): ReadonlyMap<string, MapValue> {
   return new Map(OWNED_PREFIXES.flatMap(prefix => map.keys(prefix).map(key => [key, map.get(key)!] as const)))
 }
 
-/** Keys of nodes by their id: their places move when one before them goes. */
+/** Re-keys the nodelist entries by node id, because positions shift when an earlier node is removed. */
 function byNodeId(values: ReadonlyMap<string, MapValue>): ReadonlyMap<string, MapValue> {
   const named = new Map<string, MapValue>()
   for (const [key, value] of values) {

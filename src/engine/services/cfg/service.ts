@@ -1,6 +1,6 @@
-// The configuration service, service 1: commands of administrators that reach every node (spec: services 6). In:
-// cluster messages in total order, requests of programs, files that the main thread has read. Out: cluster messages,
-// responses, calls of CfgEnvironment. Must not know: bytes of requests, files, sockets, clocks.
+// The cfg service (service 1), which carries administrative commands to every node (spec: services 6). In: cluster
+// messages in total order, client requests, and files read by the main thread. Out: cluster messages, responses and
+// calls to CfgEnvironment. It does not decode requests or use files, sockets or clocks.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -14,28 +14,28 @@ import { beginReload, finishReload } from './reload.js'
 import { ShutdownNegotiation } from './shutdown.js'
 import { type CfgEnvironment, type CfgProgram, type ConfigurationRead, NO_LINKS } from './types.js'
 
-/** How long votes on a shutdown may take unless cfg.shutdown_timeout says otherwise. */
+/** The timeout for shutdown votes, unless cfg.shutdown_timeout is set. */
 export const SHUTDOWN_TIMEOUT_MS = 5000
-/** Orders to reload that may wait while one is carried out. All of them are satisfied by the next one. */
+/** The maximum number of reload requests queued during a reload. The next reload satisfies all of them. */
 export const RELOADS_WAITING_MAX = 256
-/** Programs that may wait for a reload or for the log files. */
+/** The maximum number of clients waiting for a reload or for the log files to be reopened. */
 const PROGRAMS_WAITING_MAX = 1024
 
 export interface CfgServiceOptions {
   readonly port: RingPort
   readonly map: LiveMap
   readonly log: LogSink
-  /** Absent: the node cannot be shut down and has no files. */
+  /** The node's environment. If absent, the node cannot be shut down and has no files. */
   readonly host?: CfgEnvironment | undefined
 }
 
-/** An order to all nodes that has not come back yet: the program that waits, and its answer. */
+/** A broadcast command that has not been delivered back yet: the waiting client, and the callback to respond with. */
 interface PendingOrder {
   readonly program: CfgProgram
   readonly answer: 'reloaded' | 'ringsReenabled'
 }
 
-/** One reload request: the node that sent it, and the local program that waits for it. */
+/** A reload request: the node that sent it and, if it is local, the waiting client. */
 interface ReloadOrder {
   readonly nodeId: number
   readonly program: CfgProgram | undefined
@@ -54,17 +54,17 @@ export class CfgService implements Service {
   readonly #log: LogSink
   readonly #host: CfgEnvironment | undefined
   readonly #bytes = new Uint8Array(wire.CFG_KILL_LENGTH)
-  /** This node's own pending messages. A forged message cannot pass for a command of this node. */
+  /** This node's own undelivered messages, tracked so that a forged message cannot pass as a local command. */
   #shutdownsSent = 0
   readonly #cryptoSent = new Set<number>()
 
-  /** By the number of the order. */
+  /** Pending commands, keyed by command number. */
   readonly #ordered = new Map<number, PendingOrder>()
   #orders = 0
-  /** Orders that the reading under way satisfies. Empty when none is. */
+  /** The requests that the reload in progress satisfies; empty if no reload is in progress. */
   #reading: readonly ReloadOrder[] = []
   #waiting: ReloadOrder[] = []
-  /** Programs that wait until the log files have been opened again. */
+  /** Clients waiting for the log files to be reopened. */
   #reopening: (CfgProgram | undefined)[] = []
 
   constructor(options: CfgServiceOptions) {
@@ -77,7 +77,7 @@ export class CfgService implements Service {
       agreed: () => this.#sendShutdown(),
     })
     this.library = new CfgLibrary(this)
-    // In the order of the function numbers (CfgFunction).
+    // The handlers are indexed by function number (CfgFunction).
     this.handlers = [
       handler('ringreenable', wire.CFG_SOURCE_LENGTH, (buf, off, len, origin, little) =>
         this.#reenable(buf, off, len, origin, little),
@@ -99,18 +99,20 @@ export class CfgService implements Service {
     return this.#port.nodeId
   }
 
-  // ---- requests of programs --------------------------------------------------------------------------------------
+  // ---- client requests ----
 
-  /** NOT_EXIST when no such node is a member; TRY_AGAIN when the ring takes nothing now. */
+  /** Kills a node. Returns NOT_EXIST if it is not a member, or TRY_AGAIN if the ring cannot accept a message now. */
   killNode(nodeId: number, reason: Uint8Array): CsErrorCode {
     if (this.#map.getString(`runtime.members.${nodeId}.status`) !== 'joined') return CsError.NOT_EXIST
     const length = wire.writeCfgKill({ nodeId, reason }, this.#bytes, 0, this.#port.littleEndian)
     return this.#send(length) ? CsError.OK : CsError.TRY_AGAIN
   }
 
-  /** The program is answered by `reloaded`, now or when this node has read its file. */
+  /**
+   * Requests a cluster-wide reload. Calls the client's `reloaded` on rejection, or once this node has read its file.
+   */
   reloadConfiguration(program: CfgProgram): void {
-    // On rings of 1.4 there is no such order.
+    // The 1.4 protocol has no reload message.
     const message = messageId(ServiceId.cfg, wire.CfgFunction.reloadConfig)
     if (this.#host === undefined || !this.#port.wire.speaks(message)) {
       program.reloaded(CsError.NOT_SUPPORTED)
@@ -123,14 +125,14 @@ export class CfgService implements Service {
     this.#order(wire.CfgFunction.reloadConfig, { program, answer: 'reloaded' })
   }
 
-  /** All nodes call their redundant rings sound. The program is answered by `ringsReenabled`. */
+  /** Re-enables the redundant rings on all nodes. Responds through the client's `ringsReenabled`. */
   reenableRings(program: CfgProgram): void {
     if (this.#links.reenable === undefined) program.ringsReenabled(CsError.NOT_SUPPORTED)
     else if (this.#ordered.size >= PROGRAMS_WAITING_MAX) program.ringsReenabled(CsError.TRY_AGAIN)
     else this.#order(wire.CfgFunction.ringReenable, { program, answer: 'ringsReenabled' })
   }
 
-  /** The program is answered by `logFilesReopened`. */
+  /** Reopens this node's log files. Responds through the client's `logFilesReopened`. */
   reopenLogFiles(program: CfgProgram): void {
     if (this.#host === undefined) {
       program.logFilesReopened(CsError.NOT_SUPPORTED)
@@ -152,7 +154,7 @@ export class CfgService implements Service {
     return this.#links.nodeStatus(nodeId)
   }
 
-  /** 0 means this node. */
+  /** Returns a node's addresses. Node id 0 means this node. */
   nodeAddresses(nodeId: number): readonly Uint8Array[] {
     return this.#links.nodeAddresses(nodeId === 0 ? this.nodeId : nodeId)
   }
@@ -166,9 +168,9 @@ export class CfgService implements Service {
     this.#waiting = this.#waiting.map(without)
   }
 
-  // ---- answers of the surroundings -------------------------------------------------------------------------------
+  // ---- callbacks from the environment ----
 
-  /** The file has been read: see CfgEnvironment.readConfiguration. */
+  /** Called with the result of CfgEnvironment.readConfiguration. */
   configurationRead(read: ConfigurationRead): void {
     const host = this.#host
     if (host === undefined || this.#reading.length === 0) return
@@ -182,10 +184,7 @@ export class CfgService implements Service {
     this.#readNext()
   }
 
-  /**
-   * The log files are open again, or could not be: see CfgEnvironment.reopenLogFiles. Answers the client that waited
-   * longest.
-   */
+  /** Called with the result of CfgEnvironment.reopenLogFiles. Responds to the client that has waited longest. */
   logFilesReopened(worked: boolean): void {
     this.#reopening.shift()?.logFilesReopened(worked ? CsError.OK : CsError.LIBRARY)
   }
@@ -198,7 +197,7 @@ export class CfgService implements Service {
     this.shutdown.expire(now)
   }
 
-  /** Answers all waiting programs. */
+  /** Responds to all waiting clients before the daemon exits. */
   exit(): void {
     this.shutdown.end()
     for (const { program, answer } of this.#ordered.values()) program[answer](CsError.TRY_AGAIN)
@@ -210,7 +209,7 @@ export class CfgService implements Service {
     for (const program of this.#reopening.splice(0)) program?.logFilesReopened(CsError.TRY_AGAIN)
   }
 
-  // ---- cluster messages ------------------------------------------------------------------------------------------
+  // ---- cluster messages ----
 
   #kill(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = wire.readCfgKill(buf, off, len, little)
@@ -238,7 +237,7 @@ export class CfgService implements Service {
     const source = wire.readCfgSource(buf, off, len, little)
     if (source === undefined || this.#host === undefined) return
     const program = this.#orderedBy(source, origin)
-    // More orders than that come from a flood, and the next reading satisfies every one of them.
+    // Drop excess requests during a flood; the next reload satisfies them anyway.
     if (program === undefined && this.#waiting.length >= RELOADS_WAITING_MAX) return
     this.#waiting.push({ nodeId: origin, program })
     this.#readNext()
@@ -261,7 +260,7 @@ export class CfgService implements Service {
     } else this.#host?.cleanUpCrypto()
   }
 
-  /** Every order that has come until now is satisfied by the reading that starts now. */
+  /** Starts the next reload, which satisfies all requests received so far. */
   #readNext(): void {
     if (this.#reading.length > 0 || this.#waiting.length === 0) return
     this.#reading = this.#waiting
@@ -282,7 +281,7 @@ export class CfgService implements Service {
     else order.program[order.answer](CsError.TRY_AGAIN)
   }
 
-  /** The program whose order has come back. */
+  /** Returns the local client that issued this delivered command, if any, and forgets the command. */
   #orderedBy({ connection }: wire.CfgSource, origin: number): CfgProgram | undefined {
     if (origin !== this.nodeId) return undefined
     const order = this.#ordered.get(connection)
@@ -311,7 +310,7 @@ function handler(name: string, minLength: number, receive: RingHandler['receive'
   return { name, minLength, receive }
 }
 
-/** A text of another node for the log: what could move a terminal's cursor becomes a question mark. */
+/** Decodes text from another node for the log, replacing control characters with question marks. */
 function printable(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes).replace(/\p{Cc}/gu, '?')
 }

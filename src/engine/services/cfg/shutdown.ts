@@ -1,8 +1,8 @@
-// Decides whether the node may shut down: one program requests it, and the programs that follow shutdowns vote (spec:
-// services 6.3). In: requests, votes, new and closed connections, time. Out: questions, one response, the decision.
-// Must not know: how a node shuts down.
+// Decides whether the node may shut down: one client requests it, and the clients that track shutdowns vote (spec:
+// services 6.3). In: requests, votes, connection changes and the time. Out: vote requests, one response and the
+// decision. It does not perform the shutdown.
 //
-// Unlike in the C daemon, a connection has one vote: its second reply replaces the first.
+// Unlike in the C daemon, each connection has one vote: a second reply replaces the first.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { ShutdownFlag } from '../../../base/wire/cfg-ipc.js'
@@ -11,26 +11,26 @@ import type { CfgProgram } from './types.js'
 interface Negotiation {
   readonly requester: CfgProgram
   readonly flags: number
-  /** The programs that were asked. One that has disconnected counts as agreeing. */
+  /** The votes of the clients that were asked. A client that disconnects counts as agreeing. */
   readonly votes: Map<CfgProgram, Vote>
-  /** Votes of programs that were not asked. */
+  /** The votes of clients that were not asked. */
   readonly others: Map<CfgProgram, Vote>
-  /** Undefined until the clock has been looked at for the first time. */
+  /** The voting deadline, which is undefined until the first call to `expire`. */
   deadline: number | undefined
 }
 
 type Vote = 'yes' | 'no' | 'missing'
 
 export interface ShutdownOptions {
-  /** How long votes may take, in ms. */
+  /** Returns the voting timeout, in ms. */
   readonly timeoutMs: () => number
-  /** The node must shut down cleanly. The requester has its response. */
+  /** Called when the node must shut down cleanly, after the requester has received its response. */
   readonly agreed: () => void
 }
 
 export class ShutdownNegotiation {
   readonly #options: ShutdownOptions
-  /** Newest first, the order in which they are asked. */
+  /** The clients that track shutdowns, newest first, which is the order in which they are asked. */
   #trackers: CfgProgram[] = []
   #current: Negotiation | undefined
 
@@ -42,7 +42,7 @@ export class ShutdownNegotiation {
     return this.#current !== undefined
   }
 
-  /** The requester is answered at once, or when the votes are in. */
+  /** Handles a shutdown request. The requester gets its response immediately or when voting is complete. */
   request(requester: CfgProgram, flags: number): void {
     if (flags === ShutdownFlag.immediate) {
       this.#agree(requester)
@@ -66,7 +66,7 @@ export class ShutdownNegotiation {
     for (const tracker of asked) tracker.testShutdown(flags)
   }
 
-  /** ACCESS when nothing has been asked. */
+  /** Records a client's vote. Returns ACCESS if no vote is in progress. */
   reply(program: CfgProgram, yes: boolean): CsErrorCode {
     const current = this.#current
     if (current === undefined) return CsError.ACCESS
@@ -100,14 +100,14 @@ export class ShutdownNegotiation {
     this.#current?.others.delete(program)
   }
 
-  /** The node shuts down for another reason, so a pending request has succeeded. */
+  /** Called when the node shuts down for another reason. A pending request then succeeds. */
   end(): void {
     const current = this.#current
     this.#current = undefined
     current?.requester.shutdownDecided(CsError.OK)
   }
 
-  /** In the past while the clock has to be looked at first, Infinity when nobody is waited for. */
+  /** Returns the voting deadline: a past time if it has not been set yet, or Infinity if no vote is in progress. */
   nextDeadline(): number {
     if (this.#current === undefined) return Number.POSITIVE_INFINITY
     return this.#current.deadline ?? Number.NEGATIVE_INFINITY

@@ -1,25 +1,25 @@
-// The interfaces of the configuration service: to the node that runs it, to the links, and to programs.
+// The cfg service's interfaces to its node, to the links and to clients.
 
 import type { CsErrorCode } from '../../../base/cs-errors.js'
 import type { NodeStatus, RingStatusText } from '../../../base/wire/cfg-ipc.js'
 import type { MapValue } from '../../config/map.js'
 
 /**
- * What the transport knows of links and nodes. The driver has one; udp and udpu are the plain case (spec: services
+ * The transport's status of links and nodes, provided by the driver. It is trivial for udp and udpu (spec: services
  * 6.1).
  */
 export interface LinkStatusSource {
-  /** Links of this node in the order of their numbers, as RINGSTATUSGET shows them. */
+  /** Returns the status of this node's links in link order, for RINGSTATUSGET. */
   ringStatus(): readonly RingStatusText[]
-  /** Undefined where the transport has to know a node to speak of it and does not. */
+  /** Returns a node's status, or undefined if the transport tracks individual nodes and does not know this one. */
   nodeStatus(nodeId: number): NodeStatus | undefined
   /** Addresses of a node in the order of its links, 4 or 16 bytes each; empty when it is unknown. */
   nodeAddresses(nodeId: number): readonly Uint8Array[]
-  /** Calls all redundant rings sound. Left out: links recover by themselves. */
+  /** Re-enables all redundant rings. Omitted by transports whose links recover automatically. */
   readonly reenable?: () => void
 }
 
-/** Where a node has no transport that could be asked: tests and simulations of services. */
+/** An empty status source for nodes without a transport, as in tests and simulations of services. */
 export const NO_LINKS: LinkStatusSource = {
   ringStatus: () => [],
   nodeStatus: () => undefined,
@@ -33,11 +33,11 @@ export interface MapEntry {
 
 export interface ConfiguredNode {
   readonly nodeId: number
-  /** Numeric text per link, at the index of the link's number; '' where the node has none. */
+  /** The node's numeric addresses, indexed by link number; '' for links where it has none. */
   readonly addresses: readonly string[]
 }
 
-/** Cipher, hash and key of packets. Goes to the transport and nowhere else: not to the log, not to the map. */
+/** The cipher, hash and key for packets. They are passed only to the transport, never to the log or the map. */
 export interface PacketKeys {
   readonly model: string
   readonly cipher: string
@@ -45,71 +45,73 @@ export interface PacketKeys {
   readonly key: Uint8Array
 }
 
-/** The configuration file of this node, read again (spec: services 6.4). Plain data: it comes from another thread. */
+/**
+ * The result of rereading this node's configuration file (spec: services 6.4). It is plain data, as it crosses threads.
+ */
 export type ConfigurationRead =
-  /** It cannot be read or understood. `problem` is the text of the log line. */
+  /** The file cannot be read or parsed. `problem` is the message to log. */
   | { readonly kind: 'unreadable'; readonly problem: string }
-  /** It was understood, but cannot be used. `problem` is the text of the log line. */
+  /** The file was parsed but is not usable. `problem` is the message to log. */
   | {
       readonly kind: 'invalid'
       readonly problem: string
-      /** It cannot be, because this host is not in its list of nodes. */
+      /** True if the reason is that this host is not in the nodelist. */
       readonly unlisted?: boolean
     }
   | {
       readonly kind: 'valid'
-      /** What the file says, in the order of the keys. */
+      /** The file's values, in key order. */
       readonly file: readonly MapEntry[]
-      /** What follows from it: keys that the daemon itself writes. */
+      /** The values that the daemon derives from the file. */
       readonly derived: readonly MapEntry[]
       /** Every configured node, this one included; empty when membership is open. */
       readonly nodes: readonly ConfiguredNode[]
-      /** How packets are sealed; left out: they travel in the clear. */
+      /** The packet encryption settings. If omitted, packets are not encrypted. */
       readonly crypto?: PacketKeys
     }
 export type ValidConfiguration = ConfigurationRead & { readonly kind: 'valid' }
 
-/** What the service asks of the node's surroundings. A node without them (simulations) has none of this done. */
+/** The operations that the cfg service needs from the daemon. Simulated nodes omit them. */
 export interface CfgEnvironment {
   readonly links: LinkStatusSource
-  /** Another node, or an administrator here, wants this node to end at once, without a word. */
+  /** Called when a local or remote administrator kills this node. It must exit immediately, without a leave message. */
   killed(reason: string): void
-  /** Node `by` has ordered that of another node. */
+  /** Called when node `by` has killed another node. */
   othersKilled(nodeId: number, by: number): void
   /** An administrator requested a clean shutdown of this node. */
   shutdown(reason: string): void
-  /** Read the configuration file; `configurationRead` of the service follows. Asked one at a time. */
+  /** Starts reading the configuration file, then calls the service's `configurationRead`. Calls never overlap. */
   readConfiguration(): void
   /**
-   * Why the configuration cannot replace the one in force, as the text of a log line. Undefined if it can: `apply` and
-   * `loadCrypto` then succeed. Changes nothing.
+   * Returns a log message explaining why the configuration cannot replace the current one, or undefined if it can, in
+   * which case `apply` and `loadCrypto` will succeed. It has no side effects.
    */
   refuses(configuration: ValidConfiguration): string | undefined
-  /** Puts the nodes of an accepted configuration into force. The map has settled; timers follow from it. */
+  /** Applies the nodelist of an accepted configuration. The map is already updated, and timers are derived from it. */
   apply(configuration: ValidConfiguration): void
   /**
-   * Understands packets under the keys of an accepted configuration from now on, beside those in force. False when they
-   * are the same; nothing is to follow then.
+   * Starts accepting packets with the new configuration's key, in addition to the current key. Returns false if the key
+   * is unchanged, in which case no rotation follows.
    */
   loadCrypto(configuration: ValidConfiguration): boolean
-  /** Close and open the log files; `logFilesReopened` of the service follows. */
+  /** Reopens the log files, then calls the service's `logFilesReopened`. */
   reopenLogFiles(): void
-  /** This node's word that it has the new key of packets has gone round: send with it. */
+  /** Starts sending with the new key. Called when this node's activation message has been delivered. */
   activateCrypto(): void
-  /** The change is over here. Others may lag behind: the old key of packets is forgotten in some seconds. */
+  /** Ends key rotation on this node. The old key is discarded after a few seconds, because other nodes may lag. */
   cleanUpCrypto(): void
 }
 
-/** A program connected to the service. */
+/** A client connected to the cfg service. */
 export interface CfgProgram {
-  /** Asks whether the node may go. */
+  /** Asks the client whether the node may shut down. */
   testShutdown(flags: number): void
-  /** Answers its request to shut down. */
+  /** Responds to the client's shutdown request. */
   shutdownDecided(result: CsErrorCode): void
-  /** Answers its request to reload. */
+  /** Responds to the client's reload request. */
   reloaded(result: CsErrorCode): void
-  /** Answers its request to call failed rings sound. */
+  /** Responds to the client's request to re-enable failed rings. */
   ringsReenabled(result: CsErrorCode): void
-  /** Answers its request to reopen the log files. */
+  /** Responds to the client's request to reopen the log files. */
   logFilesReopened(result: CsErrorCode): void
 }

@@ -1,5 +1,5 @@
-// Keys of the configuration map by which an administrator makes the engine do something at once (spec: services 7.5,
-// config 14.6). In: changes of these keys. Out: calls.
+// Watches the cmap keys that an administrator writes to trigger an immediate action (spec: services 7.5, config 14.6).
+// In: changes to these keys. Out: callbacks.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { MapValue } from '../../config/map.js'
@@ -13,11 +13,11 @@ const NO: MapValue = { type: 'str', value: 'no' }
 export interface ControlKeysOptions {
   readonly map: LiveMap
   readonly log: LogSink
-  /** A new ring must be formed. This is called during a change of the map, so the work must start later. */
+  /** Requests a new membership round. It is called during a map change, so the work must be deferred. */
   readonly forceGather: () => void
-  /** Flight data are to be written. */
+  /** Writes a flight data dump. */
   readonly dumpFlightData: () => void
-  /** What the engine is doing is to be logged. */
+  /** Logs the engine's current state. */
   readonly dumpState: () => void
 }
 

@@ -1,6 +1,6 @@
-// The requests of programs to the maps (IPC name `cmap`; spec: services 7.1 to 7.3). In: requests. Out: responses and
-// events. Each connection has a selected map, open iterators and trackers, which end with it. The map decides what may
-// be read and written.
+// Handles client requests to the configuration and statistics maps (IPC name `cmap`; spec: services 7.1 to 7.3). In:
+// requests. Out: responses and events. Each connection has a selected map, and iterators and trackers that are released
+// when it closes. The map enforces permissions.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -39,8 +39,7 @@ import type { ProgramMap } from './program-map.js'
 import { readValue, typeNumber, valueLength, writeValue } from './value-bytes.js'
 
 /**
- * What a program may read at once. The longest value is a sixteenth of this; the longest answer that can be sent is
- * longer.
+ * The largest buffer that a client may request in one get. It is 16 times the longest value, and fits in one response.
  */
 export const CMAP_GET_ROOM_MAX = 256 * 1024
 
@@ -50,7 +49,7 @@ const NOTHING = new Uint8Array(0)
 interface Iterator {
   readonly prefix: string
   after: string | undefined
-  /** It has been at the end, and stays there whatever comes. */
+  /** True once the iterator has reached the end. It stays there even if keys are added. */
   ended: boolean
 }
 
@@ -71,17 +70,17 @@ class Session {
 
 export class CmapLibrary implements LibraryInterface {
   readonly name = 'cmap'
-  // The map is local to this node. A program that asks why no ring forms must not wait for a ring.
+  // The map is local, so requests are served during synchronisation: diagnosing why no ring forms must not need a ring.
   readonly servesDuringSync = true
   readonly requests: readonly LibraryRequest[]
   readonly #maps: ReadonlyMap<number, ProgramMap>
   readonly #defaultMap: ProgramMap
   readonly #sessions = new Map<Client, Session>()
-  /** Handles are never given out twice: an old one finds nothing. */
+  /** The last handle issued. Handles are never reused, so a stale one matches nothing. */
   #handles = 0
   readonly #answer = new Uint8Array(Math.max(CMAP_ANSWER_LENGTH_MAX, CMAP_GET_VALUE + VALUE_LENGTH_MAX + 1))
   readonly #notice = new Uint8Array(CMAP_NOTIFY_LENGTH)
-  /** Both values of an event, the NULs of texts included. */
+  /** A buffer for an event's new and old values, including string terminators. */
   readonly #values = new Uint8Array(2 * (VALUE_LENGTH_MAX + 1))
 
   constructor(maps: { readonly live: ProgramMap; readonly stats: ProgramMap }) {
@@ -90,7 +89,7 @@ export class CmapLibrary implements LibraryInterface {
       [CmapMapId.default, maps.live],
       [CmapMapId.stats, maps.stats],
     ])
-    // In the order of CmapRequest.
+    // The handlers are indexed by CmapRequest.
     this.requests = [
       this.#request('set', (client, session, buf, off, len) => this.#set(client, session, buf, off, len)),
       this.#request('delete', (client, session, buf, off) => {

@@ -1,13 +1,13 @@
-// Limits of the configuration map that programs are told about.
+// The limits of the configuration map that are visible to clients.
 
 /**
- * Iterators and trackers that one program may have. Each costs the engine memory, and a tracker costs a look at every
+ * The maximum number of iterators, and of trackers, per client. Each uses memory, and every tracker is checked on every
  * change.
  */
 export const CMAP_HANDLES_MAX = 4096
 
 /**
- * Keys that the map may have before programs can add no more. A cluster of a hundred nodes has a thousand; with the
- * longest values there are, this many take 256 MiB.
+ * The map size at which clients can no longer add keys. A 100-node cluster has about 1000 keys; with maximum-size
+ * values, this many keys use 256 MiB.
  */
 export const PROGRAM_KEYS_MAX = 16_384

@@ -1,6 +1,6 @@
-// The configuration map of a running node: the store with write permissions, change tracking, and values that are read
-// from a counter (spec: services 7.2, 7.3, 7.5). In: reads and writes of services and programs. Out: results as error
-// codes, calls of trackers. Must not know: the protocol of programs, what any key means.
+// The configuration map of a running node: the store, plus write permissions, change tracking and computed values
+// (spec: services 7.2, 7.3, 7.5). In: reads and writes from services and clients. Out: error codes and tracker
+// callbacks. It knows neither the client protocol nor the meaning of any key.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { isReadOnly } from '../../config/keys.js'
@@ -14,15 +14,15 @@ export const MAP_EVENTS_ALL = MapEvent.DELETE | MapEvent.MODIFY | MapEvent.ADD
 export interface LiveMapChange {
   readonly key: string
   readonly event: MapEventCode
-  /** Absent for a new key, and for a computed value that was not read before. */
+  /** The old value. Absent for a new key, and for a change in a computed value. */
   readonly before: MapValue | undefined
-  /** Absent for a deleted key. */
+  /** The new value. Absent for a deleted key. */
   readonly after: MapValue | undefined
 }
 
 export type MapListener = (change: LiveMapChange) => void
 
-/** A tracker; give it back to `untrack`. */
+/** A change subscription. Pass it to `untrack` to cancel it. */
 export interface MapTracker {
   readonly key: string
   readonly mask: number
@@ -34,9 +34,9 @@ export interface MapTracker {
 }
 
 export interface TrackerOptions {
-  /** Bits of MapEvent. */
+  /** The kinds of changes to report, as a mask of MapEvent bits. */
   readonly mask?: number
-  /** All keys that start like this; with an empty key all there are. */
+  /** If true, tracks all keys that start with the given key; an empty prefix matches every key. */
   readonly prefix?: boolean
 }
 
@@ -50,13 +50,13 @@ export class LiveMap {
   readonly #values = new ConfigMap()
   readonly #computed = new Map<string, Computed>()
   readonly #readOnly = new Set<string>()
-  /** Oldest first. Replaced as a whole, never changed: listeners may track and untrack. */
+  /** The trackers, oldest first. The array is copied on write, because listeners may track and untrack. */
   #trackers: readonly MapTracker[] = []
   #serial = 0
-  /** Undefined: to be found out. */
+  /** Caches `computedTracked`; undefined if it must be recomputed. */
   #computedTracked: boolean | undefined
 
-  /** Takes over the entries of a configuration, without telling anybody. */
+  /** Copies the initial entries from a configuration, without notifying trackers. */
   constructor(entries?: ConfigMap) {
     if (entries === undefined) return
     for (const key of entries.keys()) {
@@ -71,7 +71,7 @@ export class LiveMap {
     return this.#computed.get(key)?.read() ?? stored
   }
 
-  /** Keys that there are. */
+  /** The number of keys. */
   get size(): number {
     return this.#values.size
   }
@@ -97,7 +97,10 @@ export class LiveMap {
     return found?.type === type ? (found.value as bigint) : undefined
   }
 
-  /** The first key behind `after` (or the first of all) that starts with `prefix`, in byte order. */
+  /**
+   * Returns the first key with this prefix that sorts after `after` in byte order, or the first one if `after` is
+   * omitted.
+   */
   nextKey(prefix = '', after?: string): string | undefined {
     return this.#values.nextKey(prefix, after)
   }
@@ -107,19 +110,19 @@ export class LiveMap {
     return this.#values.keys(prefix)
   }
 
-  /** Whether programs may not write this key. Services may write all keys, so callers check this for programs. */
+  /** Whether clients may not write this key. `set` does not enforce this, because services may write all keys. */
   isReadOnly(key: string): boolean {
     return this.#readOnly.has(key) || isReadOnly(key)
   }
 
-  /** From now on programs cannot write this key. */
+  /** Makes a key read-only for clients. */
   setReadOnly(key: string): void {
     this.#readOnly.add(key)
   }
 
   /**
-   * OK also when nothing changes, and then nobody is told. NAME_TOO_LONG: no name for a key; INVALID_PARAM: no such
-   * value.
+   * Sets a key, and notifies trackers if the value changed. Returns NAME_TOO_LONG for an invalid key name, or
+   * INVALID_PARAM for an invalid value.
    */
   set(key: string, value: MapValue): CsErrorCode {
     const before = this.get(key)
@@ -139,7 +142,7 @@ export class LiveMap {
     return CsError.OK
   }
 
-  /** NOT_EXIST when there is no such key. */
+  /** Deletes a key. Returns NOT_EXIST if there is no such key. */
   delete(key: string): CsErrorCode {
     const before = this.get(key)
     if (before === undefined) return CsError.NOT_EXIST
@@ -173,8 +176,8 @@ export class LiveMap {
   }
 
   /**
-   * A key whose value is read when somebody asks, for counters that change too often to be written. Trackers are told
-   * by `tellComputed`. Writing or deleting the key ends this.
+   * Defines a key whose value is computed on each read, for counters that change too often to store. `tellComputed`
+   * notifies its trackers. Writing or deleting the key removes the definition.
    */
   compute(key: string, read: () => MapValue): CsErrorCode {
     if (!isKeyName(key)) return CsError.NAME_TOO_LONG
@@ -186,13 +189,13 @@ export class LiveMap {
     return result
   }
 
-  /** Whether anybody tracks a computed value, so that `tellComputed` is worth calling. */
+  /** Whether any computed value is tracked, so that `tellComputed` needs to be called. */
   get computedTracked(): boolean {
     this.#computedTracked ??= [...this.#computed.keys()].some(key => this.#isTracked(key))
     return this.#computedTracked
   }
 
-  /** Tells trackers about computed values that have changed since the last time; the first time only looks. */
+  /** Notifies trackers of computed values that changed since the last call. The first call only records the values. */
   tellComputed(): void {
     for (const [key, computed] of this.#computed) {
       if (!this.#isTracked(key)) {

@@ -1,14 +1,11 @@
-// The keys about the members: runtime.members.ID.* (spec: services 7.5). In: configuration changes, the members'
-// config_version. Out: keys. The keys of a node remain after it has left.
+// Publishes the runtime.members.ID.* keys (spec: services 7.5). In: configuration changes and the members'
+// config_version. Out: cmap keys. A node's keys remain after it has left.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { ConfigurationChange } from '../../totem/types.js'
 import type { LiveMap } from './live-map.js'
 
-/**
- * Numeric texts per link, at the index of the link's number; '' where the node has none, nothing at all if it is
- * unknown.
- */
+/** Returns a node's numeric addresses, indexed by link number, with '' for unused links. Empty for an unknown node. */
 export type AddressesOf = (nodeId: number) => readonly string[]
 
 export class MemberKeys {
@@ -27,7 +24,7 @@ export class MemberKeys {
     for (const node of change.joined) this.#joined(node)
   }
 
-  /** A member has told its totem.config_version; 0 for none. */
+  /** Records a member's announced totem.config_version; 0 means that it has none. */
   version(node: number, version: bigint): void {
     this.#map.set(`${prefixOf(node)}config_version`, { type: 'u64', value: version })
   }
@@ -49,7 +46,7 @@ export class MemberKeys {
     map.set(`${prefixOf(node)}status`, { type: 'str', value: 'joined' })
   }
 
-  /** With a blank at its end: tools search for it. */
+  /** Formats a node's addresses. The trailing space is intentional, because tools match it. */
   #text(node: number): string {
     const addresses = this.#addressesOf(node)
     return addresses.map((address, link) => (address === '' ? '' : `r(${link}) ip(${address}) `)).join('')

@@ -1,5 +1,5 @@
-// A map as programs see it through the service, including the write permissions. There are two: the configuration map
-// and the stats map (stats-map.ts).
+// The client's view of a map, including write permissions. It has two implementations: the configuration map and the
+// statistics map (stats-map.ts).
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogSink } from '../../../base/log-types.js'
@@ -9,16 +9,19 @@ import type { LiveMap, MapListener, MapTracker } from './live-map.js'
 
 export interface ProgramMap {
   get(key: string): MapValue | undefined
-  /** The first key behind `after` (or the first of all) that starts with `prefix`, in byte order. */
+  /**
+   * Returns the first key with this prefix that sorts after `after` in byte order, or the first one if `after` is
+   * undefined.
+   */
   nextKey(prefix: string, after: string | undefined): string | undefined
-  /** `value` is undefined when what the program sent is none; whether it may write the key goes first. */
+  /** Sets a key. `value` is undefined if the client sent an invalid one; a permission error takes precedence. */
   set(key: string, value: MapValue | undefined): CsErrorCode
   delete(key: string): CsErrorCode
   adjust(key: string, step: number): CsErrorCode
-  /** What speaks against such a tracker; OK if nothing. `mask`: bits of MapEvent. */
+  /** Returns OK if such a tracker is allowed, or else an error code. `mask` consists of MapEvent bits. */
   mayTrack(mask: number, prefix: boolean): CsErrorCode
   track(key: string, listener: MapListener, options: { readonly mask: number; readonly prefix: boolean }): MapTracker
-  /** All that a program gives back at once: each call looks at every tracker that there is. */
+  /** Removes trackers. Pass all of a client's trackers in one call, because each call scans every tracker. */
   untrack(...trackers: readonly MapTracker[]): void
 }
 
@@ -55,7 +58,7 @@ export class ProgramLiveMap implements ProgramMap {
     return this.#map.isReadOnly(key) ? CsError.ACCESS : this.#map.delete(key)
   }
 
-  /** Once: a program may try again and again. */
+  /** Logs only once that the map is full, because a client may keep retrying. */
   #logFull(key: string): void {
     if (this.#fullLogged) return
     this.#fullLogged = true

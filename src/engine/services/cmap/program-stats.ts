@@ -1,10 +1,10 @@
-// The statistics of programs: stats.ipcs.* (spec: services 7.6). In: new and closed connections. Out: keys of the stats
-// map, with notifications to their trackers.
+// Publishes the client statistics, stats.ipcs.* (spec: services 7.6). In: opened and closed connections. Out: keys in
+// the statistics map, with notifications to their trackers.
 
 import type { MapValue } from '../../config/map.js'
 import type { StatsMap } from './stats-map.js'
 
-/** One program's connection, as far as it is counted. */
+/** The identity and counters of one client connection. */
 export interface CountedConnection {
   readonly serial: number
   readonly serviceId: number
@@ -26,7 +26,7 @@ export interface CountedConnection {
   }
 }
 
-/** All connections together. */
+/** The totals over all client connections. */
 export interface ConnectionCounts {
   readonly activeCount: number
   readonly closedCount: number
@@ -35,7 +35,7 @@ export interface ConnectionCounts {
 
 type Statistics = CountedConnection['statistics']
 
-/** In the order in which they are announced. */
+/** The per-connection keys, in the order in which trackers are notified of them. */
 const FIELDS: readonly (readonly [string, (statistics: Statistics) => MapValue])[] = [
   ['queueing', counts => ({ type: 'i32', value: counts.queueing })],
   ['queued', counts => ({ type: 'u32', value: counts.queued })],
@@ -74,7 +74,7 @@ export class ProgramStats {
   }
 }
 
-/** In the C daemon the last part is an address; tools take it for any word that is unique. */
+/** Returns a connection's key prefix. The last part is a pointer in the C daemon; tools only need it to be unique. */
 function prefixOf({ serviceId, pid, serial }: CountedConnection): string {
   return `stats.ipcs.service${serviceId}.${pid}.0x${serial.toString(16)}.`
 }

@@ -5,30 +5,30 @@ import type { MapValue } from '../../config/map.js'
 import { CONTINUOUS_GATHER_MAX, clearTotemStats, type TotemStats } from '../../totem/events.js'
 import type { StatsMap } from './stats-map.js'
 
-/** Sends that failed in a row before people are told that the network does not work. */
+/** The number of consecutive send failures after which a network fault is reported. */
 export const SEND_FAILURES_MAX = 30
 
-/** What is read of the ring. */
+/** The ring data that the statistics are read from. */
 export interface RingStatsSource {
   readonly stats: TotemStats
-  /** Of the last tokens: mean time between two, in ms; 0 while there were none. */
+  /** The mean interval between recent tokens, in ms; 0 if there were none. */
   readonly meanTokenIntervalMs: number
-  /** Of the last tokens: messages that waited here when they left, on average. */
+  /** The mean number of messages still queued when recent tokens were forwarded. */
   readonly meanBacklog: number
-  /** Free places in the queue of packets. */
+  /** Returns the number of free slots in the send queue. */
   available(): number
 }
 
 export interface RingStatsOptions {
   readonly ring: RingStatsSource
-  /** The node's time, ms. */
+  /** Returns the node's current time, in ms. */
   readonly now: () => number
-  /** Sends of the transport that failed in a row. */
+  /** Returns the number of consecutive failed sends. */
   readonly sendFailures: () => number
 }
 
 const COUNTERS_U32 = ['continuous_gather'] as const satisfies readonly (keyof TotemStats)[]
-/** Not a counter. */
+/** This field is a timestamp, so it is not published as a counter. */
 const TIME: keyof TotemStats = 'token_last_received'
 
 export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: RingStatsOptions): void {
@@ -42,7 +42,7 @@ export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: Ring
     u64(stats.token_last_received === 0 ? 0 : Math.max(0, Math.round(now() - stats.token_last_received))),
   )
   map.define('stats.srp.mtt_rx_token', () => u32(ring.meanTokenIntervalMs))
-  // From the arrival of a token until it leaves the clock does not move here.
+  // Always 0, because the node's clock does not advance while it holds the token.
   map.define('stats.srp.avg_token_workload', () => u32(0))
   map.define('stats.srp.avg_backlog_calc', () => u32(ring.meanBacklog))
   map.define('stats.srp.continuous_sendmsg_failures', () => u32(sendFailures()))
@@ -51,7 +51,7 @@ export function defineRingStats(map: StatsMap, { ring, now, sendFailures }: Ring
     return { type: 'u8', value: broken ? 1 : 0 }
   })
   map.define('stats.pg.msg_queue_avail', () => u32(Math.max(0, ring.available())))
-  // Nothing is reserved here: a request of a program is looked at when there is room for what it may send.
+  // Always 0, because a client request is handled only when the queue has room for what it may send.
   map.define('stats.pg.msg_reserved', () => u32(0))
   map.onClear('totem', () => clearTotemStats(stats))
 }

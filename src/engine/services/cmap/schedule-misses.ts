@@ -1,14 +1,15 @@
-// Times at which the host did not schedule the engine in time: stats.schedmiss.* (spec: services 7.6, config 14.5). In:
-// periodic calls with the time, the token timeout. Out: the last ten misses as keys of the stats map, log lines.
+// Records when the host failed to schedule the engine in time, as stats.schedmiss.* (spec: services 7.6, config 14.5).
+// In: periodic calls with the time, and the token timeout. Out: log lines, and the last ten misses in the statistics
+// map.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { StatsMap } from './stats-map.js'
 
-/** How many are kept. */
+/** The number of scheduling misses that are kept. */
 export const SCHEDULE_MISSES_MAX = 10
-/** The engine looks at the clock this often in a token timeout, ... */
+/** The number of scheduling checks per token timeout. */
 const LOOKS_PER_TOKEN = 3
-/** ... and has missed its turn when it could not for this part of it. */
+/** A gap between checks that exceeds this fraction of the token timeout counts as a scheduling miss. */
 const MISS_SHARE = 0.8
 
 interface Miss {
@@ -20,15 +21,15 @@ export interface ScheduleMissesOptions {
   readonly map: StatsMap
   readonly log: LogSink
   readonly tokenTimeoutMs: () => number
-  /** Time of day, ms since 1970. */
+  /** Returns the wall-clock time, in ms since 1970. */
   readonly timeOfDay: () => number
-  /** Told at each look how late it is. */
+  /** Called at each check with the check's lateness in ms. */
   readonly late?: ((ms: number) => void) | undefined
 }
 
 export class ScheduleMisses {
   readonly #options: ScheduleMissesOptions
-  /** Newest first. */
+  /** The recorded misses, newest first. */
   readonly #misses: Miss[] = []
   #lookedAt = Number.NaN
   #lookAt = Number.NEGATIVE_INFINITY
@@ -47,7 +48,7 @@ export class ScheduleMisses {
     if (now < this.#lookAt) return
     if (this.#lookedAt <= now) this.#options.late?.(now - this.#lookAt)
     const delay = now - this.#lookedAt
-    // The threshold is that of the interval that has passed, the token timeout may be another one now.
+    // Use the threshold from the start of the interval, because the token timeout may have changed since.
     if (delay > this.#threshold) this.#missed(delay, this.#threshold)
     const token = this.#options.tokenTimeoutMs()
     this.#threshold = token * MISS_SHARE

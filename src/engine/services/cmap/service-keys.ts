@@ -1,5 +1,5 @@
-// The keys about the services of this node: internal_configuration.service.* and runtime.services.* (spec: services
-// 7.5). Counters are computed when a program reads them.
+// Publishes the keys that describe this node's services: internal_configuration.service.* and runtime.services.* (spec:
+// services 7.5). Counters are computed when a client reads them.
 
 import { serviceShortName } from '../../../base/wire/service.js'
 import type { MapValue } from '../../config/map.js'

@@ -1,7 +1,7 @@
-// The configuration map's part on the ring, service 0: nodes announce their totem.config_version in every
-// synchronisation and after every change. A node that joins others with a newer version shuts down (spec: services
-// 7.4). In: the map, versions of the members. Out: this node's version, runtime.members.*, at most one request to shut
-// down. What programs can do with the map: library.ts.
+// The cluster side of the cmap service (service 0). Nodes announce their totem.config_version in every synchronisation
+// and after every change. A node shuts down if it joins nodes that have a newer version (spec: services 7.4). In: the
+// map and the members' versions. Out: this node's version, runtime.members.*, and at most one shutdown request. Client
+// requests are handled in library.ts.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { CMAP_MCAST_LENGTH_MAX, CmapReason, readCmapMcast, writeCmapMcast } from '../../../base/wire/cmap.js'
@@ -25,9 +25,9 @@ export interface CmapServiceOptions {
   readonly port: RingPort
   readonly map: LiveMap
   readonly log: LogSink
-  /** This node's configuration is older than that of the ring it joined: it has to leave. */
+  /** Called when this node must leave because its configuration is older than that of the ring it joined. */
   readonly shutdown: (reason: string) => void
-  /** For runtime.members.ID.ip. Left out: addresses are not known here. */
+  /** Provides the addresses for runtime.members.ID.ip. If omitted, no addresses are published. */
   readonly addressesOf?: AddressesOf | undefined
 }
 
@@ -44,12 +44,12 @@ export class CmapService implements Service {
   readonly #map: LiveMap
   readonly #members: MemberKeys
   readonly #bytes = new Uint8Array(CMAP_MCAST_LENGTH_MAX)
-  /** Own version when the round began, and the highest seen in it. */
+  /** This node's config version at the start of the synchronisation, and the highest version seen during it. */
   #mine = 0n
   #highest = 0n
   #metOthers = false
   #alone = true
-  /** The version has changed, and the ring has not taken the news yet. */
+  /** True if the version has changed and the ring has not yet accepted the announcement. */
   #news = false
   #countersAt = Number.NEGATIVE_INFINITY
 
@@ -89,7 +89,7 @@ export class CmapService implements Service {
     this.#members.configurationChanged(change)
   }
 
-  /** The ring may take what it would not take before. */
+  /** Retries a pending version announcement, when the ring may have room again. */
   retry(): void {
     if (this.#news) this.#news = !this.#sendNews()
   }
@@ -106,7 +106,7 @@ export class CmapService implements Service {
     this.#map.tellComputed()
   }
 
-  /** Undefined when there is none, or not as a u64. */
+  /** Returns totem.config_version, or undefined if it is missing or not a u64. */
   #version(): bigint | undefined {
     return this.#map.getBigInt(VERSION_KEY, 'u64')
   }
@@ -134,7 +134,7 @@ export class CmapService implements Service {
       log('debug', 'CMAP', 'Single node sync -> no action')
       return
     }
-    // Once per life of the node: who has been in the cluster before may be ahead of those who come.
+    // Check only on the first join after startup, so that an established member never exits because of a newcomer.
     if (this.#metOthers) return
     this.#metOthers = true
     if (this.#mine === 0n) {

@@ -1,29 +1,28 @@
-// The second map of the configuration service: statistics, which are computed when a program reads them (spec: services
-// 7.6). In: keys with a function that reads each value, time. Out: values, notifications. Must not know: what the keys
-// count.
+// The cmap service's statistics map, whose values are computed when a client reads them (spec: services 7.6). In: keys
+// with a getter for each value, and the time. Out: values and notifications. It does not know what the keys count.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { type MapValue, SortedKeys, sameValue } from '../../config/map.js'
 import { MapEvent, type MapEventCode, type MapListener, type MapTracker } from './live-map.js'
 import type { ProgramMap } from './program-map.js'
 
-/** How often trackers of single keys are told what has changed. */
+/** The interval at which trackers of single keys are notified of changes. */
 export const STATS_TELL_INTERVAL_MS = 1500
 
 const CLEAR_PREFIX = 'stats.clear.'
 const CLEAR_ALL = 'all'
-/** What can be cleared by writing `stats.clear.` and this, whatever follows and whatever the value. */
+/** The groups that a client can reset by writing any value to a key that starts with `stats.clear.<group>`. */
 const CLEARABLE = ['knet', 'ipc', 'totem', 'schedmiss'] as const
 export type StatsPart = (typeof CLEARABLE)[number]
 
 interface StatsKey {
   readonly read: () => MapValue
-  /** Trackers of a prefix are notified of added and deleted keys. */
+  /** If true, prefix trackers are notified when this key is added or deleted. */
   readonly announced: boolean
 }
 
 interface ExactTracker extends MapTracker {
-  /** The value that it was told last, or that was there when it came. */
+  /** The value at the last notification, or when the tracker was added. */
   told: MapValue | undefined
 }
 
@@ -31,27 +30,27 @@ export class StatsMap implements ProgramMap {
   readonly #keys = new Map<string, StatsKey>()
   readonly #sorted = new SortedKeys()
   readonly #clear = new Map<StatsPart, () => void>()
-  /** Trackers of single keys, newest first: that is the order in which they are told. */
+  /** The trackers of single keys, in notification order: newest first. */
   #exact: readonly ExactTracker[] = []
   /** Trackers of prefixes, longest first, then oldest first. */
   #prefixes: readonly MapTracker[] = []
   #serial = 0
-  /** Next check of single tracked keys; -Infinity: the first tracker was added, and the interval starts at `expire`. */
+  /** The time of the next poll of tracked keys. -Infinity means that the next `expire` starts the interval. */
   #tellAt = Number.POSITIVE_INFINITY
 
-  /** A key with its value. `announced`: whoever tracks a prefix of it is told that it has come, and when it goes. */
+  /** Defines a key. If `announced` is true, prefix trackers are notified when it is added and removed. */
   define(key: string, read: () => MapValue, announced = false): void {
     if (!this.#keys.has(key)) this.#sorted.add(key)
     this.#keys.set(key, { read, announced })
     if (announced) this.#announce(key, MapEvent.ADD, read)
   }
 
-  /** For programs that know the key. Lists lack it: they are those of the C engine. */
+  /** Defines a key that can be read by name but is hidden from iteration, so that listings match the C engine's. */
   defineUnlisted(key: string, read: () => MapValue): void {
     this.#keys.set(key, { read, announced: false })
   }
 
-  /** Has no effect if the key does not exist. */
+  /** Removes a key, if it exists. */
   remove(key: string): void {
     const known = this.#keys.get(key)
     if (known === undefined) return
@@ -60,7 +59,7 @@ export class StatsMap implements ProgramMap {
     if (known.announced) this.#announce(key, MapEvent.DELETE, known.read)
   }
 
-  /** `clear` is called when a program resets these statistics. */
+  /** Registers the function that is called when a client resets this group of statistics. */
   onClear(part: StatsPart, clear: () => void): void {
     this.#clear.set(part, clear)
   }
@@ -95,7 +94,7 @@ export class StatsMap implements ProgramMap {
     return prefix && (mask & both) !== both ? CsError.NOT_SUPPORTED : CsError.OK
   }
 
-  /** A tracker of a single key is told of other values whatever `mask` says. The key need not exist. */
+  /** Adds a tracker. A single-key tracker is notified of value changes regardless of `mask`. The key need not exist. */
   track(key: string, listener: MapListener, options: { readonly mask: number; readonly prefix: boolean }): MapTracker {
     const { mask, prefix } = options
     const serial = ++this.#serial
@@ -136,7 +135,7 @@ export class StatsMap implements ProgramMap {
     }
   }
 
-  /** Both values of such an event are the present one. */
+  /** Notifies prefix trackers of an added or deleted key. The event's old and new values are both the current value. */
   #announce(key: string, event: MapEventCode, read: () => MapValue): void {
     if (this.#prefixes.length === 0) return
     const value = read()

@@ -1,5 +1,5 @@
-// Values of the configuration map as programs write and read them: numbers in the byte order of this machine (little
-// endian), texts with a NUL behind them (spec: services 7.1, 7.2).
+// Encodes and decodes cmap values for clients: numbers in host byte order (little-endian), and NUL-terminated strings
+// (spec: services 7.1, 7.2).
 
 import { CmapType } from '../../../base/wire/cmap-ipc.js'
 import { readText, textLength, writeText } from '../../../base/wire/text.js'
@@ -8,7 +8,7 @@ import type { MapType, MapValue } from '../../config/map.js'
 const LITTLE = true
 const NOTHING = new Uint8Array(0)
 
-/** Bytes of the types that have a length of their own. */
+/** The sizes of the fixed-size types, in bytes. */
 const LENGTHS: Readonly<Record<Exclude<MapType, 'str' | 'bin'>, number>> = {
   i8: 1,
   u8: 1,
@@ -30,7 +30,7 @@ export function typeNumber(value: MapValue): number {
   return CmapType[value.type]
 }
 
-/** A text counts with its NUL. */
+/** Returns a value's encoded length, including the NUL of a string. */
 export function valueLength(value: MapValue): number {
   switch (value.type) {
     case 'str':
@@ -42,7 +42,7 @@ export function valueLength(value: MapValue): number {
   }
 }
 
-/** `buf` has room for `valueLength` bytes. */
+/** Encodes a value. `buf` must have room for `valueLength(value)` bytes. */
 export function writeValue(value: MapValue, buf: Uint8Array, off: number): void {
   if (value.type === 'bin') {
     buf.set(value.value, off)
@@ -88,9 +88,8 @@ export function writeValue(value: MapValue, buf: Uint8Array, off: number): void 
 }
 
 /**
- * Undefined for an unknown type, a length that is not the type's, and a text with a NUL before its end (one at the end
- * is the program's own and not counted). The bytes are copied before they are looked at: the program may change them
- * meanwhile.
+ * Decodes a value. Returns undefined for an unknown type, a wrong length, or a string with an embedded NUL; a trailing
+ * NUL is allowed and dropped. The bytes are copied first, because the client may modify them concurrently.
  */
 export function readValue(type: number, buf: Uint8Array, off: number, len: number): MapValue | undefined {
   const name = TYPE_NAMES.get(type)

@@ -1,6 +1,6 @@
-// One local process's connection to at most one group: the valid requests in each state (spec: services 2.4, 2.10). In:
-// requests. Out: results, cluster messages. It does not change the group: a join takes effect when it comes back from
-// the ring. Must not know: member records, the transport of requests.
+// One local client's connection to at most one process group, and the requests that are valid in each state (spec:
+// services 2.4, 2.10). In: requests. Out: results and cluster messages. It does not change group membership itself: a
+// join takes effect when the ring delivers it. It knows nothing about member records or the IPC transport.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -34,64 +34,67 @@ import {
 
 export type ConnectionState = 'unjoined' | 'joinStarted' | 'joinCompleted' | 'leaveStarted' | 'closed'
 
-/** What a connection needs of the service. */
+/** The operations that a connection needs from the CPG service. */
 export interface LocalConnectionHost {
   readonly port: RingPort
   /**
-   * Whether a handle can be used again once its own leave has been delivered, as the manual promises. The C engine
-   * never resets it: the handle keeps receiving the group's events and can join nothing any more. Only
-   * LocalConnection looks at this.
+   * Whether a handle can be reused after its own leave has been delivered, as the manual promises. The C engine never
+   * resets the handle, which keeps receiving the group's events and cannot join again. Only LocalConnection reads this.
    */
   readonly reusableHandles: boolean
   /** The local connections that refer to the group of that name. */
   connectionsOf(name: Uint8Array): readonly LocalConnection[]
   obtainGroup(name: Uint8Array): KnownGroup<LocalConnection>
-  /** A local member of that group with that pid exists on the ring. */
+  /** Whether the local process with this pid is a member of the group. */
   isMember(pid: number, group: Uint8Array): boolean
   membersOf(group: KnownGroup<LocalConnection>): readonly CpgAddress[]
-  /** False while a node of the C engine is in the ring, and the group is as large as it can take. */
+  /** False if the ring includes a C engine node and the group has reached that engine's member limit. */
   hasRoom(group: Uint8Array): boolean
-  /** A connection refers to the group no longer. */
+  /** Called when a connection no longer refers to the group. */
   releaseGroup(group: KnownGroup<LocalConnection>): void
   disconnected(connection: LocalConnection): void
-  /** From now on the connection is notified when a ring ends, and when its messages come back. */
+  /** Subscribes the connection to notifications of ring changes and of the delivery of its own messages. */
   followsSafety(connection: LocalConnection): void
-  /** The connection has something that waits until the ring is safe. Returns the ring's current position. */
+  /**
+   * Registers the connection as waiting for messages to become safe. Returns the current position in the total order.
+   */
   beginsWaiting(connection: LocalConnection): number
-  /** The connection gets the current configuration after the next membership event of any group. */
+  /**
+   * Schedules the current ring configuration to be sent to the connection after the next membership event of any group.
+   */
   wantsConfiguration(connection: LocalConnection): void
 }
 
 const NOTHING = new Uint8Array(0)
-/** Added to the number of its connection in a multicast whose sender wants to know when every node has it. */
+/** Added to the connection's serial in a multicast whose sender wants an acknowledgement once every node has it. */
 export const ANSWERED_SERIAL = 2 ** 32
 
-/** The order in which connections get the same event. */
+/** Sorts connections newest first, the order in which they receive an event. */
 export function newestFirst(connections: Iterable<LocalConnection>): readonly LocalConnection[] {
   return [...connections].sort((a, b) => b.serial - a.serial)
 }
 
 export class LocalConnection implements CpgConnection {
   listener: CpgListener
-  /** Who hears of the connection in the end. */
+  /** The client's own listener, without the safe delivery wrapper. */
   readonly #program: CpgListener
-  /** The listener, if it waits until every node has its events. */
+  /** The wrapper that holds events until every node has them, if safe delivery is enabled. */
   safe: SafeDelivery | undefined
-  /** Multicasts whose sender wants to know when every node has them. */
+  /** Tracks the multicasts that must be acknowledged once every node has them. */
   sends: SafeSends | undefined
-  /** Higher for newer ones; also the opaque number by which multicasts name their connection. */
+  /** The connection's id, which is higher for newer connections. Multicasts carry it to identify their connection. */
   readonly serial: number
   state: ConnectionState = 'unjoined'
   group: KnownGroup<LocalConnection> | null = null
   pid = 0
-  /** In the host's list of connections that wait until the ring is safe. */
+  /** True while the connection is in the service's list of connections waiting for safe messages. */
   isWaitingListed = false
-  /** Membership events sent to this connection. */
+  /** The number of membership events sent to this connection. */
   transitions = 0
   readonly #host: LocalConnectionHost
-  /** `transitions` when the first piece of a partial message went out. */
+  /** The value of `transitions` when the first fragment of a partial message was sent. */
   #partialBegan = 0
-  /** Written once per join; from message to message only its lengths change. */
+  /** The multicast header, built once per join. Only its length fields change between messages. */
   readonly #mcastHead = new Uint8Array(CPG_MCAST_HEADER_LENGTH)
   readonly #partialHead = new Uint8Array(CPG_PARTIAL_HEADER_LENGTH)
   readonly #proc = new Uint8Array(CPG_PROC_LENGTH)
@@ -168,9 +171,9 @@ export class LocalConnection implements CpgConnection {
     const group = this.group
     if (group === null || !this.#joined()) return CsError.NOT_EXIST
     if (len > CPG_MAX_ATOMIC_LENGTH || len > total) return CsError.INVALID_PARAM
-    // On rings of 1.4 a message has to be whole.
+    // The 1.4 protocol has no partial messages.
     if (!this.#host.port.wire.speaks(messageId(ServiceId.cpg, CpgFunction.partialMcast))) return CsError.TOO_BIG
-    // The members that saw the first piece must be those that see the last.
+    // All fragments must reach the same members, so a membership change interrupts the message.
     if (type === CpgPartial.FIRST) this.#partialBegan = this.transitions
     else if (this.#partialBegan !== this.transitions) return CsError.INTERRUPT
     const { port } = this.#host
@@ -208,7 +211,7 @@ export class LocalConnection implements CpgConnection {
     this.#host.disconnected(this)
   }
 
-  /** The own join has come back from the ring. */
+  /** Called when the ring has delivered this connection's join. */
   joinDelivered(): void {
     this.state = 'joinCompleted'
     const group = this.group
@@ -216,7 +219,7 @@ export class LocalConnection implements CpgConnection {
     group.listeners = newestFirst([...group.listeners, this])
   }
 
-  /** The group is too large. The process gets the event of its leave, as the others do. */
+  /** Removes this process from a group that is too large. It receives its own leave event, like the other members. */
   expel(): void {
     if (this.group === null || !this.#joined()) return
     this.#writeLeave(this.group.name, this.pid, CpgReason.PROCDOWN)
@@ -224,19 +227,19 @@ export class LocalConnection implements CpgConnection {
     this.state = 'leaveStarted'
   }
 
-  /** As `expel`, for a leave that all nodes see without a message. */
+  /** Like `expel`, but sends no message, for a removal that every node infers by itself. */
   startLeaving(): void {
     this.state = 'leaveStarted'
   }
 
-  /** A leave of this process has come back from the ring, and the event that reports it has been sent. */
+  /** Called when the ring has delivered this process's leave, after the membership event was sent. */
   leaveDelivered(): void {
     if (!this.#host.reusableHandles || this.state !== 'leaveStarted' || this.group === null) return
     this.#dropGroup(this.group)
     this.state = 'unjoined'
   }
 
-  /** Every node of the ring has the messages up to that place. */
+  /** Called when every node of the ring has the messages up to `position`. */
   safeReached(position: number): void {
     this.safe?.safeReached(position)
     this.sends?.safeReached(position)
@@ -246,7 +249,7 @@ export class LocalConnection implements CpgConnection {
     return this.safe?.isWaiting === true || this.sends?.isWaiting === true
   }
 
-  /** A message of this connection is being delivered, and its sender wants an answer. */
+  /** Called when one of this connection's own messages is delivered and needs an acknowledgement. */
   cameBack(): void {
     this.sends?.cameBack(this.#host.beginsWaiting(this))
   }
@@ -257,7 +260,7 @@ export class LocalConnection implements CpgConnection {
 
   #answeredSerial(): number {
     if (this.sends === undefined) {
-      // Not the listener of safe delivery: an answer does not wait behind events.
+      // Bypass the safe delivery wrapper, so that acknowledgements do not queue behind events.
       const listener = this.#program
       this.sends = new SafeSends((messages, unknown) => listener.sendsAnswered?.(messages, unknown))
       this.#host.followsSafety(this)
@@ -269,7 +272,7 @@ export class LocalConnection implements CpgConnection {
     return this.state === 'joinStarted' || this.state === 'joinCompleted'
   }
 
-  /** Whether no other local connection can be that process in that group. */
+  /** Whether this connection occupies the (group, pid) pair, so that no other local connection can join with it. */
   #holds(group: Uint8Array, pid: number): boolean {
     return this.#names(group, pid) && !(this.#host.reusableHandles && this.state === 'leaveStarted')
   }

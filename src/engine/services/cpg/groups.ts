@@ -1,18 +1,18 @@
-// The groups known on this node, found by name without allocating: every message asks. A group is known as long as it
-// has a member anywhere or a local connection. In: names as bytes. Out: KnownGroup objects, equal exactly when the
-// names are. Must not know: what members and connections do.
+// The table of process groups known on this node. Every message needs a lookup by name, so lookups do not allocate. A
+// group exists while it has a member on any node or a local connection. In: names as bytes. Out: KnownGroup objects,
+// exactly one per name.
 
 /** A group: its name, its members by node, and its local listeners. */
 export class KnownGroup<Listener> {
   readonly name: Uint8Array
   readonly hash: number
-  /** Another group with the same hash. */
+  /** The next group in the same hash chain. */
   next: KnownGroup<Listener> | null = null
-  /** Number of members by node. */
+  /** The number of members on each node. */
   readonly membersByNode = new Map<number, number>()
-  /** Local connections that are told what happens in the group, newest first. Replaced as a whole, never changed. */
+  /** The local connections that receive the group's events, newest first. The array is copied on write. */
   listeners: readonly Listener[] = []
-  /** Local connections that refer to the group, listening or not, newest first. Replaced as a whole, never changed. */
+  /** All local connections that refer to the group, listening or not, newest first. The array is copied on write. */
   connections: readonly Listener[] = []
 
   constructor(name: Uint8Array, hash: number) {
@@ -25,7 +25,7 @@ export class KnownGroup<Listener> {
   }
 }
 
-/** FNV-1a. */
+/** Computes the FNV-1a hash of a group name. */
 function hashOf(buf: Uint8Array, off: number, len: number): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < len; i++) hash = Math.imul(hash ^ buf[off + i]!, 0x01000193)
@@ -42,7 +42,7 @@ export function sameName(a: Uint8Array, b: Uint8Array): boolean {
   return hasName(a, b, 0, b.length)
 }
 
-/** Order of names in which membership events are sent after a change: by bytes, the shorter first. */
+/** Orders group names bytewise, with a prefix first. Membership events after a ring change are sent in this order. */
 export function compareNames(a: Uint8Array, b: Uint8Array): number {
   const common = Math.min(a.length, b.length)
   for (let i = 0; i < common; i++) if (a[i] !== b[i]) return a[i]! - b[i]!
@@ -58,7 +58,7 @@ export class GroupTable<Listener> {
     return group
   }
 
-  /** The group of that name, made if need be; the name is copied. */
+  /** Returns the group with this name, creating it if necessary. The name is copied. */
   obtain(name: Uint8Array): KnownGroup<Listener> {
     const known = this.find(name, 0, name.length)
     if (known !== null) return known

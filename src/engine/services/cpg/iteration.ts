@@ -8,14 +8,14 @@ export type CpgIterationType = (typeof CpgIteration)[keyof typeof CpgIteration]
 
 export interface CpgIterationEntry {
   readonly group: Uint8Array
-  /** 0, as the pid, when only names were asked for. */
+  /** The member's node id. Like `pid`, it is 0 if only group names were requested. */
   readonly nodeId: number
   readonly pid: number
 }
 
 /**
- * Groups come in the reverse of the order in which they first appear, and in each its first member, then the others
- * backwards. Only the members of `group` when it is ONE_GROUP.
+ * Orders entries for listing: groups in reverse order of first appearance, and within each group its first member
+ * followed by the others in reverse. With ONE_GROUP, only the members of `group` are listed.
  */
 export function iterationOrder(
   records: readonly CpgIterationEntry[],

@@ -1,17 +1,18 @@
-// Events of a process group that wait, in their order: fields and bytes in two growing arrays, so that a message costs
-// a copy and no object. In: events with their places in the order of the ring. Out: the oldest one, to a listener.
+// A FIFO queue of process group events. Fields and payloads are stored in two growable arrays, so queueing a message
+// costs one copy and no allocation. In: events with their positions in the total order. Out: the oldest event, to a
+// listener.
 
 import { copyBytes } from '../../../base/wire/copy.js'
 import type { CpgListener, CpgPartialType } from './types.js'
 
-/** Of a record: position, kind, node id, pid, length of the whole message, place and length of the bytes. */
+/** The fields per record: position, kind, node id, pid, total message length, and the payload's offset and length. */
 const FIELDS = 7
 const FIRST_RECORDS = 256
 const FIRST_BYTES = 1 << 16
-/** An empty store gives back what is beyond. */
+/** When the queue becomes empty, a payload buffer larger than this is released. */
 const KEPT_BYTES = 1 << 20
 
-/** What is not a piece of a message: 1 to 3 are those of CpgPartial. */
+/** The record kinds other than message fragments, which use the CpgPartial values 1 to 3. */
 const WHOLE = 0
 const OTHER = 4
 
@@ -22,14 +23,14 @@ export class KeptEvents {
   #bytes = new Uint8Array(FIRST_BYTES)
   #bytesFirst = 0
   #bytesEnd = 0
-  /** Membership changes and rings: few, and objects anyway. */
+  /** Queued membership and ring events. They are rare, so they are stored as closures. */
   readonly #others: ((listener: CpgListener) => void)[] = []
 
   get isEmpty(): boolean {
     return this.#first === this.#end
   }
 
-  /** Place of the oldest event in the order of the ring. */
+  /** The oldest event's position in the total order. */
   get position(): number {
     return this.#records[this.#first * FIELDS]!
   }
@@ -56,7 +57,7 @@ export class KeptEvents {
     this.#add(position, OTHER, 0, 0, 0, this.#bytes, 0, 0)
   }
 
-  /** Tells the oldest event, and forgets it. */
+  /** Delivers the oldest event to the listener and removes it. */
   tellNext(listener: CpgListener): void {
     const records = this.#records
     const at = this.#first++ * FIELDS
@@ -103,7 +104,7 @@ export class KeptEvents {
     records[at + 6] = len
   }
 
-  /** What was told is given up when that is at least half of an array; otherwise the array doubles. */
+  /** Makes room for one event. A full array is compacted if at most half is in use, and doubled otherwise. */
   #makeRoom(len: number): void {
     if (this.#bytesEnd + len > this.#bytes.length) {
       const used = this.#bytesEnd - this.#bytesFirst

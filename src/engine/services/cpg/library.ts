@@ -1,6 +1,6 @@
-// The requests of programs to closed process groups (IPC name `cpg`; spec: services 2.2, 2.4, 2.9, 2.10). In: requests
-// as bytes. Out: responses and events as bytes. This file only translates; service.ts and connection.ts have the rules.
-// Each IPC connection has its own connection to the service.
+// Handles client requests to the closed process group service (IPC name `cpg`; spec: services 2.2, 2.4, 2.9, 2.10). In:
+// requests as bytes. Out: responses and events as bytes. This file only encodes and decodes; the logic is in service.ts
+// and connection.ts. Each IPC connection has its own connection to the service.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -65,7 +65,7 @@ import { ZeroCopyBuffers } from './zero-copy.js'
 const NOTHING = new Uint8Array(0)
 const NO_GROUP = new Uint8Array()
 
-/** Iterations that one program may have open; libraries close theirs. */
+/** The maximum number of open iterations per client. The client libraries close theirs after use. */
 export const ITERATIONS_MAX = 1024
 
 interface Iteration {
@@ -74,7 +74,7 @@ interface Iteration {
   next: number
 }
 
-/** Events that go to many programs, each written once. */
+/** Caches events that go to many clients, so that each is encoded only once. */
 class SharedEvents {
   #change: CpgMembershipChange | undefined
   #changeEvent: Uint8Array = NOTHING
@@ -100,7 +100,7 @@ class SharedEvents {
   }
 }
 
-/** The ears of one program: events as bytes. */
+/** Encodes one client's events and sends them over IPC. */
 class ProgramListener implements CpgListener {
   readonly #client: Client
   readonly #shared: SharedEvents
@@ -112,7 +112,7 @@ class ProgramListener implements CpgListener {
     this.#shared = shared
   }
 
-  /** The group of all deliveries from here on. */
+  /** Sets the group name for all later deliveries. */
   joined(group: Uint8Array): void {
     writeDeliverHead(group, this.#deliverHead)
     writePartialHead(group, this.#partialHead)
@@ -169,7 +169,7 @@ export class CpgLibrary implements LibraryInterface {
   readonly #service: CpgService
   readonly #programs = new Map<Client, Program>()
   readonly #events = new SharedEvents()
-  /** Shared by all programs, as the handles are. */
+  /** The open iterations of all clients, which share one handle space. */
   readonly #iterations = new Map<number, Iteration>()
   #lastIteration = 0
   readonly #answer = new Uint8Array(MEMBERSHIP_LENGTH)
@@ -227,7 +227,8 @@ export class CpgLibrary implements LibraryInterface {
         },
       ),
       [CpgRequest.finalize]: request('finalize', CpgRequestLength.finalize, true, client => {
-        // From here on no events; members see the process gone, as they would when it disconnects in a moment.
+        // Stop sending events now. Other members see the process go down, as they would when it disconnects shortly
+        // after.
         this.#programs.get(client)?.connection.close()
         this.#respond(client, CpgResponse.finalize, CsError.OK)
       }),
@@ -295,7 +296,7 @@ export class CpgLibrary implements LibraryInterface {
     this.#respond(client, CpgResponse.leave, result)
   }
 
-  /** Has no response: as in the C engine, a program that is not a member gets no error. */
+  /** Handles a multicast, which has no response. As in the C engine, a client that is not a member gets no error. */
   #mcast(client: Client, buf: Uint8Array, off: number, len: number): void {
     const length = readU32(buf, off + MCAST_DATA_LENGTH, true)
     if (length > len - MCAST_DATA) client.drop('sent a multicast with an invalid length')
@@ -322,7 +323,7 @@ export class CpgLibrary implements LibraryInterface {
 
   #openIteration(client: Client, name: Uint8Array | undefined, type: number): CsErrorCode {
     if (!isIterationType(type)) return CsError.INVALID_PARAM
-    // The library sends whatever was in its memory where no group was given.
+    // If no group was given, libcpg sends uninitialised memory as the name, so ignore it.
     const group = type === CpgIteration.ONE_GROUP ? name : NO_GROUP
     if (group === undefined) return CsError.NAME_TOO_LONG
     let open = 0
@@ -344,7 +345,7 @@ export class CpgLibrary implements LibraryInterface {
     client.respond(this.#answer, 0, NEXT_LENGTH)
   }
 
-  /** Handles are counted from 1 and stay below 2^32; anything else names none. */
+  /** Reads an iteration handle. Valid handles range from 1 to 2^32 - 1; anything else yields 0. */
   #iterationHandle(buf: Uint8Array, off: number): number {
     return readU32(buf, off + ITERATION_HANDLE + 4, true) === 0 ? readU32(buf, off + ITERATION_HANDLE, true) : 0
   }

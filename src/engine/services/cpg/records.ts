@@ -1,5 +1,5 @@
-// The cluster-wide list of group members, the same on every node: records sorted by node id, then process id
-// (spec: services 2.6). In: joins and leaves. Out: lists in record order. Must not know: events, connections.
+// The cluster-wide list of group members, identical on every node. "Record order" means sorted by node id, then by
+// process id (spec: services 2.6). In: joins and leaves. Out: lists in record order.
 
 import type { KnownGroup } from './groups.js'
 
@@ -7,18 +7,18 @@ export interface MemberRecord<Listener> {
   readonly nodeId: number
   readonly pid: number
   readonly group: KnownGroup<Listener>
-  /** The synchronisation in which the member's node last named it. */
+  /** The last synchronisation round in which the member's node reported it. */
   confirmedIn: number
 }
 
 export class MemberRecords<Listener> {
-  /** In the order of insertion, which is the order of one process's records. */
+  /** All records in insertion order, which orders the records of a single process. */
   readonly #inserted = new Set<MemberRecord<Listener>>()
-  /** In record order, so that a join or leave takes no time for other groups. */
+  /** Each group's records in record order, so that the cost of a join or leave does not depend on other groups. */
   readonly #byGroup = new Map<KnownGroup<Listener>, MemberRecord<Listener>[]>()
   #sorted: readonly MemberRecord<Listener>[] | undefined
 
-  /** In record order; do not keep. */
+  /** All records in record order. The result is valid only until the next change. */
   get all(): readonly MemberRecord<Listener>[] {
     this.#sorted ??= [...this.#inserted].sort((a, b) => a.nodeId - b.nodeId || a.pid - b.pid)
     return this.#sorted
@@ -35,7 +35,7 @@ export class MemberRecords<Listener> {
     return record?.nodeId === nodeId && record.pid === pid ? record : undefined
   }
 
-  /** Adds a member that is not there yet, behind those of the same process. */
+  /** Adds a new member, after any existing records of the same process. */
   insert(nodeId: number, pid: number, group: KnownGroup<Listener>): MemberRecord<Listener> {
     const record: MemberRecord<Listener> = { nodeId, pid, group, confirmedIn: 0 }
     const list = this.#byGroup.get(group) ?? []
@@ -47,7 +47,7 @@ export class MemberRecords<Listener> {
     return record
   }
 
-  /** The record must be there. */
+  /** Removes a record, which must exist. */
   remove(record: MemberRecord<Listener>): void {
     const { nodeId, pid, group } = record
     const list = this.#byGroup.get(group)!

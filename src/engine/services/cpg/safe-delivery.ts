@@ -1,10 +1,10 @@
-// Safe delivery for one connection: it gets an event when every node of the ring has it. In: the events of its group,
-// how far the ring is safe, the end of a ring. Out: the same events, in the same order, to the listener behind; and the
-// word from which on they are uncertain. Must not know: how the ring finds out what is safe.
+// Safe delivery for one connection: an event is delivered only once every node of the ring has it. In: the group's
+// events, the ring's safe position, and the end of a ring. Out: the same events in the same order, and a notification
+// when they stop being guaranteed. It does not determine the safe position itself. There are two states:
 //
-//   certain      Events wait until the ring is safe up to their places.
-//   uncertain    The ring has ended. What waited comes now, and what still belongs to that ring at once: other nodes
-//                may lack it. Ends with the news of the next ring.
+//   certain      Events are held until the ring's safe position reaches them.
+//   uncertain    The ring is gone. Held events and the ring's remaining events are delivered immediately, although
+//                other nodes may not have them. This state lasts until the next ring is announced.
 
 import { earlyKindOf } from '../../../base/wire/cpg-safety-ipc.js'
 import type { RingIdentity } from '../../totem/types.js'
@@ -13,14 +13,14 @@ import type { CpgListener, CpgMembershipChange, CpgPartialType } from './types.j
 
 export class SafeDelivery implements CpgListener {
   readonly #listener: CpgListener
-  /** The place of the event being told in the order of the ring. */
+  /** Returns the current event's position in the total order. */
   readonly #position: () => number
   readonly #hasEarlyReceipts: boolean
   readonly #kept = new KeptEvents()
   /** The position of the last record that is not safe yet, or 0. */
   #unsafeRecord = 0
   #isCertain = true
-  /** The listener knows that earlier messages may be missing. */
+  /** True once the listener has been notified that earlier messages may be missing. */
   #isTorn = false
 
   constructor(listener: CpgListener, position: () => number, hasEarlyReceipts = false) {
@@ -29,20 +29,20 @@ export class SafeDelivery implements CpgListener {
     this.#hasEarlyReceipts = hasEarlyReceipts
   }
 
-  /** Events wait for the ring to become safe. */
+  /** Whether any events are waiting to become safe. */
   get isWaiting(): boolean {
     return !this.#kept.isEmpty || this.#unsafeRecord > 0
   }
 
-  /** Every node of the ring has what came up to that place. */
+  /** Releases the events up to `position`, which every node of the ring now has. */
   safeReached(position: number): void {
     if (this.#unsafeRecord <= position) this.#unsafeRecord = 0
     while (!this.#kept.isEmpty && this.#kept.position <= position) this.#kept.tellNext(this.#listener)
   }
 
   /**
-   * The ring ends. `nodes`: those that come along to the next one. Is called again for each ring that ends before its
-   * nodes are at the same place.
+   * Called when the ring is replaced. `nodes` is the transitional membership. It is called again for each further ring
+   * that fails before synchronisation completes.
    */
   ringEnds(nodes: readonly number[]): void {
     // rule: report-ring-end-first
@@ -95,7 +95,7 @@ export class SafeDelivery implements CpgListener {
     else this.#listener.membershipChanged(change)
   }
 
-  /** All nodes of the new ring are at the same place. */
+  /** Called when the new ring is synchronised, so that all its nodes are at the same position. */
   ringChanged(ring: RingIdentity, members: readonly number[]): void {
     if (this.#isCertain) this.#kept.other(this.#position(), listener => listener.ringChanged(ring, members))
     else {
@@ -104,7 +104,10 @@ export class SafeDelivery implements CpgListener {
     }
   }
 
-  /** Messages after the end of a ring come from the nodes that come along, and from behind gaps. */
+  /**
+   * Notifies the listener once that there may be gaps: after a ring change, only messages from the surviving nodes are
+   * delivered.
+   */
   #tear(): void {
     if (this.#isTorn) return
     this.#isTorn = true

@@ -1,25 +1,27 @@
-// Multicasts of one connection whose sender is told when every node of the ring has them. In: those that come back from
-// the ring, how far it is safe, its end and the next one. Out: answers, in the order of sending. Must not know: how the
-// ring finds out what is safe.
+// Tracks one connection's multicasts that are acknowledged once every node of the ring has them. In: the connection's
+// own delivered messages, the ring's safe position, and ring changes. Out: acknowledgements, in send order.
 //
-// When a ring ends first, the answer waits until the services of the next one agree: the nodes that come along have the
-// message then. The others may have it or not. Meanwhile no further multicast comes back, for the ring holds them up.
+// If the ring changes first, the acknowledgement waits until the next ring is synchronised. The surviving nodes then
+// have the message; the nodes that left may or may not have it. No further multicasts are delivered in the meantime,
+// because synchronisation blocks them.
 
-/** That many messages, the oldest without an answer, are everywhere, except perhaps at the `unknown` nodes. */
+/**
+ * Acknowledges the oldest `messages` unacknowledged messages. Every node has them, except possibly the `unknown` nodes.
+ */
 export type TellSafe = (messages: number, unknown: readonly number[]) => void
 
 export class SafeSends {
   readonly #tell: TellSafe
-  /** Places in the order of the ring of messages that came back and have no answer, oldest first. */
+  /** The positions in the total order of delivered but unacknowledged messages, oldest first. */
   #places: number[] = []
-  /** Since the end of their ring: its nodes that came along so far, and those that did not. */
+  /** Set after a ring change: the old ring's nodes that are still members, and those that have left. */
   #ended: { readonly along: readonly number[]; readonly unknown: readonly number[] } | undefined
 
   constructor(tell: TellSafe) {
     this.#tell = tell
   }
 
-  /** Messages wait for the ring to become safe. */
+  /** Whether any messages are waiting to become safe. */
   get isWaiting(): boolean {
     return this.#ended === undefined && this.#places.length > 0
   }
@@ -28,14 +30,14 @@ export class SafeSends {
     this.#places.push(place)
   }
 
-  /** Every node of the ring has what came up to that place. */
+  /** Acknowledges the messages up to `place`, which every node of the ring now has. */
   safeReached(place: number): void {
     if (this.#ended !== undefined) return
     const unsafe = this.#places.findIndex(other => other > place)
     this.#answer(unsafe < 0 ? this.#places.length : unsafe, [])
   }
 
-  /** `left`: nodes of the ring that do not come along to the next one. */
+  /** Records a ring change. `along` is the transitional membership, and `left` is the nodes that have left. */
   ringEnds(along: readonly number[], left: readonly number[]): void {
     const ended = this.#ended ?? { along, unknown: left }
     this.#ended = {
@@ -44,7 +46,7 @@ export class SafeSends {
     }
   }
 
-  /** All nodes of the new ring are at the same place. */
+  /** Acknowledges all pending messages once the new ring is synchronised. */
   synchronised(): void {
     if (this.#ended === undefined) return
     const { unknown } = this.#ended

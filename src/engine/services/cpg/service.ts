@@ -1,8 +1,9 @@
-// Closed process groups, service 2 (spec: services 2): who is in which group, cluster-wide and in one order, and the
-// delivery of messages to the members here. In: cluster messages in total order, synchronisations, requests of local
-// connections. Out: events to local connections, cluster messages. Must not know: how local processes are connected.
+// The closed process group (CPG) service, service 2 (spec: services 2). It maintains a consistent, cluster-wide view of
+// group membership and delivers messages to local members. In: cluster messages in total order, synchronisations, and
+// requests from local connections. Out: events to local connections, and cluster messages. It is independent of the IPC
+// transport.
 //
-// The member records change only in ring handlers and at activation, never in a request: that makes them equal on all
+// Member records change only in ring handlers and at activation, never in a request, which keeps them identical on all
 // nodes.
 
 import type { LogSink } from '../../../base/log-types.js'
@@ -53,25 +54,25 @@ import {
 type LocalGroup = KnownGroup<LocalConnection>
 type LocalRecord = MemberRecord<LocalConnection>
 
-/** Entries of one join list, so that it stays within the longest message; a node with more members sends several. */
+/** The maximum entries per join list, so that it fits in one message. A node with more members sends several lists. */
 export const JOIN_LIST_ENTRIES_MAX = 7000
 /**
- * Entries kept of all join lists of one synchronisation. More than any cluster has members; bounds what a peer can
- * make us keep.
+ * The maximum join list entries stored per synchronisation. It exceeds any real cluster and bounds the memory that a
+ * peer can make this node use.
  */
 export const STORED_ENTRIES_MAX = 1 << 20
 
 export interface CpgServiceOptions {
   readonly port: RingPort
   readonly log: LogSink
-  /** Whether a handle can join again after it has left (default; the C engine forbids it); see LocalConnectionHost. */
+  /** Whether a handle can rejoin after leaving; see LocalConnectionHost. Defaults to true, unlike the C engine. */
   readonly reusableHandles?: boolean
 }
 
 export interface CpgStats {
-  /** Malformed messages of known functions. */
+  /** The number of malformed messages of known types. */
   malformed: number
-  /** Multicasts of nodes that have no member in the group. */
+  /** The number of multicasts dropped because the sending node has no member in the group. */
   unknownNode: number
   delivered: number
 }
@@ -96,35 +97,35 @@ export class CpgService implements Service, LocalConnectionHost {
 
   readonly #groups = new GroupTable<LocalConnection>()
   readonly #records = new MemberRecords<LocalConnection>()
-  /** Iterate over copies of these: events may make connections come and go. */
+  /** All local connections. Iterate over a copy, because event handlers may open and close connections. */
   readonly #connections = new Set<LocalConnection>()
   /** Connections with safe delivery or safe sends, by serial. */
   readonly #careful = new Map<number, LocalConnection>()
   /** Connections that get the current configuration after the next membership event. */
   readonly #unconfigured = new Set<LocalConnection>()
-  /** Connections that may wait until the ring is safe. Idle ones cost a message nothing. */
+  /** The connections waiting for messages to become safe. Only these are visited, so idle connections add no cost. */
   #waiting: LocalConnection[] = []
   #serial = 0
   readonly #multicast = createCpgMulticast()
 
-  /** The ring being or last synchronised. */
+  /** The ring that is being synchronised, or was synchronised last. */
   #ring: RingIdentity = { nodeId: 0, seq: 0 }
-  /** Membership of the last finished synchronisation, and of the one under way. */
+  /** The members of the last completed synchronisation, and of the one in progress. */
   #members: readonly number[] = []
   #coming: readonly number[] = []
-  /** Those of the last membership that did not come along. */
+  /** The members of the previous ring that are not in the transitional membership. */
   #downList: readonly number[] = []
   #round = 0
   #toSend: 'downList' | 'joinList' | 'nothing' = 'nothing'
-  /** Local records that the join lists of this round have named so far. */
+  /** The number of local records already sent in this round's join lists. */
   #joinListSent = 0
-  /** From init to activate or abort. */
+  /** True while join lists are being collected, from sync init until activate or abort. */
   #collecting = false
-  /** Every node of the ring can take any number of members of a group at once. C nodes cannot. */
+  /** True if every node of the ring supports groups of any size. C engine nodes do not. */
   #longLists = true
   /** A full group has been logged since the last synchronisation. */
   #fullLogged = false
-  /** Local records that the join lists of this round leave out. */
+  /** The local records omitted from this round's join lists because their group is too large. */
   #leftOut: ReadonlySet<LocalRecord> = new Set()
   /** Entries of received join lists, oldest first. */
   #stored: StoredEntry[] = []
@@ -134,7 +135,7 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#log = options.log
     this.reusableHandles = options.reusableHandles ?? true
     this.library = new CpgLibrary(this)
-    // In the order of the function numbers (CpgFunction).
+    // The handlers are indexed by function number (CpgFunction).
     this.handlers = [
       handler('procjoin', CPG_PROC_LENGTH, (buf, off, len, origin, little) => {
         this.#procJoin(buf, off, len, origin, little)
@@ -172,13 +173,13 @@ export class CpgService implements Service, LocalConnectionHost {
     return connection
   }
 
-  /** Members of the group of that name, in record order; none when it is unknown. */
+  /** Returns a group's members in record order, or an empty list for an unknown group. */
   members(name: Uint8Array): readonly CpgAddress[] {
     const group = this.#groups.find(name, 0, name.length)
     return group === null ? [] : this.membersOf(group)
   }
 
-  /** Groups or members as tools list them. */
+  /** Lists groups or their members, in the order that tools display. */
   iterate(type: CpgIterationType, group?: Uint8Array): CpgIterationEntry[] {
     const entries = this.#records.all.map(record => ({
       group: record.group.name,
@@ -188,7 +189,7 @@ export class CpgService implements Service, LocalConnectionHost {
     return iterationOrder(entries, type, group)
   }
 
-  /** Every node of the ring has the messages up to that place. */
+  /** Called when every node of the ring has the messages up to `position`. */
   safeReached(position: number): void {
     const waiting = this.#waiting
     if (waiting.length === 0) return
@@ -213,9 +214,9 @@ export class CpgService implements Service, LocalConnectionHost {
     }
   }
 
-  /** Every joined process is reported down, newest connection first, and its connection closed. */
+  /** Closes all connections, newest first, and reports every joined process as down. */
   exit(): void {
-    // What waits to become safe will not wait for another ring.
+    // Release the events held for safe delivery, because there will be no next ring.
     for (const { safe } of [...this.#careful.values()]) safe?.ringEnds([])
     for (const connection of newestFirst(this.#connections)) connection.close()
   }
@@ -224,7 +225,7 @@ export class CpgService implements Service, LocalConnectionHost {
     return this.#records.all.every(record => record.nodeId !== this.port.nodeId)
   }
 
-  // What connections need.
+  // ---- operations for connections ----
 
   connectionsOf(name: Uint8Array): readonly LocalConnection[] {
     return this.#groups.find(name, 0, name.length)?.connections ?? []
@@ -278,7 +279,7 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#unconfigured.add(connection)
   }
 
-  // Cluster messages.
+  // ---- cluster messages ----
 
   #procJoin(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = readCpgProc(buf, off, len, little)
@@ -290,7 +291,7 @@ export class CpgService implements Service, LocalConnectionHost {
     if (this.#records.find(origin, message.pid, group) !== undefined) return
     const record = this.#records.insert(origin, message.pid, group)
     this.#sendChange(group, [], [address(record, CpgReason.JOIN)])
-    // Two nodes have let in the last one at the same time.
+    // Concurrent joins on two nodes exceeded the member limit, so remove the later one.
     if (!this.#longLists && origin === this.port.nodeId && sizeOf(group) > CPG_MEMBERS_MAX) {
       this.#logFull(group)
       for (const connection of group.connections) if (connection.isFor(group, record.pid)) connection.expel()
@@ -320,7 +321,7 @@ export class CpgService implements Service, LocalConnectionHost {
 
   #mcast(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = this.#multicast
-    // No program can take a longer one. C daemons send them for zero copy, and deliver them nowhere either.
+    // Clients cannot receive longer messages. C daemons send them through zero copy, but do not deliver them either.
     if (!readCpgMcast(buf, off, len, little, message) || message.dataLength > CPG_MAX_DELIVERY_LENGTH) {
       this.stats.malformed++
       return
@@ -355,12 +356,12 @@ export class CpgService implements Service, LocalConnectionHost {
     }
   }
 
-  /** A multicast of this node, whose sender may want an answer. */
+  /** Handles the delivery of a local multicast, whose sender may have requested an acknowledgement. */
   #cameBack(conn: number): void {
     if (conn >= ANSWERED_SERIAL) this.#careful.get(conn - ANSWERED_SERIAL)?.cameBack()
   }
 
-  /** Local listeners for a multicast from this node, or null if there are none. */
+  /** Returns the local listeners for a multicast from `origin`, or null if it should not be delivered. */
   #listenersFor(buf: Uint8Array, nameOff: number, nameLen: number, origin: number): readonly LocalConnection[] | null {
     const group = this.#groups.find(buf, nameOff, nameLen)
     if (group === null || group.listeners.length === 0) return null
@@ -375,8 +376,8 @@ export class CpgService implements Service, LocalConnectionHost {
       this.stats.malformed++
       return
     }
-    // Every node goes by its own list; those of others are of interest to readers of the log only. C nodes of 1.4
-    // choose one of them, and so can differ about nodes that came along (spec: legacy 9.3).
+    // Each node uses its own down list, so received lists are only logged. Corosync 1.4 nodes pick one of the received
+    // lists, and may therefore disagree about which nodes survived (spec: legacy 9.3).
     this.#log('debug', 'CPG', `downlist left_list: ${list.left.length} received`)
   }
 
@@ -390,7 +391,7 @@ export class CpgService implements Service, LocalConnectionHost {
     for (const { group, pid } of list) this.#stored.push({ nodeId: origin, pid, group: new Uint8Array(group) })
   }
 
-  // Synchronisation (spec: services 2.7).
+  // ---- synchronisation (spec: services 2.7) ----
 
   #syncInit(transitional: readonly number[], members: readonly number[], ring: RingIdentity): void {
     this.#forgetRound()
@@ -450,7 +451,7 @@ export class CpgService implements Service, LocalConnectionHost {
   }
 
   #insertStored(): void {
-    // The latest received comes first, and of one message its last entry: that order is seen in the events.
+    // Process the entries in reverse order of arrival. Clients can observe this order in the events.
     const added: LocalRecord[] = []
     for (const entry of this.#stored.toReversed()) {
       if (entry.nodeId === this.port.nodeId) continue
@@ -466,7 +467,9 @@ export class CpgService implements Service, LocalConnectionHost {
     for (const group of inNameOrder(joined)) this.#sendChange(group, [], joined.get(group) ?? [])
   }
 
-  /** Local members beyond what a C node can take: every node counts in record order, and names its own up to there. */
+  /**
+   * Returns the local members beyond the C engine's group size limit. Every node counts in record order, so all agree.
+   */
   #tooMany(): ReadonlySet<LocalRecord> {
     const tooMany = new Set<LocalRecord>()
     const counts = new Map<LocalGroup, number>()
@@ -513,7 +516,7 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#leftOut = new Set()
   }
 
-  // Events.
+  // ---- events ----
 
   #sendChange(group: LocalGroup, left: readonly CpgAddress[], joined: readonly CpgAddress[]): void {
     for (const { nodeId, pid } of joined) {
@@ -538,7 +541,10 @@ export class CpgService implements Service, LocalConnectionHost {
     }
   }
 
-  /** Records of several that left together have been removed before; that of a single one may still be there. */
+  /**
+   * Returns the members after a leave. A single leaver's record may still exist; those of multiple leavers are already
+   * gone.
+   */
   #remaining(group: LocalGroup, left: readonly CpgAddress[]): readonly CpgAddress[] {
     const members = this.membersOf(group)
     const gone = left[0]

@@ -1,6 +1,6 @@
-// The zero copy of libcpg, for one program (spec: services 2.11): it writes a multicast into a file that it shares, and
-// then only names the buffer. In: requests, shared memory. Out: results. The program can change the memory at any
-// moment, so each field is read once and checked.
+// Implements libcpg's zero copy for one client (spec: services 2.11). The client writes a multicast into a shared file,
+// and then sends only the buffer's id. In: requests and shared memory. Out: results. The client can modify the memory
+// at any time, so each field is read once and validated.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -17,14 +17,14 @@ import { readU32, readU64, writeU32 } from '../../../base/wire/cursor.js'
 import type { Client, SharedBuffer } from '../library.js'
 import { CPG_MAX_DELIVERY_LENGTH, type CpgConnection } from './types.js'
 
-/** Buffers that one program may have. */
+/** The maximum number of zero-copy buffers per client. */
 export const ZERO_COPY_BUFFERS_MAX = 4096
-/** The rest of a larger file can never be sent. */
+/** The maximum number of bytes to map. Data beyond this could never be sent. */
 const SHARED_BYTES_MAX = ZeroCopyFile.request + MCAST_DATA + CPG_MAX_DELIVERY_LENGTH
 
 export class ZeroCopyBuffers {
   readonly #client: Client
-  /** By the number that the program was given. */
+  /** The client's buffers, keyed by the id that it was given. */
   readonly #buffers = new Map<number, SharedBuffer>()
   #last = 0
 
@@ -33,7 +33,7 @@ export class ZeroCopyBuffers {
   }
 
   /**
-   * The library does not look at the result. After a failure the file has no number, and sending it fails with
+   * Maps a client's buffer. Libcpg ignores the result; after a failure the buffer has no id, and sending it fails with
    * NO_RESOURCES.
    */
   allocate(buf: Uint8Array, off: number): CsErrorCode {
@@ -41,7 +41,7 @@ export class ZeroCopyBuffers {
     const path = buf.subarray(off + ZERO_COPY_PATH, off + CpgRequestLength.zeroCopyAlloc)
     const end = path.indexOf(0)
     if (bytes < ZeroCopyFile.request + MCAST_DATA || end <= 0) return CsError.INVALID_PARAM
-    // The file is opened in any case: that also removes it.
+    // Open the file even if the limit is reached, because opening also unlinks it.
     const name = String.fromCharCode(...path.subarray(0, end))
     const buffer = this.#client.share?.(name, Math.min(bytes, SHARED_BYTES_MAX))
     if (buffer === undefined) return CsError.NO_RESOURCES
@@ -54,7 +54,7 @@ export class ZeroCopyBuffers {
     return CsError.OK
   }
 
-  /** A buffer that does not exist is no error, as in the C engine. */
+  /** Frees a buffer. As in the C engine, an unknown buffer is not an error. */
   free(buf: Uint8Array, off: number): void {
     const number = readU64(buf, off + ZERO_COPY_FREED, true)
     this.#buffers.get(number)?.release()

@@ -1,7 +1,6 @@
-// The monitor of the host's resources, service 6: how much memory is used and how long the run queue is, in
-// resources.system.* of the configuration map, while these keys name a limit (spec: services 8.2, config 18.1).
-// In: the map, readings of the host, time. Out: keys. The watchdog
-// decides what happens if a limit is exceeded.
+// The resource monitor (service 6). It publishes memory use and load average under resources.system.* in cmap, while a
+// limit is configured there (spec: services 8.2, config 18.1). In: the map, host readings and the time. Out: cmap keys.
+// The watchdog service decides what happens when a limit is exceeded.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
@@ -10,7 +9,7 @@ import { type LiveMap, type LiveMapChange, MapEvent } from '../cmap/live-map.js'
 import type { HostReadings } from '../host-readings.js'
 import type { RingHandler, Service } from '../types.js'
 
-/** How often readings are taken, ms. */
+/** The default sampling interval, in ms. */
 const POLL_DEFAULT_MS = 3000
 const POLL_MIN_MS = 500n
 const POLL_MAX_MS = 120_000n
@@ -20,13 +19,13 @@ type State = 'stopped' | 'running' | 'failed'
 export interface MonServiceOptions {
   readonly map: LiveMap
   readonly log: LogSink
-  /** Left out: nothing is ever read. */
+  /** The source of host readings. If omitted, no samples are taken. */
   readonly readings?: HostReadings | undefined
 }
 
 interface Kind {
   readonly name: string
-  /** What the key holds before anything has been read. */
+  /** The key's value before the first sample. */
   readonly none: MapValue
   read(readings: HostReadings): MapValue & { readonly value: number }
 }
@@ -68,7 +67,7 @@ export class MonService implements Service {
 }
 
 class Resource {
-  /** When the next reading is due; Infinity while none is wanted, -Infinity for at once. */
+  /** The time of the next sample: Infinity while monitoring is stopped, or -Infinity to sample immediately. */
   sampleAt = Number.POSITIVE_INFINITY
   readonly #kind: Kind
   readonly #options: MonServiceOptions
@@ -85,7 +84,7 @@ class Resource {
     map.set(`${this.#prefix}current`, this.#kind.none)
     map.set(`${this.#prefix}last_updated`, { type: 'u64', value: 0n })
     map.set(`${this.#prefix}state`, { type: 'str', value: this.#state })
-    // A period of the file is replaced, as in the C daemon: only one that is set later counts.
+    // As in the C daemon, overwrite any poll_period from the file. Only a value set at run time takes effect.
     map.set(`${this.#prefix}poll_period`, { type: 'u64', value: BigInt(POLL_DEFAULT_MS) })
     map.track(`${this.#prefix}max`, () => this.#limitChanged())
     map.track(`${this.#prefix}poll_period`, change => this.#periodChanged(change), { mask: MapEvent.MODIFY })
@@ -131,7 +130,7 @@ class Resource {
 }
 
 function numberOf(text: string | undefined): number | undefined {
-  // Without two runs of digits side by side: a long text would be tried at every split of them.
+  // The pattern has no adjacent digit runs, which would cause quadratic backtracking on long input.
   if (text === undefined || !/^\s*[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?\s*$/i.test(text)) return undefined
   return Number(text)
 }

@@ -1,5 +1,5 @@
-// The cluster membership service of openais, as far as 1.4 nodes have it for the sake of older peers: in every
-// synchronisation a node says its name and address, and nobody here listens (spec: legacy 8.1, 9.8).
+// A minimal openais cluster membership (CLM) service, which 1.4 nodes keep for compatibility with older peers. In every
+// synchronisation, the node announces its name and address; received announcements are ignored (spec: legacy 8.1, 9.8).
 
 import { CLM_NODE_JOIN_LENGTH, writeClmNodeJoin } from '../../../base/wire/openais.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
@@ -15,7 +15,7 @@ export class ClmService implements Service {
   readonly handlers: readonly RingHandler[] = [{ name: 'nodejoin', minLength: CLM_NODE_JOIN_LENGTH, receive() {} }]
   readonly sync: SyncSteps
 
-  /** `ringAddress`: that of this node, see WireGeneration.ringAddressOf. */
+  /** `ringAddress` returns this node's ring address; see WireGeneration.ringAddressOf. */
   constructor(port: RingPort, ringAddress: () => Uint8Array | undefined) {
     const bytes = new Uint8Array(CLM_NODE_JOIN_LENGTH)
     this.sync = {

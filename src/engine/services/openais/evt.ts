@@ -1,6 +1,6 @@
-// The event service of openais, as far as 1.4 nodes have it for the sake of older peers. Each node says that it starts,
-// waits until all have said so, does the same with the end, and only then comes the barrier: without these messages
-// no 1.4 ring is ever synchronised (spec: legacy 8.1, 9.8).
+// A minimal openais event (EVT) service, which 1.4 nodes keep for compatibility with older peers. Each node broadcasts
+// `start` and waits for all other nodes, then does the same with `done`, before it reaches the barrier. A 1.4 ring
+// cannot synchronise without these messages (spec: legacy 8.1, 9.8).
 
 import {
   EVT_COMMAND_LENGTH,
@@ -24,10 +24,10 @@ export class EvtService implements Service {
   readonly #port: RingPort
   readonly #bytes = new Uint8Array(EVT_COMMAND_LENGTH)
   #members: readonly number[] = []
-  /** Index in ROUNDS. */
+  /** The current round, as an index into ROUNDS. */
   #round = 0
   #sent = false
-  /** Nodes that have said each operation in this synchronisation. */
+  /** For each operation, the nodes that have sent it in this synchronisation. */
   readonly #heard = new Map<number, Set<number>>()
 
   constructor(port: RingPort) {

@@ -1,6 +1,6 @@
-// The load generator, service 4: its messages are accepted, but ignored (spec: services 8.1). In the C daemon, the
-// start message makes every node send until the cluster crashes, as the C daemon itself warns. Here, whoever asks for
-// it is told in the log that nothing happens.
+// A stub of the load generator (service 4), which accepts its messages but ignores them (spec: services 8.1). In the C
+// daemon, the start message makes every node send until the cluster crashes, as that daemon itself warns. Here, a
+// request only produces a log message.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { PLOAD_MCAST_LENGTH, PLOAD_START_LENGTH, readPloadStart } from '../../../base/wire/pload.js'
@@ -16,10 +16,10 @@ export class PloadService implements Service {
   readonly priority = 1
   readonly handlers: readonly RingHandler[]
   readonly sync = null
-  /** One line says enough. */
+  /** True once a load test request has been logged; later ones are not. */
   #told = false
 
-  /** `oldMessages`: see ServiceWire. */
+  /** `oldMessages` selects the 1.4 message format; see ServiceWire. */
   constructor(log: LogSink, map: LiveMap, oldMessages = false) {
     map.track(START_KEY, ({ event }) => {
       if (event !== MapEvent.DELETE)

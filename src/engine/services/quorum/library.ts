@@ -1,6 +1,6 @@
-// The requests of programs to the quorum service (IPC name `quorum`; spec: services 3.1, 3.2). In: requests as bytes,
-// changes in the service. Out: responses and events as bytes. A program uses model 0, with quorum notifications only,
-// or model 1, which also reports memberships, before the notifications.
+// Handles client requests to the quorum service (IPC name `quorum`; spec: services 3.1, 3.2). In: requests as bytes,
+// and changes in the service. Out: responses and events as bytes. A client uses model 0, which has only quorum
+// notifications, or model 1, which also reports each membership before its quorum notification.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import {
@@ -27,7 +27,7 @@ const NOTHING = new Uint8Array(0)
 /** Answers to GETTYPE: what `libquorum` calls FREE and SET. */
 const QuorumType = { FREE: 0, SET: 1 } as const
 
-/** What the library looks at in the service. */
+/** The quorum service's state that client requests read. */
 export interface QuorumState {
   readonly provider: string
   readonly quorate: boolean
@@ -80,7 +80,7 @@ export class QuorumLibrary implements LibraryInterface {
     this.#programs.delete(client)
   }
 
-  /** A new membership is synchronised: before whatever the provider says of it. */
+  /** Notifies trackers of a newly synchronised membership, before the provider reports its quorum. */
   membershipChanged(list: QuorumNodeList): void {
     if (!this.#trackers.some(({ model }) => model === QUORUM_MODEL_1)) return
     const length = writeQuorumV1NodeList(list, CsError.OK, this.#bytes)
@@ -97,7 +97,10 @@ export class QuorumLibrary implements LibraryInterface {
     client.respond(this.#bytes, 0, length)
   }
 
-  /** What there is comes before the answer, also when the program tracks already and is told so. */
+  /**
+   * Starts tracking. The current state is sent before the response, even if the client is already tracking and gets
+   * EXIST.
+   */
   #trackStart(client: Client, flags: number): CsErrorCode {
     const program = this.#programs.get(client)
     if (program === undefined) return CsError.BAD_HANDLE
@@ -122,7 +125,7 @@ export class QuorumLibrary implements LibraryInterface {
     this.#trackers = this.#trackers.filter(other => other !== program)
   }
 
-  /** An unknown model changes nothing. */
+  /** Selects the client's notification model. An unknown model is rejected and changes nothing. */
   #setModel(client: Client, model: number): CsErrorCode {
     const program = this.#programs.get(client)
     if (program === undefined) return CsError.BAD_HANDLE

@@ -10,11 +10,11 @@ const PROVIDERS: ReadonlyMap<string, QuorumProvider> = new Map([
   ['', 'none'],
   ['corosync_votequorum', 'votequorum'],
   ['corosync_ykd', 'ykd'],
-  // Its name in 1.x.
+  // The name of the ykd provider in corosync 1.x.
   ['corosync_quorum_ykd', 'ykd'],
 ])
 
-/** The configuration cannot be started with; `message` in the words of the C daemon. */
+/** A quorum configuration error that prevents startup. `message` uses the C daemon's wording. */
 export class QuorumConfigurationError extends Error {
   readonly code = 'QUORUM_CONFIGURATION'
   readonly exitCode = ExitCode.SERVICE
@@ -33,7 +33,7 @@ export function quorumProvider(name: string, log: LogSink): QuorumProvider {
   return provider
 }
 
-/** Says that a provider cannot start, and why. */
+/** Logs why a provider cannot start, and returns the error to throw. */
 export function refused(provider: string, reason: string, log: LogSink): QuorumConfigurationError {
   log('crit', 'QUORUM', `Quorum provider: ${provider} failed to initialize.`)
   log('error', 'SERV', `Service engine 'corosync_quorum' failed to load for reason '${reason}'`)

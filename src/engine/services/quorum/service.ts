@@ -1,6 +1,6 @@
-// The quorum service, service 3: says whether this node is in the primary component, as its provider reports, and which
-// nodes came and went with each ring (spec: services 3). It sends nothing to other nodes. In: the members of each ring,
-// reports of the provider. Out: calls of the library's trackers, log lines. Must not know: how votes are counted.
+// The quorum service (service 3). It reports whether this node is in the primary component, as decided by its provider,
+// and which nodes joined and left with each ring (spec: services 3). It sends nothing to other nodes and does not count
+// votes. In: each ring's members, and the provider's reports. Out: tracker notifications and log lines.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { QuorumNodeList, QuorumView } from '../../../base/wire/quorum-ipc.js'
@@ -13,7 +13,7 @@ import type { QuorumProvider } from './provider.js'
 
 export interface QuorumServiceOptions {
   readonly log: LogSink
-  /** Left out: none. */
+  /** The quorum provider. Defaults to `none`. */
   readonly provider?: QuorumProvider
 }
 
@@ -31,9 +31,9 @@ export class QuorumService implements Service {
   /** Membership of the last finished synchronisation. */
   #members: readonly number[] = []
   #ring: RingIdentity = NO_RING
-  /** That of the round under way. */
+  /** The membership of the synchronisation in progress. */
   #coming: QuorumNodeList = { ring: NO_RING, members: [], joined: [], left: [] }
-  /** The provider's last word; without provider there never is one. */
+  /** The provider's latest report. Without a provider, it keeps its initial value. */
   #view: QuorumView
 
   constructor(options: QuorumServiceOptions) {
@@ -67,12 +67,12 @@ export class QuorumService implements Service {
     return this.#view
   }
 
-  /** The membership as it stands, without anybody who came or went. */
+  /** The current membership, with empty joined and left lists. */
   get nodeList(): QuorumNodeList {
     return { ring: this.#ring, members: this.#members, joined: [], left: [] }
   }
 
-  /** The provider's answer for a ring; trackers are told even if it is what they know. */
+  /** Records the provider's decision for a ring. Trackers are notified even if nothing changed. */
   report(view: QuorumView): void {
     if (view.quorate !== this.#view.quorate) {
       const text = view.quorate
@@ -87,9 +87,9 @@ export class QuorumService implements Service {
 
   #begin(transitional: readonly number[], members: readonly number[], ring: RingIdentity): void {
     const before = this.#members
-    // In `transitional` but not in the ring: came along from the old ring, and was lost again on the way to this one.
+    // A node in `transitional` but not in `members` survived the old ring and was lost before this one formed.
     const left = before.filter(node => !(transitional.includes(node) && members.includes(node)))
-    // One that has been away and is back is both: it left, and it joined.
+    // A node that left and came back is reported as both left and joined.
     const joined = members.filter(node => !before.includes(node) || left.includes(node))
     this.#coming = { ring, members, joined, left }
     logNodes(this.#log, 'Sync members', members)

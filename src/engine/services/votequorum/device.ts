@@ -1,7 +1,7 @@
-// The quorum device of this node: a program that registers, and then reports periodically whether the device votes for
-// this part of the cluster (spec: services 4.1, 4.5). In: requests of that program, messages about devices, the start
-// of synchronisations, a deadline. Out: flags in this node's record, messages, a delayed response. Must not know:
-// bytes, how votes are counted.
+// This node's quorum device: a client that registers, then periodically reports whether the device votes for this
+// partition (spec: services 4.1, 4.5). In: that client's requests, device messages, the start of synchronisations, and
+// a deadline. Out: flags in this node's record, messages, and a delayed response. It does not encode messages or count
+// votes.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { RateLimitedLog } from '../../../base/log-rate-limit.js'
@@ -10,7 +10,7 @@ import { NodeFlag, type QdeviceReconfigure, type QdeviceReg } from '../../../bas
 import type { DeviceSettings } from './settings.js'
 import { NodeState, type VoteState } from './state.js'
 
-/** What the device needs of its service. */
+/** The operations that the device needs from the votequorum service. */
 export interface DeviceHost {
   readonly state: VoteState
   readonly now: number
@@ -19,17 +19,17 @@ export interface DeviceHost {
   sendRegistration(register: boolean, name: string): void
   sendRename(oldName: string, newName: string): void
   setMasterWins(allow: boolean): void
-  /** The device has said what a synchronisation waited for. */
+  /** Called when a synchronisation no longer has to wait for the device. */
   deviceHeard(): void
 }
 
-/** A registration that has been sent to the cluster and has not come back. */
+/** A registration that was broadcast to the cluster and has not been delivered yet. */
 export interface PendingRegistration {
   readonly name: string
   answer(result: CsErrorCode): void
 }
 
-/** With no device in the configuration a program may still bring one. */
+/** The default timeouts, which also apply if a client registers a device that is not in the configuration. */
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_SYNC_TIMEOUT_MS = 30_000
 
@@ -37,18 +37,18 @@ const ALL_FLAGS =
   NodeFlag.QDEVICE_REGISTERED | NodeFlag.QDEVICE_ALIVE | NodeFlag.QDEVICE_CAST_VOTE | NodeFlag.QDEVICE_MASTER_WINS
 
 export class Device {
-  /** Undefined where no device is configured. */
+  /** The device settings, or undefined if no device is configured. */
   settings: DeviceSettings | undefined
   /** Deadline of the next poll; Infinity if no device is polling. */
   deadline = Number.POSITIVE_INFINITY
-  /** A synchronisation waits for the device's word. */
+  /** True while a synchronisation is waiting for the device's next poll. */
   awaited = false
-  /** Of the cluster's device: all nodes use one of the same name. */
+  /** The name of the cluster's quorum device. All nodes must use the same name. */
   name: string | undefined
   #pending: PendingRegistration | undefined
   readonly #host: DeviceHost
   readonly #log: (level: LogLevel, message: string) => void
-  /** Programs may try as often as they like. */
+  /** These logs are rate-limited, because clients may retry without limit. */
   readonly #disabled: RateLimitedLog
   readonly #otherName: RateLimitedLog
 
@@ -67,7 +67,7 @@ export class Device {
     return this.settings?.canOperate ?? true
   }
 
-  /** OK or an error at once; undefined when `pending` will be told. */
+  /** Registers a device. Returns the result, or undefined if it will be passed to `pending.answer` later. */
   register(pending: PendingRegistration): CsErrorCode | undefined {
     const { now } = this.#host
     if (!this.#canOperate) {
@@ -93,7 +93,7 @@ export class Device {
     return undefined
   }
 
-  /** The program that asked has gone. */
+  /** Cancels a pending registration after its client disconnected. */
   forget(pending: PendingRegistration): void {
     if (this.#pending === pending) this.#pending = undefined
   }
@@ -116,7 +116,7 @@ export class Device {
     return CsError.OK
   }
 
-  /** `current`: the poll names the ring of the last synchronisation. */
+  /** Handles a poll from the device. `current` is true if the poll refers to the most recently synchronised ring. */
   poll(name: string, castVote: boolean, current: boolean): CsErrorCode {
     if (!this.#canOperate) return CsError.ACCESS
     if (!this.registered) return CsError.NOT_EXIST
@@ -153,7 +153,7 @@ export class Device {
     this.#log('info', `waiting for quorum device ${this.name ?? ''} poll (but maximum for ${timeout} ms)`)
   }
 
-  /** The deadline has passed without a poll. */
+  /** Withdraws the device's vote after its poll timed out. */
   pollOverdue(): void {
     this.deadline = Number.POSITIVE_INFINITY
     this.#stopWaiting()
@@ -164,7 +164,7 @@ export class Device {
     this.#host.sendNodeInfo()
   }
 
-  /** A registration or its end, in total order. */
+  /** Handles a register or unregister message, delivered in total order. */
   registrationReceived(origin: number, { register, name }: QdeviceReg): void {
     const { state } = this.#host
     this.#log('debug', `Received qdevice op ${register ? 1 : 0} req from node ${origin} [${name}]`)
@@ -188,7 +188,7 @@ export class Device {
   }
 
   #ownRegistration(name: string): void {
-    // What is sent in each synchronisation comes back here, too.
+    // The registration that is rebroadcast in each synchronisation also arrives here, and is ignored.
     const pending = this.#pending
     if (this.registered || pending === undefined) return
     this.#pending = undefined
@@ -199,7 +199,8 @@ export class Device {
       return
     }
     this.#host.state.setFlag(NodeFlag.QDEVICE_REGISTERED, true)
-    // Both may be delivered in the next ring. A C daemon aborts on a device's record from a node that it does not know.
+    // Send the node info first: both may be delivered in the next ring, and a C daemon aborts on device info from an
+    // unknown node.
     this.#host.sendNodeInfo()
     this.#host.sendDeviceInfo()
     pending.answer(CsError.OK)

@@ -1,6 +1,6 @@
-// The requests of programs to the votequorum service (IPC name `votequorum`; spec: services 4.1, 4.5). In: requests as
-// bytes, changes in the service. Out: responses and events as bytes. They are served during a synchronisation as well,
-// because the quorum device must vote then.
+// Handles client requests to the votequorum service (IPC name `votequorum`; spec: services 4.1, 4.5). In: requests as
+// bytes, and changes in the service. Out: responses and events as bytes. Requests are also served during
+// synchronisation, because the quorum device must vote then.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import { TrackFlag } from '../../../base/wire/quorum-ipc.js'
@@ -33,23 +33,23 @@ import type { Device, PendingRegistration } from './device.js'
 import type { VoteState } from './state.js'
 
 const NOTHING = new Uint8Array(0)
-/** State of the device's own entry among the nodes: C nodes never set one. */
+/** The state of the quorum device's entry in the node list. The C daemon never sets one, so it is 0. */
 const DEVICE_STATE = 0
 
-/** What the library looks at, and asks, in the service. */
+/** The state and operations of the votequorum service that client requests use. */
 export interface VotequorumHost {
   readonly state: VoteState
   readonly device: Device
   readonly ring: RingIdentity
   readonly lastManStanding: boolean
-  /** `pid`: of the program that wants it. */
+  /** Changes the expected votes. `pid` identifies the requesting client for the log. */
   setExpected(expected: number, pid: number): CsErrorCode
   setVotes(nodeId: number, votes: number, pid: number): CsErrorCode
 }
 
 interface Program {
   readonly client: Client
-  /** Undefined while it does not track. */
+  /** The client's tracking context, or undefined if it is not tracking. */
   context: TrackContext | undefined
   registration: PendingRegistration | undefined
 }
@@ -115,7 +115,7 @@ export class VotequorumLibrary implements LibraryInterface {
     this.#programs.delete(client)
   }
 
-  /** A ring stands, and its nodes are telling each other their votes. */
+  /** Notifies trackers of a new ring, while its nodes are still exchanging votes. */
   membershipChanged(): void {
     for (const { client, context } of this.#trackers) if (context !== undefined) this.#tellNodeList(client, context)
   }
@@ -138,7 +138,9 @@ export class VotequorumLibrary implements LibraryInterface {
     client.respond(this.#bytes, 0, writeVotequorumInfo(error, info, this.#bytes))
   }
 
-  /** The device is seen from the node asked for, features and quorum are always those of this node. */
+  /**
+   * Returns a node's vote information. Device flags come from that node; features and quorum come from the local node.
+   */
   #info(nodeId: number): VotequorumInfo | undefined {
     const { state, device, lastManStanding } = this.#host
     const node = state.find(nodeId)
@@ -168,7 +170,10 @@ export class VotequorumLibrary implements LibraryInterface {
     }
   }
 
-  /** What there is comes before the answer, also when the program tracks already and is told so. */
+  /**
+   * Starts tracking. The current state is sent before the response, even if the client is already tracking and gets
+   * EXIST.
+   */
   #trackStart(client: Client, flags: number, context: TrackContext): CsErrorCode {
     const program = this.#programs.get(client)
     if (program === undefined) return CsError.BAD_HANDLE
@@ -192,7 +197,7 @@ export class VotequorumLibrary implements LibraryInterface {
     return CsError.OK
   }
 
-  /** Answered when the registration has come back from the cluster. */
+  /** Registers a quorum device. The response is sent once the cluster has delivered the registration. */
   #register(client: Client, name: string): void {
     const program = this.#programs.get(client)
     if (program === undefined) return

@@ -1,7 +1,7 @@
-// The votequorum service, service 5: in every synchronisation the nodes exchange their votes, and each node then
-// decides whether the members have quorum (spec: services 4). In: messages of the ring, the steps of the
-// synchronisation, changes of the configuration map, requests of programs, deadlines. Out: messages, reports to the
-// quorum service, events for programs, keys of the map. Times are in milliseconds and come from the caller.
+// The votequorum service (service 5). In every synchronisation the nodes exchange their votes, and each node then
+// decides whether the membership is quorate (spec: services 4). In: ring messages, synchronisation steps, cmap changes,
+// client requests and deadlines. Out: messages, reports to the quorum service, client events and cmap keys. Times are
+// in milliseconds and come from the caller.
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogLevel, LogSink } from '../../../base/log-types.js'
@@ -47,14 +47,14 @@ import {
 } from './settings.js'
 import { NodeState, VoteState } from './state.js'
 
-/** The configuration and its status, as the part that reloads it writes them. */
+/** The cmap keys in which a configuration reload publishes its progress and result. */
 const RELOAD_KEY = 'config.totemconfig_reload_in_progress'
 const RELOAD_STATUS_KEY = 'config.reload_status'
 const CANCEL_KEY = 'quorum.cancel_wait_for_all'
 
-/** Where the highest expected votes ever are kept from one start to the next. */
+/** Persistent storage for the highest expected votes ever seen. */
 export interface TrackingStore {
-  /** What was stored; 0 at the first start. */
+  /** The stored value; 0 at the first start. */
   readonly barrier: number
   write(barrier: number): void
 }
@@ -64,9 +64,9 @@ export interface VotequorumServiceOptions {
   readonly map: LiveMap
   readonly log: LogSink
   readonly now: () => number
-  /** Of the quorum service: what it tells the world. */
+  /** Passes the quorum decision to the quorum service, which publishes it. */
   readonly report: (view: QuorumView) => void
-  /** Left out: nothing is remembered. */
+  /** Storage for expected_votes_tracking. If omitted, nothing persists across restarts. */
   readonly tracking?: TrackingStore | undefined
 }
 
@@ -87,11 +87,11 @@ export class VotequorumService implements Service {
   readonly #log: (level: LogLevel, message: string) => void
   #lastManStanding: boolean
   #ring: RingIdentity = NO_RING
-  /** When the nodes that are here become all there are; Infinity when that is not planned. */
+  /** When last_man_standing lowers the expected votes to the current membership; Infinity if that is not scheduled. */
   #windowDeadline = Number.POSITIVE_INFINITY
-  /** Shares of this synchronisation that have been sent. */
+  /** The number of this synchronisation's messages that have been sent. */
   #sharesSent = 0
-  /** This node's barrier stands behind everything that belongs to the synchronisation. */
+  /** True once all of this node's synchronisation messages are queued, ahead of its barrier. */
   #shareComplete = true
   #readingMap = false
   /** A member has left that is no longer in the nodelist. */
@@ -159,18 +159,18 @@ export class VotequorumService implements Service {
     return this.#options.now()
   }
 
-  /** As the node last reported them, or as configured if it has not been a member. */
+  /** Returns a node's votes as it last reported them, or as configured if it has never been a member. */
   votesOf(nodeId: number): number {
     return this.state.find(nodeId)?.votes ?? listedVotes(this.#options.map, nodeId)
   }
 
-  /** The node is about to look for others: its votes are the first thing that its first ring hears. */
+  /** Queues this node's votes as the first message of its first ring. */
   start(): void {
     this.state.recalculate(false, false)
     this.#options.port.sendInSync(this.#bytes, 0, this.#writeNodeInfo())
   }
 
-  /** When `expire` is wanted, in ms. */
+  /** Returns when `expire` is next due, in ms. */
   nextDeadline(): number {
     return Math.min(this.#windowDeadline, this.device.deadline)
   }
@@ -194,7 +194,7 @@ export class VotequorumService implements Service {
     return !this.#leaving || this.state.us.state === NodeState.LEAVING
   }
 
-  // What programs ask for, beyond looking (library.ts).
+  // ---- client requests that change state (library.ts) ----
 
   setExpected(expected: number, pid: number): CsErrorCode {
     if (expected > VOTES_MAX) return CsError.INVALID_PARAM
@@ -213,7 +213,7 @@ export class VotequorumService implements Service {
     return CsError.OK
   }
 
-  /** Node id 0 is the quorum device. */
+  /** Changes a node's votes. Node id 0 is the quorum device. */
   setVotes(nodeId: number, votes: number, pid: number): CsErrorCode {
     const { state } = this
     const before = state.votesOf(nodeId)
@@ -237,7 +237,7 @@ export class VotequorumService implements Service {
     if (before !== after) this.#log('notice', `${what} changed from ${before} to ${after} by ${who}`)
   }
 
-  // What is sent.
+  // ---- sending ----
 
   sendNodeInfo(): void {
     this.#send(this.#writeNodeInfo())
@@ -274,14 +274,14 @@ export class VotequorumService implements Service {
     return writeNodeInfo(info, this.#bytes, 0, this.#options.port.littleEndian)
   }
 
-  /** As part of the synchronisation while this node's share of it goes on; what comes later waits for its end. */
+  /** Sends a message as part of the synchronisation if this node's part is still open, or else after it completes. */
   #send(length: number): void {
     const { port } = this.#options
     if (this.state.synchronising && !this.#shareComplete && port.sendInSync(this.#bytes, 0, length)) return
     port.sendSurely(this.#bytes, 0, length)
   }
 
-  // Synchronisation.
+  // ---- synchronisation ----
 
   #syncBegins(members: readonly number[], ring: RingIdentity): void {
     const { state } = this
@@ -313,7 +313,7 @@ export class VotequorumService implements Service {
     return members <= quorum && tieBreaker.kind !== 'none' && lowestPresent
   }
 
-  /** False while something does not fit the queue, or the device has not voted yet. */
+  /** Sends this node's votes. Returns false while the queue is full or the quorum device has not voted yet. */
   #share(): boolean {
     if (this.#shareComplete) return true
     const { port } = this.#options
@@ -338,8 +338,8 @@ export class VotequorumService implements Service {
     this.state.recalculate(false, false)
     this.#report()
     this.state.synchronising = false
-    // A node that was taken out of the list while it was here has kept the expected votes up. A part that has lost
-    // quorum must not find it again by that: those who were taken out may run on, and have it.
+    // A node that was removed from the nodelist while still a member has kept the expected votes high. Lower them only
+    // while quorate: otherwise this partition could regain quorum while the removed nodes are also quorate.
     if (!this.#unlistedLeft || !this.state.quorate) return
     this.#unlistedLeft = false
     this.#readAgain(true)
@@ -351,7 +351,7 @@ export class VotequorumService implements Service {
     this.library.quorumChanged()
   }
 
-  // Messages.
+  // ---- messages ----
 
   #receiveNodeInfo(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const info = this.#info
@@ -390,7 +390,7 @@ export class VotequorumService implements Service {
     const memberQuorate = (info.flags & NodeFlag.QUORATE) !== 0
     let allowDecrease = leaving
     node.votes = info.votes
-    // What this node says of itself comes back late; its own flags have never been anything else than true.
+    // This node's own message arrives with a delay, so keep its local flags, which are always current.
     if (node !== us) node.flags = info.flags
     node.state = leaving ? NodeState.LEAVING : NodeState.MEMBER
     if (!state.quorate && memberQuorate) {
@@ -417,7 +417,7 @@ export class VotequorumService implements Service {
     if (state.waitForAll && memberQuorate && (info.flags & NodeFlag.WFA_STATUS) === 0) state.setWaiting(false)
   }
 
-  /** With expected_votes_tracking they never fall below the highest value that there was. */
+  /** With expected_votes_tracking, raises the expected votes to the highest value ever seen. */
   #tracked(expected: number): number {
     return this.state.tracking ? Math.max(expected, this.state.trackingBarrier) : expected
   }
@@ -429,7 +429,7 @@ export class VotequorumService implements Service {
     this.#log('debug', `got reconfigure message from cluster node ${origin} for ${message.nodeId}`)
     switch (message.param) {
       case ReconfigureParam.EXPECTED_VOTES:
-        // This node has told of its own request when it came.
+        // A local request was already logged when it was made.
         if (origin !== state.us.nodeId) {
           this.#tellChange('Expected votes', state.us.expected, this.#tracked(message.value), `node ${origin}`)
         }
@@ -455,7 +455,7 @@ export class VotequorumService implements Service {
     }
   }
 
-  // Configuration.
+  // ---- configuration ----
 
   #readAtStart(): void {
     const { map, log } = this.#options
@@ -481,7 +481,7 @@ export class VotequorumService implements Service {
 
   #mapChanged(key: string): void {
     const { map } = this.#options
-    // Our own writes under quorum. come back here.
+    // Ignore this service's own writes to `quorum.` keys, and changes made during a reload.
     if (this.#readingMap || map.getNumber(RELOAD_KEY, 'u8') === 1) return
     if (key === RELOAD_KEY && map.get(RELOAD_STATUS_KEY)?.value !== CsError.OK) return
     if ((map.getNumber(CANCEL_KEY, 'u8') ?? 0) >= 1) {

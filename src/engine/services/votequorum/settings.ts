@@ -1,6 +1,5 @@
-// The vote settings in the configuration (spec: services 4.3). In: the configuration map. Out: settings, or an error.
-// An error stops the daemon at the start; at run time the old settings remain. Contradicting features are disabled.
-// Must not know: the members, how votes are counted.
+// Reads the votequorum settings (spec: services 4.3). In: the configuration map. Out: settings, or an error. At startup
+// an error stops the daemon; at run time the old settings stay in effect. Conflicting features are disabled.
 
 import type { LogLevel } from '../../../base/log-types.js'
 import type { LiveMap } from '../cmap/live-map.js'
@@ -10,13 +9,13 @@ export type TieBreakerKind = 'none' | 'lowest' | 'highest' | 'list'
 /** The tie-breaker: which node decides if exactly half of the votes are present. */
 export interface TieBreaker {
   readonly kind: TieBreakerKind
-  /** For `list`: in order of preference. */
+  /** For kind `list`, the node ids in order of preference. */
   readonly nodes: readonly number[]
 }
 
-/** What is read once, at start. Programs cannot write these keys while the daemon runs. */
+/** The settings that are read only at startup. Clients cannot write these keys while the daemon runs. */
 export interface Features {
-  /** Undefined when not given: then as two_node. */
+  /** The wait_for_all setting. If undefined, it defaults to the value of two_node. */
   readonly waitForAll: boolean | undefined
   readonly lastManStanding: boolean
   readonly lastManStandingWindowMs: number
@@ -29,14 +28,14 @@ export interface DeviceSettings {
   readonly votes: number
   readonly timeoutMs: number
   readonly syncTimeoutMs: number
-  /** False where the rest of the configuration does not go with a device: programs cannot register one. */
+  /** False if other settings conflict with a quorum device, in which case clients cannot register one. */
   readonly canOperate: boolean
 }
 
 export interface VoteSettings {
-  /** Of this node. */
+  /** This node's votes. */
   readonly votes: number
-  /** Of the whole cluster, as far as this node knows. */
+  /** The expected votes of the whole cluster, according to this node's configuration. */
   readonly expected: number
   readonly twoNode: boolean
   readonly waitForAll: boolean
@@ -46,17 +45,17 @@ export interface VoteSettings {
 
 export type SettingsResult =
   | { readonly ok: true; readonly settings: VoteSettings }
-  /** `error` in the words of the C daemon. */
+  /** `error` uses the C daemon's wording. */
   | { readonly ok: false; readonly error: string }
 
-/** What the evaluation needs to know besides the map. */
+/** The inputs to `readSettings` besides the map. */
 export interface SettingsContext {
   readonly features: Features
-  /** Has the daemon been started with other settings before: contradictions are logged instead of ending it. */
+  /** True if the daemon is already running, so conflicts are logged instead of being fatal. */
   readonly running: boolean
-  /** Highest expected votes ever, where that is tracked; else 0. */
+  /** The highest expected votes ever seen, or 0 if they are not tracked. */
   readonly trackingBarrier: number
-  /** A program has registered a device. */
+  /** True if a client has registered a quorum device. */
   readonly deviceRegistered: boolean
   readonly log: (level: LogLevel, message: string) => void
 }
@@ -76,7 +75,7 @@ const LAST_MAN_STANDING_WINDOW_MS = 10_000
 const DEVICE_TIMEOUT_MS = 10_000
 const DEVICE_SYNC_TIMEOUT_MS = 30_000
 const NODE_VOTES = 1
-/** Fewer votes than these beside those of a device are no cluster. */
+/** The minimum number of expected votes that must come from nodes rather than the quorum device. */
 const VOTES_BESIDE_DEVICE_MIN = 2
 const NO_TIE_BREAKER: TieBreaker = { kind: 'none', nodes: [] }
 
@@ -95,7 +94,7 @@ export function readFeatures(map: LiveMap, log: SettingsContext['log']): Feature
   }
 }
 
-/** The settings that the map says now, in the order of evaluation of the C daemon. */
+/** Reads the current settings from the map, evaluating them in the same order as the C daemon. */
 export function readSettings(map: LiveMap, context: SettingsContext): SettingsResult {
   const { features, running, log } = context
   const nodes = readNodeList(map)
@@ -173,7 +172,7 @@ export function readSettings(map: LiveMap, context: SettingsContext): SettingsRe
     deviceVotes = nodes.count - 1
     expected = nodes.count + deviceVotes
   }
-  // The C daemon takes what it remembers instead of what is configured. Its manual says minimum, which is safe too.
+  // The C daemon replaces the configured value with the stored one. Its manual describes a minimum, which is also safe.
   if (features.tracking) expected = Math.max(expected, context.trackingBarrier)
   log(
     'debug',
@@ -208,11 +207,11 @@ interface NodeListVotes {
   readonly count: number
   readonly sum: number
   readonly own: number
-  /** Every node has one vote. */
+  /** True if every node has exactly one vote. */
   readonly equal: boolean
 }
 
-/** Undefined without a node list that has this node in it. */
+/** Sums the votes in the nodelist. Returns undefined if there is no nodelist that contains this node. */
 function readNodeList(map: LiveMap): NodeListVotes | undefined {
   const position = map.getNumber('nodelist.local_node_pos', 'u32')
   if (position === undefined) return undefined
@@ -229,13 +228,13 @@ function readNodeList(map: LiveMap): NodeListVotes | undefined {
   return { count: positions.size, sum, own, equal }
 }
 
-/** Undefined where the list does not say the id of every node. */
+/** Returns the node ids in the nodelist, or undefined if it is empty or any node lacks an id. */
 export function listedNodeIds(map: LiveMap): number[] | undefined {
   const ids = [...nodePositions(map)].map(name => map.getNumber(`${NODE_PREFIX}${name}.nodeid`, 'u32') ?? 0)
   return ids.length === 0 || ids.includes(0) ? undefined : ids
 }
 
-/** The configured votes of a node; one if the nodelist does not say. */
+/** Returns a node's configured votes, which default to 1. */
 export function listedVotes(map: LiveMap, nodeId: number): number {
   for (const name of nodePositions(map)) {
     if (map.getNumber(`${NODE_PREFIX}${name}.nodeid`, 'u32') !== nodeId) continue

@@ -1,13 +1,13 @@
-// Counts the votes of the members and decides about quorum (spec: services 4.4). In: the records of the nodes, which
-// the service sets from messages and configuration changes. Out: the decision, and events through an output. Must not
-// know: messages, timers, where settings come from.
+// Counts the members' votes and decides whether they are quorate (spec: services 4.4). In: node records, which the
+// service updates from messages and configuration changes. Out: the decision, and events through VoteStateOutput. It
+// has no messages or timers, and does not read the configuration.
 
 import type { LogLevel } from '../../../base/log-types.js'
 import { NodeFlag, QDEVICE_NODE_ID } from '../../../base/wire/votequorum.js'
 import { VOTEQUORUM_NODES_MAX } from '../../../base/wire/votequorum-ipc.js'
 import type { TieBreaker } from './settings.js'
 
-/** States of a node, as programs see them. */
+/** The states of a node, as reported to clients. */
 export const NodeState = { MEMBER: 1, DEAD: 2, LEAVING: 3 } as const
 export type NodeStateCode = (typeof NodeState)[keyof typeof NodeState]
 
@@ -16,7 +16,7 @@ export interface NodeRecord {
   state: NodeStateCode
   votes: number
   expected: number
-  /** Bits of NodeFlag. */
+  /** A mask of NodeFlag bits. */
   flags: number
 }
 
@@ -24,21 +24,21 @@ export interface VoteStateOutput {
   log(level: LogLevel, message: string): void
   /** This node's expected votes have grown with the cluster. */
   expectedVotesChanged(expected: number): void
-  /** The answer has changed while no synchronisation runs. */
+  /** Called when the quorate state changes outside a synchronisation. */
   quorateChanged(): void
   trackingBarrierChanged(barrier: number): void
   waitForAllStatusChanged(waiting: boolean): void
-  /** While quorate: the ends of the membership by id. */
+  /** Called while quorate with the lowest and highest node id in the membership. */
   extremesChanged(lowest: number, highest: number): void
 }
 
-/** Two nodes, or a node and what is left of the other, count as two_node's pair. */
+/** two_node applies while there are at most this many members, counting a voting quorum device. */
 const TWO_NODES = 2
 
 export class VoteState {
-  /** Own record; it is in `nodes`, too. */
+  /** This node's record, which is also in `nodes`. */
   readonly us: NodeRecord
-  /** Known nodes, dead ones included, in the order that programs see. */
+  /** All known nodes, including dead ones, in the order that is reported to clients. */
   readonly nodes: NodeRecord[]
   /** Votes of the quorum device, whether it casts them or not. */
   deviceVotes = 0
@@ -50,14 +50,14 @@ export class VoteState {
   allowDownscale = false
   tracking = false
   masterWins = false
-  /** A vote that a program or the configuration asked for: downscaling does not go below. */
+  /** The expected votes set by a client or the configuration. allow_downscale never goes below this value. */
   barrier = 0
-  /** The highest expected votes ever, where that is tracked. */
+  /** The highest expected votes ever seen, if tracking is enabled. */
   trackingBarrier = 0
-  /** Members of the ring, and of the one before. */
+  /** The members of the current ring and of the previous ring. */
   members: readonly number[] = []
   previousMembers: readonly number[] = []
-  /** A synchronisation runs: answers are for later. */
+  /** True during a synchronisation, when quorum changes are not reported until it completes. */
   synchronising = false
   readonly #output: VoteStateOutput
   #waiting = false
@@ -84,8 +84,8 @@ export class VoteState {
   }
 
   /**
-   * A node that was not known. It goes before the first one with a higher id; when there is none, before the last:
-   * programs of C clusters see this order.
+   * Adds a new node before the first one with a higher id or, if there is none, before the last entry. The C daemon
+   * reports nodes to clients in this order.
    */
   add(nodeId: number): NodeRecord {
     const node: NodeRecord = { nodeId, state: NodeState.MEMBER, votes: 0, expected: 0, flags: 0 }
@@ -99,7 +99,7 @@ export class VoteState {
     return nodeId === QDEVICE_NODE_ID ? this.deviceVotes : this.find(nodeId)?.votes
   }
 
-  /** Of a known node, or of the device; any other has none to set. */
+  /** Sets the votes of a known node or of the quorum device. An unknown node is ignored. */
   setVotesOf(nodeId: number, votes: number): void {
     const node = this.find(nodeId)
     if (nodeId === QDEVICE_NODE_ID) this.deviceVotes = votes
@@ -118,7 +118,7 @@ export class VoteState {
     return (this.us.flags & bit) !== 0
   }
 
-  /** Nothing is decided before everybody has been seen. */
+  /** True while wait_for_all withholds quorum until all nodes have been seen. */
   get waiting(): boolean {
     return this.#waiting
   }
@@ -130,7 +130,7 @@ export class VoteState {
     this.#output.waitForAllStatusChanged(waiting)
   }
 
-  /** For the whole cluster, from now on. */
+  /** Sets the expected votes of every current member. */
   setExpectedOfMembers(expected: number): void {
     for (const node of this.nodes) if (node.state === NodeState.MEMBER) node.expected = expected
   }
@@ -150,8 +150,8 @@ export class VoteState {
   }
 
   /**
-   * What the quorum would be. `maxExpected` other than 0 takes the place of what the members expect. The quorum falls
-   * only with `allowDecrease`.
+   * Calculates the quorum without applying it. A non-zero `maxExpected` replaces the members' expected votes. The
+   * quorum can decrease only if `allowDecrease` is true.
    */
   calculate(
     allowDecrease: boolean,
@@ -185,7 +185,7 @@ export class VoteState {
     return kind === 'none' ? undefined : (kind === 'lowest' ? this.#lowest : this.#highest) || undefined
   }
 
-  /** After any change. `byNodes`: what is here now is all there is. */
+  /** Recalculates quorum after any change. With `byNodes`, the expected votes become the current member count. */
   recalculate(allowDecrease: boolean, byNodes: boolean): void {
     const total = this.totalVotes(true)
     const { us } = this
@@ -260,14 +260,14 @@ export class VoteState {
       case 'list':
         for (const node of this.tieBreaker.nodes) {
           if (this.members.includes(node)) return true
-          // The one that would decide is in another part.
+          // The preferred tie-breaker node is in another partition.
           if (this.previousMembers.includes(node)) return false
         }
         return false
     }
   }
 
-  /** The lowest node of the last quorate membership is here. */
+  /** Whether the lowest node id of the last quorate membership is still a member. */
   get lowestPresent(): boolean {
     return this.isMember(this.#lowest)
   }
@@ -285,7 +285,7 @@ export class VoteState {
   }
 }
 
-/** More than half. */
+/** Returns the smallest number that is more than half of `votes`. */
 function majority(votes: number): number {
   return Math.floor((votes + 2) / 2)
 }

@@ -1,8 +1,7 @@
-// The votequorum service on rings of 1.4, where it has messages and rules of its own (spec: legacy 9.5): each node
-// tells its votes at every change of the ring, outside the synchronisation, and there are no quorum devices. Of
-// the later features only wait_for_all exists, which needs no message. In: messages of the ring, configuration changes,
-// the configuration map, requests of programs. Out: messages, reports to the quorum service, events for programs.
-// Counting is the same as in 3.x (state.ts).
+// The votequorum service for 1.4 rings, which has its own messages and rules (spec: legacy 9.5). Each node announces
+// its votes at every ring change, outside the synchronisation, and there are no quorum devices. The only later feature
+// is wait_for_all, which needs no message. In: ring messages, configuration changes, the configuration map and client
+// requests. Out: messages, reports to the quorum service, and client events. Votes are counted as in 3.x (state.ts).
 
 import { CsError, type CsErrorCode } from '../../../base/cs-errors.js'
 import type { LogLevel } from '../../../base/log-types.js'
@@ -31,13 +30,13 @@ import { RuntimeKeys } from './runtime-keys.js'
 import type { VotequorumServiceOptions } from './service.js'
 import { NodeState, VoteState } from './state.js'
 
-/** Of a cluster whose configuration does not say: no smaller one has quorum. */
+/** The default expected votes, high enough that an unconfigured cluster is not quorate. */
 const EXPECTED_VOTES = 1024
 const NODE_VOTES = 1
 const CANCEL_KEY = 'quorum.cancel_wait_for_all'
 
 export interface Votequorum7Options extends Omit<VotequorumServiceOptions, 'tracking' | 'now'> {
-  /** Another node has ordered this one to end. */
+  /** Called when another node kills this one. */
   readonly killed: (reason: string) => void
 }
 
@@ -55,7 +54,7 @@ export class Votequorum7Service implements Service {
   readonly #log: (level: LogLevel, message: string) => void
   readonly #bytes = new Uint8Array(VOTES_INFO_LENGTH)
   #ring: RingIdentity = { nodeId: 0, seq: 0 }
-  /** This node has not been in a ring with others. */
+  /** True until this node has been in a ring with other nodes. */
   #first = true
 
   constructor(options: Votequorum7Options) {
@@ -108,7 +107,7 @@ export class Votequorum7Service implements Service {
     return this.#ring
   }
 
-  /** The node is about to look for others. */
+  /** Queues this node's votes as the first message of its first ring. */
   start(): void {
     this.state.recalculate(false, false)
     this.#options.port.sendInSync(this.#bytes, 0, this.#writeInfo())
@@ -208,7 +207,7 @@ export class Votequorum7Service implements Service {
     this.state.twoNode = map.getNumber('quorum.two_node', 'u8') === 1
   }
 
-  /** Affects this node only: 1.4 has no message for it. */
+  /** Cancels wait_for_all on this node only, because 1.4 has no message for it. */
   #cancelWaiting(): void {
     this.#options.map.set(CANCEL_KEY, { type: 'u8', value: 0 })
     this.#log('info', `wait_for_all_status reset by user on node ${this.state.us.nodeId}.`)
@@ -222,7 +221,7 @@ export class Votequorum7Service implements Service {
     this.#readMap()
     const { us } = this.state
     const wanted = { votes: us.votes, expected: us.expected }
-    // The new values hold when they come back, as on the other nodes.
+    // Keep the old values for now. The new ones take effect when their messages are delivered, as on the other nodes.
     us.votes = votes
     us.expected = expected
     if (wanted.votes !== votes) {
@@ -245,7 +244,7 @@ export class Votequorum7Service implements Service {
   }
 }
 
-/** Programs cannot register a device, so nothing is ever to be sent for one. */
+/** No-op device callbacks, because clients cannot register a quorum device on a 1.4 ring. */
 const NO_DEVICE = {
   sendNodeInfo() {},
   sendDeviceInfo() {},
@@ -255,7 +254,7 @@ const NO_DEVICE = {
   deviceHeard() {},
 }
 
-/** Whether the members have that quorum: changes that would take it from them are refused. */
+/** Whether the current members would reach this quorum. Changes that would make them lose quorum are rejected. */
 function isReachable({ quorum, total }: { readonly quorum: number; readonly total: number }): boolean {
   return quorum >= Math.floor(total / 2) && quorum <= total
 }

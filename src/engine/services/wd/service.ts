@@ -1,7 +1,7 @@
-// The watchdog, service 7: checks that the programs that registered a resource still update
+// The watchdog service (service 7). It checks that clients that registered a resource keep updating
 // resources.*.NAME.last_updated, and logs once when one stops (spec: services 8.3, config 18.2). In: the map, the
-// host's clock, time. Out: log lines. Watchdog devices are not supported, and nothing is rebooted: the log names the
-// recovery action of the resource.
+// host's clock and the time. Out: log lines. Watchdog devices are not supported and nothing is rebooted; the log only
+// names the resource's recovery action.
 
 import type { LogSink } from '../../../base/log-types.js'
 import { SERVICE_DISPLAY_NAMES, ServiceId } from '../../../base/wire/service.js'
@@ -15,27 +15,27 @@ const TIMEOUT_DEFAULT_S = 6
 const TIMEOUT_MIN_S = 2
 const TIMEOUT_MAX_S = 120
 
-/** How often a resource is looked at unless it says otherwise, ms. */
+/** The default interval between checks of a resource, in ms. */
 const POLL_DEFAULT_MS = 6000
 const POLL_MIN_MS = 500n
 const POLL_MAX_MS = 120_000n
-/** Before a resource is looked at for the first time it has two periods, and this much at least. */
+/** The grace period before a resource's first check: two poll periods, and at least FIRST_MIN_MS. */
 const FIRST_PERIODS = 2
 const FIRST_MIN_MS = 6000
-/** Periods after which a resource that did not speak has failed. */
+/** A resource has failed if it has not been updated for this many poll periods. */
 const SILENT_PERIODS = 1.5
 const NS_PER_MS = 1e6
-/** Resources that are looked at; more than any host has programs that ask for it. */
+/** The maximum number of watched resources, far more than any host needs. */
 export const WATCHED_MAX = 1024
 
 const STATE_KEY = /^(resources\.(?:process|system)\.([^.]+)\.)state$/
-/** Readings, which change all the time. Any other key of a failed resource gives it another chance. */
+/** Keys that change with every sample. A change to any other key of a failed resource restarts its checks. */
 const READING_KEY = /\.(?:last_updated|current)$/
 
 export interface WdServiceOptions {
   readonly map: LiveMap
   readonly log: LogSink
-  /** Left out: how old anything is cannot be known, only what is said to have failed has. */
+  /** The host's clock. If omitted, stale resources cannot be detected, and only an explicit failed state counts. */
   readonly readings?: HostReadings | undefined
 }
 
@@ -43,7 +43,7 @@ interface Resource {
   readonly name: string
   readonly prefix: string
   readonly recovery: string
-  /** -Infinity: the time until the first look begins with the next `expire`. Infinity: it has failed. */
+  /** The time of the next check: -Infinity starts the grace period at the next `expire`, and Infinity means failed. */
   checkAt: number
   failed: boolean
 }
@@ -108,7 +108,7 @@ export class WdService implements Service {
     if (resource?.failed) resource.checkAt = Number.NEGATIVE_INFINITY
   }
 
-  /** Looks at a resource from now on, if this is the key of its state. */
+  /** Starts watching a resource if `key` is its state key. */
   #watch(key: string): void {
     const { map, log } = this.#options
     const match = STATE_KEY.exec(key)
