@@ -20,7 +20,7 @@ import { type HostInfo, type HostInterface, matchInterface } from './localnode.j
 import { NO_LOCAL_NODE, PARSE_ERROR, type Settings } from './settings.js'
 import type { Transport, WireName } from './types.js'
 
-/** The correction of every file with a second ring on the wire of corosync 3, whatever its rrp_mode. */
+/** The advice for any file that configures a second ring with the corosync 3 protocol, regardless of rrp_mode. */
 export const ONE_RING =
   'a second ring is not supported: use one interface section, or a nodelist and "transport: knet", which has up to 8 links ("corosync --translate" writes such a file)'
 

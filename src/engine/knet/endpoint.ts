@@ -109,7 +109,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     return this.#sender.room
   }
 
-  // ---- peers and settings ----
+  // ---- peers and settings -------------------------------------------------------------------------------------------
 
   setPeers(now: number, peers: readonly KnetPeer[]): void {
     const hosts = new Map<number, KnetHost>()
@@ -152,7 +152,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#deadline = now
   }
 
-  // ---- keys and compression ----
+  // ---- keys and compression -----------------------------------------------------------------------------------------
 
   setCompression(compression: PacketCompression | undefined): void {
     this.#sender.compression = compression
@@ -176,7 +176,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#slots.cleanUp(now)
   }
 
-  // ---- sending ----
+  // ---- sending ------------------------------------------------------------------------------------------------------
 
   unicast(now: number, nodeId: number, buf: Uint8Array, off: number, len: number): boolean {
     const host = this.#hosts.get(nodeId)
@@ -251,7 +251,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     link.stats.tx_ping_bytes += this.#sender.end(PING_LENGTH, link.paths, 'ping')
   }
 
-  // ---- receiving ----
+  // ---- receiving ----------------------------------------------------------------------------------------------------
 
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     if (len === 0) return
@@ -443,7 +443,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     return false
   }
 
-  // ---- link state changes ----
+  // ---- link state changes -------------------------------------------------------------------------------------------
 
   /**
    * Schedules an early ping when an unreachable peer responds again. Flapping links are excluded, so that they do not
@@ -544,7 +544,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#options.log('info', 'KNET', `pmtud: Global data MTU changed to: ${room}`)
   }
 
-  // ---- timers ----
+  // ---- timers -------------------------------------------------------------------------------------------------------
 
   nextDeadline(): number {
     return this.#deadline
@@ -627,7 +627,7 @@ export class KnetEndpoint implements KnetEndpointApi {
     this.#rechoose()
   }
 
-  // ---- status and statistics ----
+  // ---- status and statistics ----------------------------------------------------------------------------------------
 
   hosts(): readonly KnetHostView[] {
     const ids = [this.#options.nodeId, ...this.#hosts.keys()].sort((a, b) => a - b)

@@ -1,8 +1,8 @@
-// The barrier between a configuration change and ordinary service (spec: totem 10, services 1.6, legacy 8): all members
-// agree on the list of services, then take one after the other through "everybody sends its share, everybody has got
-// all shares, activate". Rings of 1.4 may do the same with a fixed list before. In: configuration changes, messages of
-// groups `sync` and `syncv2`, the moment after each token. Out: messages, calls of the services' steps. Must not know:
-// what the services exchange.
+// The synchronisation barrier between a configuration change and normal service (spec: totem 10, services 1.6, legacy
+// 8). All members agree on the list of services. Then, for each service in turn, every node sends its state, waits for
+// all others at a barrier, and activates the service. 1.4 rings may first do the same with a fixed list. In:
+// configuration changes, messages of the groups `sync` and `syncv2`, and a call after each token. Out: messages, and
+// calls to the services' sync steps. It does not interpret the services' state.
 
 import type { LogSink } from '../../base/log-types.js'
 import type { SyncScheme } from '../../base/wire/service-wire.js'
@@ -24,28 +24,28 @@ import type { RingIdentity } from '../totem/types.js'
 import type { SyncService, SyncStats, SyncSteps } from './types.js'
 
 /**
- * `idle`: no ring to synchronise. `build`: service lists are coming in. `process`: the current service sends its
- * share, after each token. `barrier`: all has been sent, the others' barriers are awaited.
+ * `idle`: no synchronisation is running. `build`: collecting the members' service lists. `process`: the current service
+ * sends its state after each token. `barrier`: waiting for the other members' barrier messages.
  */
 export type SyncState = 'idle' | 'build' | 'process' | 'barrier'
 
 export interface SyncOutput {
   /** The byte order in which this node writes. */
   readonly littleEndian: boolean
-  /** Left out: that of 3.x. */
+  /** The synchronisation scheme. Defaults to that of corosync 3. */
   readonly scheme?: SyncScheme | undefined
-  /** What ring ids say of the representative besides its node id, where they do (SyncRing). */
+  /** Returns the representative's address, for protocol versions whose ring ids include it (SyncRing). */
   readonly ringAddressOf?: (nodeId: number) => Uint8Array | undefined
-  /** To group `sync`, or to `syncv2`; false when the queue has no room now. */
+  /** Sends a message to the group `sync`, or to `syncv2` if `v2` is set. Returns false if the queue is full. */
   send(buf: Uint8Array, off: number, len: number, v2: boolean): boolean
-  /** There is work to do after the next token. */
+  /** Requests the token, because there is work to do after its next visit. */
   requestToken(): void
-  /** All services are active: ordinary service begins. */
+  /** Called when all services are active and normal service resumes. */
   completed(): void
   readonly log: LogSink
 }
 
-/** A service that only others have: it is walked through without doing anything. */
+/** No-op steps for a service that only other nodes have. */
 const ABSENT: SyncSteps = {
   init() {},
   process: () => true,
@@ -57,7 +57,7 @@ const SCHEME: SyncScheme = { layout: SYNC_LAYOUT, ownGroup: false }
 
 interface Step {
   readonly service: SyncService
-  /** The nodes synchronise it together. */
+  /** True if the service is in the agreed list, so all nodes synchronise it together. */
   listed: boolean
 }
 
@@ -68,9 +68,12 @@ export class Synchronisation {
   readonly stats: SyncStats = { completed: 0, aborted: 0, oldRingMessages: 0, rejectedMessages: 0 }
   readonly #output: SyncOutput
   readonly #scheme: SyncScheme
-  /** Nodes say whether they take long lists: those of 3.x only, since others may be confused by it. */
+  /**
+   * Whether this node announces support for large CPG groups. Only the 3.x format does, as older nodes might misread
+   * it.
+   */
   readonly #tellsLongLists: boolean
-  /** Ascending by id, as every list of services here. */
+  /** The local services, sorted by id like every service list in this file. */
   readonly #local: SyncService[] = []
 
   #state: SyncState = 'idle'
@@ -79,24 +82,24 @@ export class Synchronisation {
   #members: readonly number[] = []
   #transitional: readonly number[] = []
   /**
-   * Per service that has not been activated since: who came along through every ring from its last activation on. A
-   * node that was away during a ring whose synchronisation did not finish has been away.
+   * For each service that has not been activated yet, the nodes that were in every transitional membership since its
+   * last activation. A node that missed a ring counts as having left, even if that ring's synchronisation was aborted.
    */
   readonly #alongSince = new Map<SyncService, readonly number[]>()
-  /** Members whose build message or barrier of the current step has come. */
+  /** The members whose build or barrier message for the current step has arrived. */
   readonly #marked = new Set<number>()
   #steps: Step[] = []
-  /** -1: the barrier before the first of a fixed list. */
+  /** The index of the current step; -1 is the barrier before the first service of a fixed list. */
   #index = 0
-  /** The services of the scheme's fixed list are being synchronised; lists are exchanged after that. */
+  /** True while the scheme's fixed list of services is being synchronised. Service lists are exchanged afterwards. */
   #fixed = false
-  /** All build messages of this ring said that their senders take long lists. */
+  /** True if every member's build message announced support for large CPG groups. */
   #longLists = true
-  /** The next opening message, which did not fit the queue. */
+  /** The next opening message, which is pending because the queue was full. */
   #unsent: Opening = 'nothing'
-  /** The current service has sent its share; only the barrier is missing. */
+  /** True once the current service has sent its state, and only the barrier message remains. */
   #shareSent = false
-  /** A member that synchronises in another way has been reported for this ring. */
+  /** True once a member with a different compatibility mode has been logged for this ring. */
   #strangerTold = false
 
   readonly #barrier = createBarrier()
@@ -110,7 +113,7 @@ export class Synchronisation {
     this.#bytes = new Uint8Array(serviceBuildLength(this.#scheme.layout))
   }
 
-  /** Adds a local service; before the first ring. */
+  /** Adds a local service. All services must be added before the first ring forms. */
   register(service: SyncService): void {
     this.#local.push(service)
     this.#local.sort((a, b) => a.id - b.id)
@@ -120,12 +123,12 @@ export class Synchronisation {
     return this.#state
   }
 
-  /** From the first change on, and from each later one, until synchronisation is complete. */
+  /** True from startup, and from each configuration change, until synchronisation is complete. */
   get running(): boolean {
     return this.#running
   }
 
-  /** The ring being or last synchronised. */
+  /** The ring that is being synchronised, or was synchronised last. */
   get ring(): RingIdentity {
     return this.#ring
   }
@@ -176,7 +179,7 @@ export class Synchronisation {
     const type = checkSyncMessage(buf, off, len, little, layout)
     if (type === SyncMessage.serviceBuild && readServiceBuild(buf, off, len, little, this.#build, layout)) {
       if (!this.#isCurrent(this.#build.ring, origin, 'service build')) return
-      // Whoever goes by the fixed list first sends its own list after everybody's last barrier.
+      // A node in the same mode sends its service list only after the fixed list's last barrier, so this one differs.
       if (this.#fixed) this.#reportStranger(origin)
       else this.#buildFrom(origin)
     } else if (type !== -1 && readBarrier(buf, off, len, little, this.#barrier, layout)) {
@@ -201,14 +204,17 @@ export class Synchronisation {
     return true
   }
 
-  /** A `determine`, or a barrier of the other group: without meaning where there is a fixed list, else a surprise. */
+  /**
+   * Handles a `determine` message or a barrier of the other group. It is ignored with a fixed list, and unexpected
+   * otherwise.
+   */
   #otherBarrier(origin: number): void {
     if (this.#scheme.first !== undefined) return
     if (this.#scheme.ownGroup) this.#reportStranger(origin)
     else this.stats.rejectedMessages++
   }
 
-  /** Such a ring is never synchronised (spec: legacy 8.2). */
+  /** Logs a member whose compatibility mode differs. Such a ring never completes synchronisation (spec: legacy 8.2). */
   #reportStranger(origin: number): void {
     if (this.#strangerTold) return
     this.#strangerTold = true
@@ -286,7 +292,7 @@ export class Synchronisation {
   }
 
   #enterProcess(): void {
-    // What only this node has needs no agreement.
+    // Services that only this node has are activated without a barrier.
     for (let step = this.#steps[this.#index]; step?.listed === false; step = this.#steps[++this.#index]) {
       step.service.sync.process(false)
       this.#activate(step.service)
@@ -296,7 +302,7 @@ export class Synchronisation {
       else this.#complete()
       return
     }
-    // Barriers that come from now on count, even those that are here before our own has been sent.
+    // From now on, count barrier messages even if they arrive before this node has sent its own.
     this.#marked.clear()
     this.#state = 'process'
     this.#shareSent = false
@@ -307,7 +313,7 @@ export class Synchronisation {
   #process(): void {
     const step = this.#steps[this.#index]
     if (!this.#shareSent) this.#shareSent = step === undefined || step.service.sync.process(this.#longLists)
-    // A full queue brings the token by itself, and who waits for something else must not keep it going round meanwhile.
+    // Do not request the token here: a full queue keeps it moving, and a service waiting for something else must not.
     if (this.#shareSent && this.#sendRingId(SyncMessage.barrier)) this.#state = 'barrier'
   }
 
@@ -322,15 +328,15 @@ export class Synchronisation {
   #abort(): void {
     if (this.#state === 'idle') return
     this.stats.aborted++
-    // The service in hand, whether it is still sending or already at its barrier. Those before it are active, those
-    // after it untouched.
+    // Abort only the current service, whether it is sending or at its barrier. Earlier ones are active, and later ones
+    // have not started.
     if (this.#state !== 'build') this.#steps[this.#index]?.service.sync.abort()
     this.#state = 'idle'
     this.#fixed = false
     this.#unsent = 'nothing'
   }
 
-  /** Sends the opening messages, as far as there is room. */
+  /** Sends as many of the pending opening messages as fit in the queue. */
   #open(): void {
     if (this.#unsent === 'determine' && this.#sendRingId(SyncMessage.determine)) this.#unsent = 'barrier'
     if (this.#unsent === 'barrier' && this.#sendRingId(SyncMessage.barrier)) this.#unsent = 'nothing'

@@ -1,43 +1,45 @@
-// What takes part in a synchronisation: the steps of a service, and what the barrier asks of the layers around it.
+// The interfaces of service synchronisation: the steps that each service implements, and the barrier's counters.
 
 import type { RingIdentity } from '../totem/types.js'
 
-/** A service's part. All members walk through the services in the same order (spec: totem 10, services 1.6). */
+/**
+ * A service's synchronisation steps. All members process the services in the same order (spec: totem 10, services 1.6).
+ */
 export interface SyncSteps {
   /**
-   * A new ring stands. `transitional`: those of its members that came along from this node's previous ring; empty on
-   * the very first ring. Whatever a round that was never finished has left behind is to be forgotten here.
+   * Called when a new ring is installed. `transitional` lists the members that come from this node's previous ring, and
+   * is empty for the first ring. The service must discard any state left by an unfinished round.
    */
   init(transitional: readonly number[], members: readonly number[], ring: RingIdentity): void
   /**
-   * Sends this node's share; false to be called again after the next token, when the queue was full. `longLists`: every
-   * member can take any number of members of a group at once; C nodes cannot.
+   * Sends this node's state. Returns false, for example if the queue is full, to be called again after the next token.
+   * `longLists` is true if every member supports CPG groups of any size, which C nodes do not.
    */
   process(longLists: boolean): boolean
-  /** Every member has sent its share and all of it has been delivered: the new state holds from here. */
+  /** Called when all members' state has been delivered. The new state takes effect now. */
   activate(): void
-  /** Another change came first: activate will not be called for this ring. */
+  /** Called when another configuration change interrupts the round. `activate` will not be called for this ring. */
   abort(): void
 }
 
 export interface SyncService {
-  /** Its number on the ring. */
+  /** The service's id on the wire. */
   readonly id: number
   readonly name: string
   readonly sync: SyncSteps
   /**
-   * False where only this node knows of it: it takes its steps without waiting for the others, and sends nothing. Left
-   * out: true.
+   * False for a service that only this node has: it runs its steps without a barrier and sends nothing. Defaults to
+   * true.
    */
   readonly listed?: boolean
 }
 
-/** Counters, all since start. */
+/** The synchronisation counters since startup. */
 export interface SyncStats {
   completed: number
   aborted: number
-  /** Messages of a ring that is gone; they come with every change. */
+  /** The number of messages discarded because they belong to an old ring, which is normal after a ring change. */
   oldRingMessages: number
-  /** Messages that are malformed or come from no member. */
+  /** The number of messages that were malformed or came from a non-member. */
   rejectedMessages: number
 }

@@ -1,19 +1,20 @@
-// Who has listed whom as failed, and in which order, while a ring is being formed (docs/internals/protocol.md). A node
-// that is listed answers by listing the other one, so only the first of two accusations shows a broken way. In: joins,
-// also those that come in COMMIT. Out: which accusations count.
+// Records which nodes listed which others as failed, and in what order, while a ring is forming
+// (docs/internals/protocol.md). A node that is listed as failed lists its accuser in return, so only the first of two
+// mutual accusations indicates a broken path. In: joins, including those received in COMMIT. Out: which accusations
+// count.
 
 import type { Join, Processor } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
 
-/** A node that has sent no join for this many intervals no longer upholds its failed list. */
+/** A node's failed list expires after this many join intervals without a join from it. */
 const UPHELD_JOINS = 3
 
 interface LastJoin {
-  /** Joins are counted as they come. */
+  /** The join's number in arrival order. */
   readonly number: number
   readonly at: number
   readonly hasNotes: boolean
-  /** Its failed list. Each entry has the number of the join that began to list it. */
+  /** The join's failed list. Each entry maps to the number of the first join that listed it. */
   readonly failed: ReadonlyMap<Processor, number>
 }
 
@@ -37,7 +38,7 @@ export class Accusations {
     this.#joins.set(systemFrom, { number, at: this.#environment.timers.now, hasNotes: notes !== undefined, failed })
   }
 
-  /** Two nodes list each other as failed, and `first` began it. */
+  /** Whether the two nodes list each other as failed, and `first` did so first. */
   accusedFirst(first: Processor, second: Processor): boolean {
     const { now, parameters } = this.#environment.timers
     const join = this.#joins.get(first)
@@ -46,8 +47,8 @@ export class Accusations {
   }
 
   /**
-   * A C daemon has repeated its failed list, and none in the list has listed the daemon. So the list is no answer to
-   * theirs: the daemon does not hear them, and has no other way to say so.
+   * Whether `sender` is a C daemon that has repeated its failed list while none of the listed nodes has listed it. The
+   * list is then not a response to theirs: the daemon cannot hear them, and has no other way to report that.
    */
   insists(sender: Processor): boolean {
     const join = this.#joins.get(sender)

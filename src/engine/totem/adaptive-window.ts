@@ -13,8 +13,8 @@ const FAST_BYTES_PER_MS = 25_000
 /** The window grows by this fraction per rotation: from 50 to 300 in 15 rotations. */
 const GROWTH = 1 / 8
 /**
- * After a loss, the window stays at or below half its size for this many rotations like the last, within these bounds.
- * A lost message delays delivery by about 7 rotations. A lost token stops the ring, and gets the longest pause.
+ * After a loss, the window is capped at half its size for this many rotations, within the bounds below. A lost message
+ * delays delivery by about 7 rotations. A lost token stalls the ring, and gets the longest pause.
  */
 const PAUSE_ROTATIONS = 200
 export const PAUSE_MIN_MS = 1000
@@ -23,17 +23,19 @@ export const PAUSE_MAX_MS = 10_000
 export type WindowTuning = Pick<TotemParameters, 'netMtu' | 'tokenRetransmitMs'>
 type TokenMarks = Pick<OrfToken, 'seq' | 'aru' | 'fcc'>
 
-/** How many messages a member may send in one visit if its ring has agreed on a window: as 17 of 50. */
+/**
+ * The messages that a member may send per token visit with an agreed window: about a third, like the default 17 of 50.
+ */
 export function visitShare(window: number): number {
   return Math.ceil(window / 3)
 }
 
 export class AdaptiveWindow {
-  /** Messages on the ring during one rotation. */
+  /** The current window: the number of messages that the whole ring may send in one rotation. */
   size: number
   readonly #min: number
   readonly #max: number
-  /** The limit that the last loss has set, and its end. */
+  /** The cap on the window after the last loss, and when it expires. */
   #ceiling: number
   #ceilingUntil = Number.NEGATIVE_INFINITY
   #wasLosing = false
@@ -65,7 +67,9 @@ export class AdaptiveWindow {
     this.#wasLosing = lostMessage || lostToken
   }
 
-  /** `isHeld`: the ring is idle, so the time until the next visit says nothing about its links. */
+  /**
+   * Records the end of a token visit. If `isHeld`, the ring is idle and the next rotation time is not a useful sample.
+   */
   visitEnds(now: number, token: TokenMarks, isHeld: boolean): void {
     this.#visitedAt = isHeld ? undefined : now
     this.#earlierSeq = this.#lastSeq
@@ -92,7 +96,7 @@ export class AdaptiveWindow {
     if (messages < visitShare(this.#min)) return
     // Between distant sites a larger window helps at lower rates, too: until it doubles the time of a rotation.
     const isSlow = rotationMs - baseMs > Math.max(baseMs, (messages * netMtu) / FAST_BYTES_PER_MS)
-    // A single slow rotation is usually a process that had to wait for a processor.
+    // A single slow rotation is usually just a process waiting for a CPU.
     if (isSlow && this.#wasSlow) this.#halve()
     else if (isSlow) this.size = Math.max(this.#min, Math.floor(this.size / (1 + GROWTH)))
     else if (messages >= visitShare(this.size)) {

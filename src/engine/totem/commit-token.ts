@@ -11,7 +11,7 @@ import {
 } from '../../base/wire/generation.js'
 import { seqLess } from './sequence.js'
 
-/** Makes `token` the proposal of this processor: a ring of `members` (in ring order) with the number `ringSeq`. */
+/** Initialises `token` to propose a ring of `members` (in ring order) with the sequence number `ringSeq`. */
 export function proposeRing(token: CommitToken, members: Processor[], rep: number, ringSeq: number): void {
   token.members = members
   token.entries = members.map(createCommitEntry)
@@ -23,7 +23,7 @@ export function proposeRing(token: CommitToken, members: Processor[], rep: numbe
   token.targetNodeId = 0
 }
 
-/** The token proposes exactly the agreed members, and `self` is the next to fill it. */
+/** Whether the token proposes exactly the agreed members, and `self` is the next to fill in its entry. */
 export function isAgreedProposal(
   token: CommitToken,
   agreed: readonly Processor[],
@@ -38,8 +38,9 @@ export function isAgreedProposal(
 }
 
 /**
- * All members have filled the token, `self` with its present old ring. The entry may be one of a former incarnation: a
- * node whose disk was damaged does not remember the ring's number and can meet its own old token.
+ * Whether all members have filled in the token, and the entry of `self` names its current old ring. The entry could be
+ * from before a restart: a node with a damaged disk forgets its ring sequence number, and may receive its own old
+ * token.
  */
 export function isComplete(
   token: CommitToken,

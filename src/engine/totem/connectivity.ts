@@ -1,9 +1,9 @@
-// Who hears whom while a ring is being formed (docs/internals/protocol.md). Where agreement takes long, each node notes
-// in its joins whom it does not hear, and passes on what others have noted. In: joins. Out: the notes of this node's
-// joins, the ways that are broken, and whether this node should leave the ring to the others.
+// Tracks which nodes receive from which while a ring is forming (docs/internals/protocol.md). If consensus is slow,
+// each node adds notes to its joins that list the nodes it cannot hear, and relays the notes of others. In: joins. Out:
+// the notes for this node's joins, the broken paths, and whether this node should yield, that is, exclude itself.
 //
-// Example: node 5 hears neither 1 nor 2. If it declared both failed, 3 and 4 would believe it, and {3, 4, 5} would
-// remain. But the notes of 3 show that 1 and 2 are alive, and {1, 2, 3, 4} is larger. So node 5 yields.
+// Example: node 5 hears neither 1 nor 2. If it declared both failed, 3 and 4 would accept that, leaving {3, 4, 5}. But
+// the notes of 3 show that 1 and 2 are alive, and {1, 2, 3, 4} is larger. So node 5 yields.
 
 import {
   BROKEN_WAYS_MAX,
@@ -18,52 +18,55 @@ import {
 import type { RingEnvironment } from './environment.js'
 import { largestSet, type Votes } from './largest-set.js'
 
-/** A node notes whom it does not hear once every node has had the time to send this many joins. */
+/** A node starts reporting the nodes that it cannot hear after this many join intervals. */
 export const JOINS_BEFORE_NOTES = 4
 
 interface LastJoin {
   readonly at: number
-  /** By its sender, as far as the notes say. */
+  /** The processors that the join's sender hears, according to its notes. */
   readonly heard: readonly Processor[]
   readonly notes: JoinNotes | undefined
-  /** Its failed list has this node. */
+  /** True if the join's failed list includes this node. */
   readonly refusesMe: boolean
 }
 
 export class Connectivity {
   readonly #environment: RingEnvironment
-  /** When this node gave up its last ring. */
+  /** The time at which the current membership change began. */
   #since = 0
   readonly #joins = new Map<Processor, LastJoin>()
   /** Processors that some node began to hear only in the second half of the consensus timeout. */
   readonly #late = new Set<Processor>()
-  /** Why processors were declared failed before any timeout, by this node or another. */
+  /** The evidence for each processor that this node or another declared failed before any timeout. */
   readonly #evidence = new Map<Processor, Evidence>()
-  /** The set to which this node has left the ring. */
+  /** The set of nodes in whose favour this node has excluded itself. */
   #yieldsTo: readonly Processor[] = []
   #yieldedAt = 0
-  /** The ways that were broken when processors were declared failed. */
+  /** The paths that were broken when processors were declared failed. */
   #blamed: readonly BrokenWay[] = []
-  /** Nodes of an older release, which compare sets by size alone. Kept across rings: a cut may hide their joins. */
+  /**
+   * Nodes of an older release, which compare sets only by size. Kept across rings, because a partition may hide their
+   * joins.
+   */
   readonly #ignoringVotes = new Set<Processor>()
 
   constructor(environment: RingEnvironment) {
     this.#environment = environment
   }
 
-  /** The node gives up its ring, or starts. */
+  /** Called when the node starts, or abandons its ring. */
   changeBegan(): void {
     this.#since = this.#environment.timers.now
     this.#late.clear()
   }
 
-  /** How many join intervals the change has lasted. */
+  /** The duration of the current membership change, in join intervals. */
   get joinsPassed(): number {
     const { now, parameters } = this.#environment.timers
     return (now - this.#since) / parameters.joinMs
   }
 
-  /** Returns the broken ways that explain the new ring. */
+  /** Resets the state for a new ring, and returns the broken paths that explain its membership. */
   ringInstalled(members: readonly Processor[]): BrokenWay[] {
     const ways = this.#blamed.filter(({ from, to }) => !members.includes(from) || !members.includes(to))
     this.#joins.clear()
@@ -86,14 +89,14 @@ export class Connectivity {
     else if (this.#ignoringVotes.size < PROCESSOR_COUNT_MAX) this.#ignoringVotes.add(systemFrom)
   }
 
-  /** `listener` hears these processors now. Those that its last join listed as unheard are late. */
+  /** Marks as late the processors that `listener` hears now, but listed as unheard in its previous join. */
   #noteLate(listener: Processor, heard: readonly Processor[]): void {
     for (const processor of this.#joins.get(listener)?.notes?.unheard ?? []) {
       if (heard.includes(processor) && this.#late.size < PROCESSOR_COUNT_MAX) this.#late.add(processor)
     }
   }
 
-  /** Nodes whose joins arrive without notes. A node that leaves sends such a join, too. */
+  /** Returns the nodes whose joins have no notes, which are C daemons. A leave message has no notes either. */
   cDaemonsHeard(): Processor[] {
     if (!this.#environment.wire.behaviour.hasNotes) return []
     return [...this.#joins].flatMap(([sender, { notes }]) => (notes === undefined && this.#hears(sender) ? sender : []))
@@ -107,18 +110,18 @@ export class Connectivity {
     this.#evidence.set(processor, evidence)
   }
 
-  /** In this change, a processor was declared failed before any timeout. */
+  /** Whether a processor was declared failed before any timeout during this membership change. */
   get hasEvidence(): boolean {
     return this.#evidence.size > 0
   }
 
-  /** Processors have been declared failed: the ways that are broken now are the reason. */
+  /** Records the currently broken paths as the reason why processors were just declared failed. */
   blame(proc: Iterable<Processor>): void {
     if (this.joinsPassed < JOINS_BEFORE_NOTES) return
     this.#blamed = distinct([...this.#blamed, ...this.#brokenWays(this.#alive(proc))])
   }
 
-  /** For the next join. `members`: those of the last ring. */
+  /** Builds the notes for the next join. `members` is the membership of the last ring. */
   notes(proc: ReadonlySet<Processor>, members: readonly Processor[]): JoinNotes {
     const evidence = this.#evidence
     if (this.joinsPassed < JOINS_BEFORE_NOTES) {
@@ -138,7 +141,10 @@ export class Connectivity {
     }
   }
 
-  /** Of the nodes that are alive; empty if no broken way is known. `members`: those of the last ring. */
+  /**
+   * Returns the best fully connected set of live nodes, or [] if no path is known to be broken. `members` is the last
+   * ring.
+   */
   largestSet(proc: Iterable<Processor>, members: readonly Processor[]): readonly Processor[] {
     if (this.joinsPassed < JOINS_BEFORE_NOTES) return []
     const alive = this.#alive(proc)
@@ -155,21 +161,23 @@ export class Connectivity {
     return votes !== undefined && (votes.tieBreaker() !== undefined || new Set(alive.map(votes.votesOf)).size > 1)
   }
 
-  /** Undefined unless all nodes that write notes count votes: they have to choose the same set. */
+  /**
+   * Returns the vote weights, or undefined if any live node ignores votes, because all nodes must choose the same set.
+   */
   #votes(alive: readonly Processor[]): Votes | undefined {
     // Notes exist on the wire of 3.x only, where a processor is its node id.
     return alive.some(processor => this.#ignoringVotes.has(processor)) ? undefined : this.#environment.quorumRules()
   }
 
-  /** The nodes at the other ends of the broken ways of `processor`. */
+  /** Returns the nodes whose path to or from `processor` is broken. */
   partedFrom(processor: Processor, proc: Iterable<Processor>): Processor[] {
     const ways = this.#brokenWays(this.#alive(proc))
     return ways.flatMap(({ from, to }) => (from === processor ? to : to === processor ? from : []))
   }
 
   /**
-   * This node is about to declare those candidates failed that it does not hear. If some of them belong to the largest
-   * set, this node has to go instead: returns those.
+   * Called before this node declares unheard candidates failed. If some of them are in the largest set, this node must
+   * yield instead, and those candidates are returned.
    */
   yields(candidates: readonly Processor[], largest: readonly Processor[]): Processor[] {
     const unheard = largest.filter(processor => candidates.includes(processor) && !this.#hears(processor))
@@ -180,8 +188,8 @@ export class Connectivity {
   }
 
   /**
-   * This node has yielded, and some of the others have not listed it as failed yet. It must not form its own ring
-   * before that: their joins would call it back.
+   * True while this node has yielded but some others have not yet listed it as failed. It must not form its own ring
+   * until then, because their joins would pull it back in.
    */
   get isYielding(): boolean {
     const isWaiting = this.#environment.timers.now - this.#yieldedAt < this.#commitMs
@@ -200,7 +208,7 @@ export class Connectivity {
     return processor === self || at >= Math.max(this.#since, timers.now - this.#commitMs)
   }
 
-  /** As seen by this node, or by the word of others for those that it does not hear. */
+  /** Returns the C daemons, as seen by this node or, for nodes that it cannot hear, as reported by others. */
   #withoutNotes(): Set<Processor> {
     const processors = new Set<Processor>()
     for (const [, { withoutNotes }] of this.#currentNotes()) {
@@ -210,7 +218,7 @@ export class Connectivity {
     return processors
   }
 
-  /** Of the other nodes that this one hears. */
+  /** Yields the latest notes of each other node that this node hears. */
   *#currentNotes(): Generator<readonly [Processor, JoinNotes, readonly Processor[]]> {
     for (const [processor, { notes, heard }] of this.#joins) {
       if (notes === undefined || processor === this.#environment.self) continue
@@ -218,7 +226,7 @@ export class Connectivity {
     }
   }
 
-  /** Those that this node hears, or that a node hears which it hears. C daemons do not say whom they hear. */
+  /** Filters for the nodes that this node hears, or that a node it hears reports hearing. C daemons report nothing. */
   #alive(processors: Iterable<Processor>): Processor[] {
     const heardByOthers = new Set<Processor>()
     for (const [, , heard] of this.#currentNotes()) for (const processor of heard) heardByOthers.add(processor)
@@ -229,7 +237,7 @@ export class Connectivity {
     const { self } = this.#environment
     const ways: BrokenWay[] = alive.filter(from => !this.#hears(from)).map(from => ({ from, to: self }))
     for (const [to, { unheard = [], relayed }] of this.#currentNotes()) {
-      // This node and those that it hears speak for themselves.
+      // Ignore relayed reports about nodes that this node hears directly, including itself.
       ways.push(...unheard.map(from => ({ from, to })), ...relayed.filter(way => !this.#hears(way.to)))
     }
     const isAlive = new Set(alive)
@@ -237,11 +245,12 @@ export class Connectivity {
   }
 
   /**
-   * Incumbents come first, and then nodes that were heard early in this change. The links of a node whose cable has
-   * just been plugged in again come up one by one, and it must not displace a node that was there all the time.
+   * Sorts nodes by preference for the next ring: existing members first, then nodes that were heard early in this
+   * change. The links of a reconnected node come up one by one, and it must not displace a node that was always
+   * present.
    *
-   * Then the kind of daemon counts: a C daemon gives up its ring whenever it hears a node outside. Where it may hear
-   * the node that does not hear it, it must be the one outside. Where cuts are mutual, it is quiet only inside.
+   * The daemon type is next, because a C daemon abandons its ring whenever it hears a non-member. If failures can be
+   * one-way, the C daemon must be the one excluded. If they are symmetric, it is stable only inside the ring.
    */
   #sortByPreference(nodes: Processor[], members: readonly Processor[]): void {
     const { wire, lower } = this.#environment
@@ -255,7 +264,9 @@ export class Connectivity {
     )
   }
 
-  /** Its members are preferred, so that a node that comes back does not push another one out. */
+  /**
+   * Returns the largest previous ring. Its members are preferred, so that a returning node does not displace another.
+   */
   #largestLastRing(members: readonly Processor[]): readonly Processor[] {
     const { wire } = this.#environment
     const lowest = (ring: readonly Processor[]) => ring.reduce((a, b) => (wire.compare(a, b) < 0 ? a : b))

@@ -1,5 +1,5 @@
-// The control messages that a node sends besides its tokens: join, leave, merge detect, token hold cancel; and
-// probes. In: what they are to say. Out: datagrams. When they are sent is decided in single-ring.ts.
+// Builds and sends the control messages other than tokens: join, leave, merge detect, token hold cancel, and probes.
+// In: their contents. Out: datagrams. single-ring.ts decides when they are sent.
 
 import {
   copyRingId,
@@ -39,12 +39,12 @@ export class ControlMessages {
     this.#bytes = new Uint8Array(Math.max(wire.maxTokenLength, longestJoin))
   }
 
-  /** The sets as they are now. This node gets its own join, too: that is how it consents. */
+  /** Multicasts a join with the current sets. This node also receives its own join, which counts as its agreement. */
   sendJoin(sets: GatherSets, ringSeq: number, notes: JoinNotes): void {
     this.#multicastJoin([...sets.proc], [...sets.failed], ringSeq, false, notes)
   }
 
-  /** A join in which this node lists itself as failed, last, and no longer as a member. */
+  /** Multicasts a leave message: a join that omits this node from the members and lists it last among the failed. */
   sendLeave(sets: GatherSets, ringSeq: number): void {
     const others = (processors: Iterable<Processor>) => [...processors].filter(processor => processor !== this.#self)
     this.#multicastJoin(others(sets.proc), [...others(sets.failed), this.#self], ringSeq, true)
@@ -80,8 +80,8 @@ export class ControlMessages {
   }
 
   /**
-   * A C daemon ignores it, because it names its own ring. A host without a daemon refuses it. `systemFrom`: another
-   * node than this one only where a question takes a detour (see `Probe`).
+   * Sends a probe, a merge detect for the current ring. A C daemon ignores it, and a host without a daemon rejects it.
+   * `systemFrom` differs from this node only for a relayed probe (see `Probe`).
    */
   sendProbe(ring: RingId, to: Processor, probe: ProbeKind, systemFrom = this.#self): void {
     this.#lower.unicast(this.#wire.nodeIdOf(to), this.#bytes, 0, this.#writeMergeDetect(ring, 0, probe, systemFrom))

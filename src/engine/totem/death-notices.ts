@@ -10,9 +10,9 @@ import type { RingEnvironment } from './environment.js'
 import type { Membership } from './membership.js'
 
 interface Announcement {
-  /** Undefined if it may be that of an earlier run of the daemon. */
+  /** The announced hash. Undefined if it might belong to an earlier run of the daemon. */
   hash: Uint8Array | undefined
-  /** The highest in the sender's joins. It grows with each restart. */
+  /** The highest ring sequence number in the sender's joins. It increases with each restart. */
   ringSeq: number
   at: number
   hasExited: boolean
@@ -25,9 +25,9 @@ export class DeathNotices {
   readonly #announcements = new Map<Processor, Announcement>()
   /** Members that have sent a join since the last notice. */
   readonly #survivors = new Set<Processor>()
-  /** Undefined while the ring is operational. */
+  /** The start time of the current membership change; undefined while the ring is operational. */
   #changeBeganAt: number | undefined
-  /** This node or another member has accepted a notice since the last ring was installed. */
+  /** True if this node or another member has accepted a death notice since the last ring was installed. */
   #isNotified = false
 
   constructor(environment: RingEnvironment, membership: Membership) {
@@ -79,7 +79,7 @@ export class DeathNotices {
     this.#declareFailed()
   }
 
-  /** `hash`: that of the received notice. Returns false if it is not authentic. */
+  /** Processes a death notice, given its hash. Returns false if it is not authentic. */
   receive(processor: Processor, hash: Uint8Array): boolean {
     const membership = this.#membership
     const { timers, event, wire } = this.#environment
@@ -98,8 +98,8 @@ export class DeathNotices {
   }
 
   /**
-   * The consensus timer has expired. A notice must not shorten the time that other, merely slow members have, which is
-   * token plus consensus from the last token. Returns true if it has restarted the timer.
+   * Called when the consensus timer expires. A death notice must not shorten the time that slow members have to
+   * respond, which is the token plus consensus timeout from the last token. Returns true if it restarted the timer.
    */
   extendsRound(): boolean {
     const { timers, stats } = this.#environment
@@ -120,12 +120,12 @@ export class DeathNotices {
     } else if (known === undefined || ringSeq >= known.ringSeq) {
       this.#announcements.set(sender, { hash, ringSeq, at, hasExited: false })
     } else {
-      // A delayed join of an earlier run, or a restart without the ring id file: either hash may be the old one.
+      // This is a delayed join from an earlier run, or a restart without the ring id file, so either hash may be stale.
       forgetHash(known)
     }
   }
 
-  /** Returns false if it is too early, or if the verdict would cost quorum. */
+  /** Declares the exited nodes failed. Returns false if it is too early, or if that would lose quorum. */
   #declareFailed(): boolean {
     const membership = this.#membership
     const { self, timers } = this.#environment
@@ -142,8 +142,9 @@ export class DeathNotices {
   }
 
   /**
-   * While another member does not answer, a verdict gains nothing. But it restarts the consensus timers of C daemons,
-   * which `extendsRound` cannot reach. Given when the token would have timed out, it makes them wait as long as usual.
+   * The time to declare exited nodes failed while another member is unresponsive. An earlier verdict would gain
+   * nothing, but a verdict restarts the consensus timers of C daemons, which `extendsRound` cannot affect. Issuing it
+   * when the token would have timed out makes them wait as long as usual.
    */
   get #lateVerdictAt(): number {
     const { timers, stats } = this.#environment

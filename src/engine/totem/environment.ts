@@ -1,5 +1,5 @@
-// What the parts of the single-ring machine share: the identity of the node, the layers around the
-// ring, counters, timers.
+// The context shared by the parts of the single-ring state machine: the node's identity, the adjacent layers, counters
+// and timers.
 
 import type { Processor, WireGeneration } from '../../base/wire/generation.js'
 import type { TotemEvent, TotemStats } from './events.js'
@@ -11,14 +11,14 @@ import type { QuorumRules, TotemLower, TotemObserver, TotemUpper } from './types
 
 export interface RingEnvironment {
   readonly nodeId: number
-  /** The same node, as the wire generation names it. */
+  /** This node's processor id, whose form depends on the wire protocol version. */
   readonly self: Processor
   readonly wire: WireGeneration
   readonly lower: TotemLower
   readonly upper: TotemUpper
-  /** Undefined where every ring has quorum. */
+  /** Returns the quorum rules, or undefined if there is no quorum provider and every ring is quorate. */
   readonly quorumRules: () => QuorumRules | undefined
-  /** Uniform in [0, 1). */
+  /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
   readonly observer: TotemObserver | undefined

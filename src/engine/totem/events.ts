@@ -1,11 +1,11 @@
-// What the single-ring protocol reports: a closed list of events, from which log lines, metrics and explanations are
-// made, and its counters under the names that administrators know (spec: totem 4.2, 4.16).
+// The events that the single-ring protocol reports, from which log lines, metrics and diagnostics are derived, and its
+// counters under the C engine's names (spec: totem 4.2, 4.16).
 
 import type { Evidence, HeaderReject } from '../../base/wire/generation.js'
 import type { DoubtCause } from './self-doubt.js'
 import type { RingIdentity } from './types.js'
 
-/** Why GATHER was entered: number and text as in the C engine's log, which ends at 15. */
+/** The reasons for entering GATHER. Numbers and texts up to 15 match the C engine's log; higher ones are additions. */
 export const GATHER_REASONS = {
   consensusTimeout: { number: 0, text: 'consensus timeout' },
   tokenLostInOperational: { number: 2, text: 'The token was lost in the OPERATIONAL state.' },
@@ -31,7 +31,7 @@ export type GatherReason = keyof typeof GATHER_REASONS
 export type TotemEvent =
   | { readonly kind: 'gatherEntered'; readonly reason: GatherReason }
   | { readonly kind: 'commitEntered' | 'operationalEntered'; readonly ring: RingIdentity }
-  /** `window`: the one that the members have agreed on; 0 if the configured one holds. */
+  /** `window` is the flow control window that the members agreed on, or 0 if the configured one applies. */
   | { readonly kind: 'recoveryEntered'; readonly ring: RingIdentity; readonly window: number }
   | {
       readonly kind: 'tokenLost'
@@ -42,7 +42,7 @@ export type TotemEvent =
     }
   | { readonly kind: 'tokenLate'; readonly lateMs: number }
   | { readonly kind: 'failedToReceive' }
-  /** This node has lacked the same message for many visits of the token. Once for each such message. */
+  /** This node has been missing the same message for many token visits. Reported once per message. */
   | { readonly kind: 'messageOverdue' }
   | { readonly kind: 'retransmitList'; readonly seqs: readonly number[] }
   | { readonly kind: 'pauseDetected'; readonly gapMs: number; readonly discarded: number }
@@ -52,48 +52,56 @@ export type TotemEvent =
       readonly ring: RingIdentity
       readonly joined: readonly number[]
       readonly left: readonly number[]
-      /** Those of `left` that sent no leave message. */
+      /** The nodes in `left` that sent no leave message. */
       readonly unannounced: readonly number[]
     }
   | { readonly kind: 'headerRejected'; readonly reject: HeaderReject; readonly from: string; readonly length: number }
   | { readonly kind: 'messageRejected'; readonly message: string; readonly from: string }
   | { readonly kind: 'unableToForm' }
-  /** This program has an error: something that always holds did not. Told once for each text. */
+  /** An internal invariant was violated, which indicates a bug. Reported once for each text. */
   | { readonly kind: 'invariantBroken'; readonly text: string }
-  /** Because of a join, other nodes are in the failed list. Nodes that do not answer are `silentProcessors`. */
+  /**
+   * A join caused these nodes to be added to the failed list. Unresponsive nodes are reported as `silentProcessors`.
+   */
   | {
       readonly kind: 'heldForFailed'
       readonly nodeIds: readonly number[]
       /** The sender of the join. */
       readonly by: number
-      /** The sender lists this node as failed; it is a member of the ring and listed them; it leaves. */
+      /**
+       * `holdsMe`: the sender lists this node as failed. `names`: a member listed these nodes. `leaves`: the sender is
+       * leaving.
+       */
       readonly because: 'holdsMe' | 'names' | 'leaves'
     }
-  /** These nodes are declared failed before any timeout. `by`: the node that has said so; this one, or a member. */
+  /**
+   * These nodes were declared failed before any timeout. `by` is the node that declared it: this node or another
+   * member.
+   */
   | {
       readonly kind: 'failedByEvidence'
       readonly nodeIds: readonly number[]
       readonly evidence: Evidence
       readonly by: number
     }
-  /** The notice of a node was accepted. `isDeferred`: it stays a member for now, because quorum depends on it. */
+  /** A node's death notice was accepted. If `isDeferred`, it stays a member for now, because quorum depends on it. */
   | { readonly kind: 'deathNoticeAccepted'; readonly nodeId: number; readonly isDeferred: boolean }
   /** A death notice did not match the hash that the node announced. */
   | { readonly kind: 'deathNoticeRejected'; readonly nodeId: number }
-  /** The round of GATHER lasts longer, because this node may have missed joins. */
+  /** The GATHER round was extended, because this node may have missed joins. */
   | { readonly kind: 'doubtsItself'; readonly cause: DoubtCause; readonly waitMs: number }
-  /** This node leaves the ring to a set of nodes that all reach each other. It does not hear `nodeIds`. */
+  /** This node excludes itself in favour of a fully connected set of nodes, because it cannot hear `nodeIds`. */
   | { readonly kind: 'yields'; readonly nodeIds: readonly number[] }
-  /** Before 'membershipFormed': the ring lacks a node that runs, because these ways are cut. By node id. */
+  /** Precedes 'membershipFormed' if a running node was excluded because of these broken paths between node ids. */
   | { readonly kind: 'waysBroken'; readonly ways: readonly { readonly from: number; readonly to: number }[] }
   /** The ring is idle: this node, its representative, holds the token for a while. */
   | { readonly kind: 'tokenHeld' }
-  /** The last token was sent again: there is no sign that the next node has it. */
+  /** The last token was retransmitted, because there is no evidence that the next node received it. */
   | { readonly kind: 'tokenResent' }
   /** The services are synchronised: the transitional phase ends, and ordinary messages are sent again. */
   | { readonly kind: 'synchronised' }
 
-/** GATHER may follow GATHER this many times for lack of consensus before that is reported. */
+/** The number of consecutive GATHER rounds without consensus that is tolerated before a warning. */
 export const CONTINUOUS_GATHER_MAX = 3
 
 /** Counters since start; the names are those of the cmap keys `stats.srp.*` (spec: totem 4.16). */
@@ -156,7 +164,7 @@ export function createTotemStats(): TotemStats {
   }
 }
 
-/** Sets the counters to zero. Values that describe the present stay. */
+/** Resets the counters to zero, but keeps the gauges that describe the current state. */
 export function clearTotemStats(stats: TotemStats): void {
   const { continuous_gather, token_last_received } = stats
   Object.assign(stats, createTotemStats(), { continuous_gather, token_last_received })

@@ -1,9 +1,10 @@
-// The opt-in detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/reference/membership.md). A host
-// without a daemon refuses datagrams; a host without power or cable answers nothing. In: refusals, received packets,
-// timers. Out: probes, verdicts. By default a node only answers, relays and returns the probes of other nodes.
+// The opt-in failure detectors `remove_dead_daemons: yes` and `remove_silent_hosts` (docs/reference/membership.md). A
+// host without a daemon refuses datagrams (ICMP port unreachable); a host without power or network does not respond at
+// all. In: refusals, received packets and timers. Out: probes and failure verdicts. By default a node only answers,
+// relays and returns the probes of other nodes.
 //
-// Evidence only opens a case. The node then asks the suspect, directly and through other nodes, and sends the token
-// round. Any sign of life closes the case, and the timeouts of the ring remain.
+// Such evidence only makes a node a suspect. The detector then probes it, directly and through other nodes, and
+// circulates the token. Any packet from the suspect clears the suspicion, leaving only the ring's normal timeouts.
 
 import { type MergeDetect, Probe, type Processor, sameRingId } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
@@ -12,45 +13,53 @@ import { neighboursOf } from './neighbours.js'
 import { Relays } from './relays.js'
 import type { LifeSigns } from './types.js'
 
-/** An idle ring is silent for seconds. Probes give a host without a daemon something to refuse. */
+/** The routine probe interval. An idle ring sends nothing for seconds, so probes are needed to trigger refusals. */
 export const PROBE_MS = 100
-/** An open case is examined, and its suspect asked, this often. */
+/** The interval at which a suspect is probed and re-evaluated. */
 const EXAMINE_MS = 20
 
-/** One refusal may be about a daemon that was just binding its socket. */
+/** Two refusals are required, because one may come from a daemon that was just binding its socket. */
 const REFUSALS_NEEDED = 2
-/** The time that a suspect has to answer, from the first question: five of them, or two rotations of a slow ring. */
+/**
+ * The time that a suspect has to respond after the first probe: five probe intervals, or two rotations of a slow ring.
+ */
 const ANSWER_MS = 100
 const ANSWER_ROTATIONS = 2
-/** Without a relay, a node behind a rejecting firewall cannot be asked. Its probes arrive, but one may be lost. */
+/**
+ * The minimum silence before a verdict. Without a relay, a node behind a rejecting firewall cannot be probed, but its
+ * own probes still arrive; one of them may be lost.
+ */
 const UNHEARD_MS = 2 * PROBE_MS + 10
-/** After a burst of six, Linux refuses once a second. The next refusal must still find the last one. */
+/** How long a refusal is remembered. After a burst of six, Linux sends one per second, so this must span that gap. */
 const REFUSAL_KEPT_MS = 1500
-/** A datagram that arrives within this time after a refusal may have left before its sender died. */
+/** A datagram that arrives within this time after a refusal may have been sent before its sender died. */
 const IN_FLIGHT_MS = 10
 
-/** After these times without a sign of life a host is asked, the token is sent round, and the host counts as silent. */
+/** The silence after which the detector pings the host, circulates the token, and finally declares the host silent. */
 const ASK_HOST_MS = 400
 const SEND_TOKEN_MS = 700
 export const SILENT_MS = 1000
 
 interface Peer {
-  /** It sends probes in this ring. */
+  /** True if the peer sends probes in this ring. */
   watches: boolean
-  /** Silence counts from here at the earliest; Infinity while the node is not watched. */
+  /** The earliest time from which silence is counted; Infinity while the node is not monitored. */
   watchedSince: number
   hostAskedAt: number
-  /** Refusals since its last sign of life; the first and the last of them. */
+  /** The number of refusals since the peer was last heard, and the times of the first and last of them. */
   refusals: number
   refusedSince: number
   refusedAt: number
-  /** The first question after them; Infinity while the node is not asked. */
+  /** The time of the first probe after those refusals; Infinity while the peer is not being probed. */
   askedSince: number
-  /** Its last answer, which may have come through a relay. */
+  /** The time of the peer's last probe reply, which may have come through a relay. */
   answeredAt: number
-  /** The first refusal within a token timeout, whether a sign of life has followed or not. */
+  /** The time of the first refusal within the last token timeout, even if the peer was heard afterwards. */
   firstRefusedAt: number
-  /** Refusals in its name have proved false: a firewall or a forger sends them. */
+  /**
+   * Refusals for this peer are ignored until then, because earlier ones were false: a firewall or an attacker sent
+   * them.
+   */
   distrustedUntil: number
 }
 
@@ -58,27 +67,27 @@ export class FailureDetector {
   readonly #environment: RingEnvironment
   readonly #membership: Membership
   readonly #rotationMs: () => number
-  /** Of the present ring, and of the change that follows it. */
+  /** The peers of the current ring, and of the membership change that follows it. */
   readonly #peers = new Map<Processor, Peer>()
   readonly #relays = new Relays()
   #lastVisit = Number.NEGATIVE_INFINITY
-  /** A token that was here at this time has come back, so every member was alive after it. */
+  /** Every member was alive after this time, because a token that left here then has come back. */
   #allAliveAt = Number.NEGATIVE_INFINITY
 
-  /** `rotationMs`: how long the token takes to come round, 0 if unknown. */
+  /** `rotationMs` returns the token rotation time, or 0 if it is unknown. */
   constructor(environment: RingEnvironment, membership: Membership, rotationMs: () => number) {
     this.#environment = environment
     this.#membership = membership
     this.#rotationMs = rotationMs
   }
 
-  /** Hosts may not have been asked under the old ones, so their silence counts from now. */
+  /** Restarts the silence measurement, because hosts may not have been pinged under the old parameters. */
   parametersChanged(): void {
     for (const peer of this.#peers.values()) peer.watchedSince = Number.POSITIVE_INFINITY
     this.resume()
   }
 
-  /** There may be nodes to watch again. */
+  /** Restarts the probe timer, because there may be nodes to monitor again. */
   resume(): void {
     const { timers } = this.#environment
     if (this.#signs !== undefined && !timers.isRunning('probe')) timers.startIn('probe', PROBE_MS)
@@ -125,7 +134,7 @@ export class FailureDetector {
     }
   }
 
-  /** The host of a processor has said that no daemon listens there. */
+  /** Records that a processor's host refused a datagram because no daemon is listening. */
   refused(processor: Processor): void {
     const { timers } = this.#environment
     const { now } = timers
@@ -143,12 +152,12 @@ export class FailureDetector {
     if (!timers.isRunning('examine')) timers.startIn('examine', 0)
   }
 
-  /** The timer 'probe'. */
+  /** Handles the 'probe' timer: sends the routine probes. */
   probe(): void {
     const { timers } = this.#environment
     const { state, ring, messages } = this.#membership
     if (!this.#cooperates) return
-    // A member that probes this node takes the lack of probes in return as evidence against it.
+    // Probe back any member that probes this node, because it treats missing probes as evidence of failure.
     const watched = this.#watched().filter(processor => this.#isEnabled || this.#peers.get(processor)?.watches)
     if (state === 'operational') {
       if (watched.length === 0) return
@@ -158,7 +167,7 @@ export class FailureDetector {
     if (!timers.isRunning('examine')) this.examine()
   }
 
-  /** The timer 'examine'. */
+  /** Handles the 'examine' timer: re-evaluates the suspects. */
   examine(): void {
     const { timers } = this.#environment
     const signs = this.#signs
@@ -170,9 +179,12 @@ export class FailureDetector {
     if (refusing || silentMs >= ASK_HOST_MS) timers.startIn('examine', EXAMINE_MS)
   }
 
-  // ---- dead daemons ----------------------------------------------------------------------------------------------
+  // ---- dead daemons -------------------------------------------------------------------------------------------------
 
-  /** Returns whether a case is still open. */
+  /**
+   * Probes the nodes whose hosts refuse datagrams, and declares dead ones failed. Returns whether any is still a
+   * suspect.
+   */
   #examineRefusals(signs: LifeSigns): boolean {
     const membership = this.#membership
     const dead: Processor[] = []
@@ -180,7 +192,7 @@ export class FailureDetector {
     for (const [processor, peer] of this.#peers) {
       this.#review(signs, processor, peer)
       if (peer.refusals === 0 || !membership.expects(processor)) continue
-      // Only its neighbours get the probes of a node behind a rejecting firewall.
+      // Only neighbours receive the probes of a node behind a rejecting firewall, so other nodes must not judge it.
       if (membership.state === 'operational' && !this.#watched().includes(processor)) {
         peer.askedSince = Number.POSITIVE_INFINITY
       } else if (this.#isDead(signs, processor, peer)) {
@@ -212,7 +224,7 @@ export class FailureDetector {
     }
   }
 
-  /** Forgets refusals that are old, or that a sign of life has followed. */
+  /** Discards refusals that have expired, or that were followed by a packet from the peer. */
   #review(signs: LifeSigns, processor: Processor, peer: Peer): void {
     if (peer.refusals === 0) return
     const { now, parameters } = this.#environment.timers
@@ -235,9 +247,9 @@ export class FailureDetector {
     )
   }
 
-  // ---- silent hosts ----------------------------------------------------------------------------------------------
+  // ---- silent hosts -------------------------------------------------------------------------------------------------
 
-  /** Returns the longest silence of a watched host that would answer if it were there, ms. */
+  /** Checks for silent hosts. Returns the longest silence, in ms, of a monitored host that is expected to respond. */
   #examineSilence(signs: LifeSigns): number {
     const { doubt, timers } = this.#environment
     const { now } = timers
@@ -270,14 +282,14 @@ export class FailureDetector {
       if (silentMs >= SILENT_MS) silent.push(processor)
     }
     if (longestMs > 0) doubt.checkSocket(now)
-    // If all are silent, the fault is likely here. A node that is deaf must not take healthy nodes out of the ring.
+    // If all hosts are silent, the fault is probably local. A node that cannot receive must not evict healthy nodes.
     if (silent.length === 0 || !hearsOthers) return longestMs
-    // A node that is behind with reading may have the answers in its socket.
+    // If this node is behind on reading, the replies may be waiting in its socket.
     if (doubt.attentiveMs(now) >= SILENT_MS - ASK_HOST_MS && !signs.hasUnread()) this.#membership.hostsSilent(silent)
     return longestMs
   }
 
-  // ---- both ------------------------------------------------------------------------------------------------------
+  // ---- shared by both detectors -------------------------------------------------------------------------------------
 
   get #isEnabled(): boolean {
     const { removesDeadDaemons, removesSilentHosts } = this.#environment.timers.parameters
@@ -288,12 +300,14 @@ export class FailureDetector {
     return this.#isEnabled || this.#environment.timers.parameters.usesDeathNotices
   }
 
-  /** Undefined if this node does not watch others. */
+  /** The transport's liveness information, or undefined if both detectors are disabled. */
   get #signs(): LifeSigns | undefined {
     return this.#isEnabled ? this.#environment.lower.signs : undefined
   }
 
-  /** In COMMIT and RECOVERY a node may wait for a token in silence. */
+  /**
+   * Returns the nodes to monitor. There are none in COMMIT and RECOVERY, where a node may silently wait for a token.
+   */
   #watched(): Processor[] {
     const { self } = this.#environment
     const membership = this.#membership

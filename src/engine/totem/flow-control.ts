@@ -11,15 +11,15 @@ import { SORT_QUEUE_SIZE } from './sort-queue.js'
 export type FlowLimits = Pick<TotemParameters, 'windowSize' | 'maxMessages' | 'windowOffer'>
 
 export class FlowControl {
-  /** As configured. */
+  /** The configured window_size and max_messages. */
   #windowSize: number
   #maxMessages: number
   /** Messages that this processor sent during the last rotation. */
   #transmitted = 0
-  /** Its backlog at the previous visit. */
+  /** This processor's backlog at the previous token visit. */
   #previousBacklog = 0
   #currentBacklog = 0
-  /** Agreed on by the members of the present ring; 0 if there is none. */
+  /** The window that the members of the current ring agreed on, or 0 if there is none. */
   #agreedWindow = 0
   #adaptive: AdaptiveWindow | undefined
   /** Messages per visit that this processor may send even if the others use a larger part of the agreed window. */
@@ -36,8 +36,8 @@ export class FlowControl {
   }
 
   /**
-   * Takes effect with the next visit, unless the members have agreed on a window and this node still offers one. The
-   * shares in the token stay right: they follow from what was sent.
+   * Changes the limits from the next token visit, unless the ring has an agreed window and this node still offers one.
+   * The counts in the token stay correct, because they are based on what was actually sent.
    */
   setLimits({ windowSize, maxMessages, windowOffer }: FlowLimits): void {
     if (this.#agreedWindow !== 0 && windowOffer !== 0) return
@@ -48,14 +48,14 @@ export class FlowControl {
   }
 
   /**
-   * Another ring begins. `agreedWindow`: that of its members, 0 if they have none. It does not count if an
-   * administrator has set another one while the ring was formed. Nobody offers less than the default: such a token is
-   * forged.
+   * Resets flow control for a new ring. `agreedWindow` is its members' agreed window, or 0. It is ignored if an
+   * administrator configured a window while the ring was forming, or if it is below the default, which only a forged
+   * token can cause.
    */
   begin({ windowSize, maxMessages, windowOffer }: FlowLimits, agreedWindow: number, members: number): void {
     this.#agreedWindow = windowOffer === 0 || agreedWindow < windowSize ? 0 : agreedWindow
     this.#adaptive = this.#agreedWindow === 0 ? undefined : new AdaptiveWindow(windowSize, agreedWindow)
-    // What each member gets when all of them send: the fcc that a member sees includes its own last visit.
+    // Each member's share when all are sending. The fcc that a member sees includes its own last visit, hence the + 1.
     this.#guaranteed = Math.max(1, Math.floor(windowSize / (members + 1)))
     this.#windowSize = windowSize
     this.#maxMessages = maxMessages
@@ -64,7 +64,7 @@ export class FlowControl {
     this.#currentBacklog = 0
   }
 
-  /** Messages allowed in this visit, retransmissions included. */
+  /** Returns the number of messages allowed in this token visit, including retransmissions. */
   allowance(token: OrfToken, backlog: number): number {
     this.#currentBacklog = backlog
     let allowed = this.#fairAllowance(token)
@@ -85,13 +85,16 @@ export class FlowControl {
     return Math.min(visitShare(size), Math.max(room, this.#guaranteed))
   }
 
-  /** This processor's part of a window, in proportion to its backlog; 0 stands for no limit. */
+  /** Returns this processor's share of a window, in proportion to its backlog; 0 means no limit. */
   #shareOf(window: number, token: OrfToken): number {
     const total = (token.backlog + this.#currentBacklog - this.#previousBacklog) >>> 0
     return total === 0 ? 0 : Math.floor(((window * this.#previousBacklog) >>> 0) / total)
   }
 
-  /** No new message may be sent while it would push one out of the sort queue that a member could still lack. */
+  /**
+   * Returns 0 if sending could overflow the sort queue and evict a message that a member may still lack, or else
+   * `allowed`.
+   */
   limitToWindow(allowed: number, lastReleased: number, token: OrfToken): number {
     const limit = (lastReleased + SORT_QUEUE_SIZE - allowed - (this.#agreedWindow || this.#windowSize)) >>> 0
     return seqLess(limit, token.seq) ? 0 : allowed

@@ -5,11 +5,11 @@
 export class Frame {
   readonly buf: Uint8Array
   readonly off: number
-  /** Room in bytes from `off`. */
+  /** The frame's capacity in bytes, starting at `off`. */
   readonly capacity: number
-  /** Bytes in use from `off`. */
+  /** The number of bytes in use, starting at `off`. */
   len = 0
-  /** For a multicast: its originator, whether that writes in the other byte order, whether it is a recovery wrapper. */
+  /** For a multicast: its originator, whether it uses the opposite byte order, and whether it is a recovery wrapper. */
   origin = 0
   originNodeId = 0
   foreign = false
@@ -51,7 +51,7 @@ export class FramePool {
     return frame
   }
 
-  /** Returns a frame; the caller must not touch it afterwards. */
+  /** Returns a frame to the pool. The caller must not use it afterwards. */
   give(frame: Frame): void {
     if (frame.capacity === this.frameSize) this.#free.push(frame)
   }
@@ -60,7 +60,7 @@ export class FramePool {
     return this.#free.length
   }
 
-  /** Ordinary frames that have been taken and not been given back. */
+  /** The number of pooled frames that are currently in use. */
   get inUse(): number {
     return this.#made - this.#free.length
   }

@@ -1,41 +1,43 @@
-// The sets with which nodes agree on a membership in GATHER (spec: totem 4.3): all nodes heard of (proc), those that
-// have failed (failed), those that have sent the same two lists (consensus). In: joins, the end of a round. Out: the
-// sets. They keep the order of insertion, because it is visible in joins.
+// The sets with which nodes agree on a membership in GATHER (spec: totem 4.3): all known nodes (proc), failed nodes
+// (failed), and nodes that have sent the same two lists (consensus). In: joins, and the end of a round. Out: the sets.
+// They preserve insertion order, because that order is visible in joins.
 
 import { type Join, PROCESSOR_COUNT_MAX, type Processor } from '../../base/wire/generation.js'
 
-/** What a join message did to the sets. */
+/** The effect of a join message on the sets. */
 export type JoinEffect =
   /** Both lists equal the sets of this node: the sender agrees. */
   | 'same'
-  /** It has nothing new, or its sender is in the failed list. */
+  /** The join contains nothing new, or its sender is in the failed list. */
   | 'nothing'
-  /** The sets grew: they have to be announced again. */
+  /** The join added to the sets, so they must be announced again. */
   | 'merged'
 
-/** Why a processor is in the failed list. This decides which node may let it in again (see absent.ts). */
+/** The reason why a processor is in the failed list. It determines which node may readmit it (see absent.ts). */
 export type Grounds =
-  /** It did not agree in time. */
+  /** The processor did not reach consensus in time. */
   | { readonly kind: 'silent' }
-  /** This node has left the ring to it, because it does not hear some other node (see connectivity.ts). */
+  /**
+   * This node yielded the ring to the processor, because this node cannot hear some other node (see connectivity.ts).
+   */
   | { readonly kind: 'yielded' }
-  /** A member of the same ring listed it. */
+  /** A member of the same ring listed the processor as failed. */
   | { readonly kind: 'told'; readonly by: Processor }
-  /** It lists these processors as failed, or does not hear this node. So the next attempt is up to it. */
+  /** The processor lists the nodes in `whom` as failed, or cannot hear this node, so it must start the next attempt. */
   | {
       readonly kind: 'refuses'
       readonly whom: readonly Processor[]
-      /** The grounds are from before a ring that was never finished: they may be out of date. */
+      /** Set if the reason predates a ring that was never installed, so it may be stale. */
       readonly carried?: true
     }
 
-/** Says whom to believe when a join lists another node as failed (see connectivity.ts and accusations.ts). */
+/** Decides which side to accept when a join lists another node as failed (see connectivity.ts and accusations.ts). */
 export interface Arbiter {
-  /** The largest set of nodes that all reach each other; empty if it does not decide about this join. */
+  /** Returns the largest fully connected set of nodes, or an empty list if that should not decide this join. */
   largestSet(): readonly Processor[]
-  /** Votes are unequal, and the processor is known to run at one end of a broken way. */
+  /** Whether votes are unequal, and the processor is known to be alive at one end of a broken path. */
   mayBeOutvoted(processor: Processor): boolean
-  /** The two list each other as failed, and `first` began it. */
+  /** Whether the two nodes list each other as failed, and `first` did so first. */
   accusedFirst(first: Processor, second: Processor): boolean
 }
 
@@ -56,21 +58,21 @@ export class GatherSets {
   readonly #answering = new Set<Processor>()
   /** Processors that have sent something else in this round, when they should have answered a join. */
   readonly #unanswering = new Set<Processor>()
-  /** `startAgainFor` has done so in this round. */
+  /** True once `startAgainFor` has reset the sets in this round. */
   #startedAgain = false
 
-  /** `compare`: the order of the ring, which is the same on all nodes. */
+  /** `compare` defines the ring order, which is the same on all nodes. */
   constructor(self: Processor, compare: (a: Processor, b: Processor) => number) {
     this.#self = self
     this.#compare = compare
   }
 
-  /** For every processor in `failed`, except this one. */
+  /** The reason for each processor in `failed`, except this node. */
   get grounds(): ReadonlyMap<Processor, Grounds> {
     return this.#grounds
   }
 
-  /** A ring was installed: all its members are in `proc`, and none has failed. */
+  /** Resets the sets after a ring is installed: `proc` holds its members, and `failed` is empty. */
   installed(members: readonly Processor[], ringSeq: number): void {
     this.proc.clear()
     this.#heard.clear()
@@ -88,15 +90,16 @@ export class GatherSets {
     this.#nobodyFailed()
   }
 
-  /** The ring that was agreed on could not be formed. Refusals still count, but may be out of date. */
+  /** Marks refusals as possibly stale after an agreed ring failed to form. They still count. */
   carryGrounds(): void {
     for (const [processor, grounds] of this.#grounds)
       if (grounds.kind === 'refuses') this.#grounds.set(processor, { ...grounds, carried: true })
   }
 
   /**
-   * The ring was lost in RECOVERY, so a member may have installed it and cleared its failed list. That member would
-   * learn the failures again from this node, and each would leave the absent nodes to the other.
+   * Forgets which member reported each failure, after a ring was lost in RECOVERY. That member may have installed the
+   * ring and cleared its failed list. It would then relearn the failures from this node, and each would wait for the
+   * other to readmit the absent nodes.
    */
   forgetTellers(): void {
     for (const [processor, { kind }] of this.#grounds) if (kind === 'told') this.#grounds.set(processor, SILENT)
@@ -113,7 +116,7 @@ export class GatherSets {
     this.#consensus.clear()
   }
 
-  /** Every processor in proc minus failed has sent the same lists. */
+  /** Whether every processor in `proc` but not in `failed` has sent the same lists. */
   agreed(): boolean {
     for (const processor of this.proc) {
       if (/* rule: ignore-failed */ !this.failed.has(processor) && !this.#consensus.has(processor)) return false
@@ -121,19 +124,19 @@ export class GatherSets {
     return true
   }
 
-  /** proc minus failed. */
+  /** Returns the candidate members: the processors in `proc` that are not in `failed`. */
   candidates(): Processor[] {
     const candidates: Processor[] = []
     for (const processor of this.proc) if (!this.failed.has(processor)) candidates.push(processor)
     return candidates
   }
 
-  /** A processor that has had time to answer with a join sent something else. */
+  /** Records that a processor sent another kind of message when it should have replied with a join. */
   didNotAnswer(processor: Processor): void {
     this.#unanswering.add(processor)
   }
 
-  /** The round has ended: processors that have not agreed have failed. Returns them. */
+  /** Marks the processors that did not reach consensus as failed at the end of a round, and returns them. */
   failSilent(): Processor[] {
     this.#startedAgain = false
     const silent: Processor[] = []
@@ -145,19 +148,22 @@ export class GatherSets {
     return silent
   }
 
-  /** There is evidence that these processors have failed. */
+  /** Marks processors as failed on direct evidence, without waiting for a timeout. */
   failProved(processors: readonly Processor[]): void {
     for (const processor of processors) this.#fail(processor, SILENT)
   }
 
-  /** This node goes on alone. Only a packet of one of `unheard` is a reason to try again. */
+  /**
+   * Marks all other processors as failed, so that this node forms its own ring. Only a packet from `unheard` triggers a
+   * retry.
+   */
   yieldRing(unheard: readonly Processor[]): void {
     for (const processor of this.proc) {
       if (processor !== this.#self) this.#fail(processor, unheard.includes(processor) ? SILENT : YIELDED)
     }
   }
 
-  /** Adds a processor that was heard of. Returns false if a message could not list one more. */
+  /** Adds a newly discovered processor. Returns false if a join message could not list another one. */
   admit(processor: Processor): boolean {
     if (processor === 0) return false
     if (this.proc.has(processor)) return true
@@ -174,9 +180,9 @@ export class GatherSets {
   }
 
   /**
-   * Two nodes whose sets do not fit into one message together cannot agree. Most of the processors that they name do
-   * not exist then. So the node that names more starts again with only its old ring. Returns false when that is the
-   * sender of the join, or when there is no room even then.
+   * Resolves the case where two nodes' sets together do not fit in one message, so they could never agree. Most of the
+   * listed processors cannot exist then, so the node with the larger sets resets them to its old ring. Returns false if
+   * that node is the join's sender, or if there is no room even after the reset.
    */
   startAgainFor(join: Join, oldMembers: readonly Processor[]): boolean {
     if (this.#startedAgain) return false
@@ -195,16 +201,19 @@ export class GatherSets {
     return new Set([...this.proc, ...this.failed, ...more])
   }
 
-  /** `atMost`: an upper bound of their number. It nearly always suffices, which saves building the set. */
+  /**
+   * Whether all processors fit in one message. The upper bound `atMost` nearly always decides, which avoids building a
+   * set.
+   */
   #hasRoom(atMost: number, ...more: (readonly Processor[])[]): boolean {
     if (atMost <= PROCESSOR_COUNT_MAX) return true
     return this.#named(more.flat()).size <= PROCESSOR_COUNT_MAX
   }
 
   /**
-   * Merges a join into the sets (spec: totem 4.3.3 steps 3 to 6). `oldMembers`: members of the last ring.
-   * `ignoreRefusal`: if an outsider lists this node as failed, ignore that. The list may be out of date, and the next
-   * join tells.
+   * Merges a join into the sets (spec: totem 4.3.3 steps 3 to 6). `oldMembers` is the membership of the last ring. With
+   * `ignoreRefusal`, a non-member that lists this node as failed is not marked failed: its list may be stale, which its
+   * next join will show.
    */
   absorb(join: Join, oldMembers: readonly Processor[], ignoreRefusal: boolean, arbiter = NO_ARBITER): JoinEffect {
     const sender = join.systemFrom
@@ -237,35 +246,39 @@ export class GatherSets {
     } else if (oldMembers.includes(sender)) {
       const largest = failedWithin ? [] : arbiter.largestSet()
       for (const processor of join.failedList) {
-        // Between a node of the largest set and one outside, this node believes the one inside.
+        // In a dispute between a node in the largest set and one outside it, side with the one inside.
         if (largest.includes(sender) !== largest.includes(processor)) {
           if (largest.includes(sender)) this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
           continue
         }
-        // Otherwise it believes the first of two members that list each other.
+        // Otherwise, if two members list each other, side with the one that did so first.
         if (oldMembers.includes(processor) && arbiter.accusedFirst(processor, sender)) continue
         if (this.#takesTheOtherSide(join, processor)) continue
         this.#fail(processor, current && processor !== sender ? { kind: 'told', by: sender } : SILENT)
       }
     } else if (!failedWithin) {
-      // With unequal votes a single outsider can displace a member. The nodes of the best set then come from two rings,
-      // and agree on who is left out only if they believe each other.
+      // With unequal votes, a single non-member can displace a member. The best set then spans two rings, and its nodes
+      // agree on the exclusions only if they accept each other's failed lists.
       const largest = arbiter.largestSet()
       for (const processor of largest.includes(sender) ? join.failedList : []) {
         if (largest.includes(processor) || !arbiter.mayBeOutvoted(processor)) continue
         this.#fail(processor, current ? { kind: 'told', by: sender } : SILENT)
       }
     }
-    // Otherwise the failed list of an outsider changes nothing. A reply to it would cause another reply, without end.
+    // In all other cases a non-member's failed list is ignored. Replying to it would start an endless exchange of
+    // joins.
     return this.proc.size + this.failed.size > before ? 'merged' : 'nothing'
   }
 
-  /** The sender of the join yields, and leaves the ring to this node among others. */
+  /** Whether the join's sender is yielding to a set that includes this node. */
   #stays({ notes }: Join): boolean {
     return notes?.yieldsTo.includes(this.#self) ?? false
   }
 
-  /** Returns false for a join older than the sender's newest: it does not show which node listed a failure first. */
+  /**
+   * Records a join. Returns false if it is older than the sender's newest, and so cannot show who listed a failure
+   * first.
+   */
   #note(join: Join): boolean {
     const { systemFrom, ringSeq } = join
     const newest = this.#heard.get(systemFrom)?.ringSeq ?? 0
@@ -279,11 +292,12 @@ export class GatherSets {
   }
 
   /**
-   * The sender has restarted, or installed a ring, and no longer lists a failure that it told this node of. It will
-   * learn the failure again from this node, and each would leave the absent node to the other.
+   * Drops reasons that a sender has withdrawn. After a restart or a ring installation, it may no longer list a failure
+   * that it reported to this node. It would relearn the failure from this node, and each would wait for the other to
+   * readmit the absent node.
    *
-   * A refusal of this node is withdrawn, too, if the sender now proposes a ring with it: the refusal may have come from
-   * a delayed join. Other refusals stay, or nodes under a lasting cut would retry without end.
+   * A refusal of this node is also dropped if the sender now proposes a ring with it, because the refusal may have come
+   * from a delayed join. Other refusals are kept, or nodes in a lasting partition would retry forever.
    */
   #forgetWithdrawn({ systemFrom, procList, failedList }: Join): void {
     const acceptsSelf = procList.includes(this.#self)
@@ -297,7 +311,10 @@ export class GatherSets {
     }
   }
 
-  /** A processor that is heard but does not agree is not silent: it refuses a member, or does not hear this node. */
+  /**
+   * Classifies a processor that did not agree. If it is heard, it either lists a member as failed or cannot hear this
+   * node.
+   */
   #groundsOfSilence(processor: Processor): Grounds {
     const refused = this.#heard.get(processor)?.failed
     if (refused?.some(other => this.proc.has(other) && !this.failed.has(other))) {
@@ -309,9 +326,9 @@ export class GatherSets {
   }
 
   /**
-   * Two processors list each other as failed. This node believed `processor`, and the sender of the join believes the
-   * other one. Example: 1 and 2 list each other, 3 has 2 in its failed list, and 4 sends a join with 1 in the failed
-   * list. If 3 believed that, too, it would lose both 1 and 2.
+   * Whether two processors list each other as failed, this node sided with `processor`, and the join's sender sided
+   * with the other. Example: 1 and 2 list each other, 3 has 2 in its failed list, and 4 sends a join that lists 1 as
+   * failed. If 3 accepted that too, it would lose both 1 and 2.
    */
   #takesTheOtherSide(join: Join, processor: Processor): boolean {
     for (const givenUp of this.failed) {
@@ -325,7 +342,9 @@ export class GatherSets {
     return this.#heard.get(processor)?.failed.includes(other) ?? false
   }
 
-  /** The first grounds count: a processor that reports the same failure later may have heard it from this node. */
+  /**
+   * Keeps the first reason, because a processor that reports the same failure later may have learned it from this node.
+   */
   #fail(processor: Processor, grounds: Grounds): void {
     if (this.failed.has(processor)) return
     this.failed.add(processor)
@@ -334,12 +353,15 @@ export class GatherSets {
 
   #nobodyFailed(): void {
     this.failed.clear()
-    // A new map, because `grounds` was handed out: its users keep the old one.
+    // Allocate a new map, because callers of `grounds` still hold the old one.
     this.#grounds = new Map()
   }
 }
 
-/** A node that yields lists all others as failed, but it refuses only those that it does not hear. */
+/**
+ * Returns the nodes that a join's sender refuses. A yielding node lists all others as failed, but refuses only unheard
+ * ones.
+ */
 function refusedBy({ failedList, notes }: Join): readonly Processor[] {
   return (notes?.yieldsTo.length ? notes.unheard : undefined) ?? [...failedList]
 }

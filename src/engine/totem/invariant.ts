@@ -1,17 +1,18 @@
-// Invariants: statements about the ring that are true as long as this program is right, whatever other nodes send.
+// Assertions for the ring: conditions that always hold in a correct implementation, regardless of what other nodes
+// send.
 
 /**
- * States that something `holds`. `text` says what, as a constant: nothing is built for a check that passes. It can
- * stand on the path of every token.
+ * Asserts a condition. `text` must be a constant, so that a passing check allocates nothing and is cheap on the token
+ * path.
  */
 export type Invariant = (holds: boolean, text: string) => void
 
-/** For tests and the simulator: a broken invariant ends the run where it happens. */
+/** The handler for tests and the simulator, which throws at the point of the violation. */
 export const throwWhenBroken: Invariant = (holds, text) => {
   if (!holds) throw new Error(`broken invariant: ${text}`)
 }
 
-/** For nodes in use: the ring continues, and each broken invariant is reported once. */
+/** The handler for production, which reports each violated invariant once and lets the ring continue. */
 export function reportWhenBroken(report: (text: string) => void): Invariant {
   const reported = new Set<string>()
   return (holds, text) => {

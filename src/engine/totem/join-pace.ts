@@ -1,10 +1,10 @@
-// When a join leaves. Every join that names a new node is answered by all nodes, to all nodes: n cubed datagrams when n
-// nodes start. So in a larger cluster a node leaves a gap between two joins, and then tells all news at once.
-// In: the wish to send a join. Out: now, or the timer 'sendJoin'.
+// Rate-limits join messages. Every join that names a new node makes all nodes send a join to all nodes, which is O(n^3)
+// datagrams when n nodes start. In a larger cluster, a node therefore waits between joins and batches its changes. In:
+// a request to send a join. Out: permission to send now, or the 'sendJoin' timer.
 
 import type { RingEnvironment } from './environment.js'
 
-/** Up to this number of nodes there is no gap. */
+/** Clusters of up to this many nodes send joins without delay. */
 const SMALL_CLUSTER = 8
 const GAP_MS_PER_NODE = 0.25
 
@@ -16,13 +16,13 @@ export class JoinPace {
     this.#environment = environment
   }
 
-  /** Whether a join among that many nodes may leave now. If not, the timer says when. */
+  /** Whether a join may be sent now in a cluster of this size. If not, the 'sendJoin' timer is started. */
   allows(nodes: number): boolean {
     const { timers, random } = this.#environment
     const { sendJoinMs } = timers.parameters
     const earlyMs = nodes > SMALL_CLUSTER ? this.#sentAt + nodes * GAP_MS_PER_NODE - timers.now : 0
     if (sendJoinMs === 0 && earlyMs <= 0) return true
-    // A delayed join says what is true when it is sent. Starting the timer again would delay it for ever.
+    // A delayed join carries the sets as of its send time. Restarting the timer could postpone it forever.
     if (!timers.isRunning('sendJoin')) timers.startIn('sendJoin', Math.max(earlyMs, random() * sendJoinMs))
     return false
   }

@@ -1,6 +1,6 @@
-// The best set of nodes that all reach each other: a maximum-weight clique. In: nodes in the order of preference, the
-// broken ways, the votes. Out: a set with quorum if there is one, else that with most votes, else the largest. Equal
-// input gives an equal result on every node.
+// Finds the best fully connected set of nodes, a maximum-weight clique. In: nodes in order of preference, the broken
+// paths and the votes. Out: a quorate set if there is one, or else the set with the most votes, or else the largest.
+// The result is deterministic, so every node with the same input chooses the same set.
 
 import { type BrokenWay, PROCESSOR_COUNT_MAX, type Processor } from '../../base/wire/generation.js'
 import type { QuorumRules } from './types.js'
@@ -13,7 +13,7 @@ const VOTE_WEIGHT = PROCESSOR_COUNT_MAX + 1
 type Conflicts = ReadonlyMap<Processor, ReadonlySet<Processor>>
 export type Votes = Pick<QuorumRules, 'votesOf' | 'wouldHaveQuorum' | 'tieBreaker'>
 
-/** Among equally good sets, the one with the nodes that come first in `nodes`. Without `votes`, only size counts. */
+/** Returns the best set. Ties go to the set whose nodes come first in `nodes`. Without `votes`, only size counts. */
 export function largestSet(nodes: readonly Processor[], broken: readonly BrokenWay[], votes?: Votes): Processor[] {
   const apart = new Map<Processor, Set<Processor>>()
   for (const { from, to } of broken) {
@@ -39,7 +39,7 @@ function heaviestSet(
   let best: readonly Processor[] = []
   let steps = 0
 
-  /** `open`: nodes that reach all of `chosen`. */
+  /** `open` holds the remaining nodes that are connected to every node in `chosen`. */
   const search = (chosen: readonly Processor[], open: readonly Processor[]): void => {
     const [first, ...rest] = open
     if (weightOf(chosen) + weightOf(open) <= weightOf(best) || steps++ > STEPS_MAX) return

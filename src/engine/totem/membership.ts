@@ -1,13 +1,13 @@
-// The membership protocol of Totem (spec: totem 4.1 to 4.6): the four states of a node, and every way between them.
+// The Totem membership protocol (spec: totem 4.1 to 4.6): the four states of a node and the transitions between them.
 //
 //   OPERATIONAL --token lost, or another ring found--> GATHER --all agree--> COMMIT --all have filled it--> RECOVERY
 //       ^                                                ^                      |                               |
 //       |                                                +------token lost------+-------------------------------+
 //       +-------------------------------------all members have all messages-------------------------------------+
 //
-// In: joins, commit tokens, timeouts. Out: joins, commit tokens, the first token of a ring, configuration changes.
-// What the token does on its rounds is in single-ring.ts, and what becomes of messages in ordering.ts. Which processors
-// count as failed is in verdicts.ts, and how other rings are found in other-rings.ts.
+// In: joins, commit tokens and timeouts. Out: joins, commit tokens, a ring's first token, and configuration changes.
+// Token handling is in single-ring.ts, message ordering in ordering.ts, failure decisions in verdicts.ts, and the
+// discovery of other rings in other-rings.ts.
 
 import {
   type CommitToken,
@@ -42,19 +42,19 @@ import { type ConfigurationChange, ringIdentity, type TotemState } from './types
 import { Verdicts } from './verdicts.js'
 import { agreedWindow, offerWindow, ownOffer } from './window-offer.js'
 
-/** Subtracted from a ring's first sequence number: the aru of its first token, behind which no node lags. */
+/** -1 as a u32. Added to a ring's first sequence number, it gives the first token's aru, which no node can be below. */
 const MINUS_ONE = 0xffffffff
 /**
- * After this many rings in a row that were lost in RECOVERY, the count begins again. A node takes the first token of a
- * ring for an old one if its number is 65536 or more (spec: totem 5), and each of 384 nodes may have raised it.
+ * The count of consecutive rings lost in RECOVERY wraps at this value. A node mistakes a ring's first token for an old
+ * one if its number is 65536 or more (spec: totem 5), and each of up to 384 nodes may have raised that number.
  */
 const LOST_RINGS_COUNTED = 128
 
-/** Follows the state of the node. */
+/** Receives the node's membership state changes. */
 export interface MembershipWatcher {
   gatherEntered(): void
   ringInstalled(): void
-  /** Returns the notes of this node's next join, with what the watcher has to add. */
+  /** Returns the notes for this node's next join, extended with the watcher's own. */
   completeNotes(notes: JoinNotes): JoinNotes
 }
 
@@ -72,15 +72,17 @@ export class Membership {
   /** The ring installed last. Its messages are kept until the next installation. */
   readonly #oldRing = createRingId()
   readonly #ringSeq = new RingSequence()
-  /** The marks of the old ring's messages were saved. This happens once between two installations. */
+  /**
+   * True once the old ring's aru and highest sequence number are saved, which happens once between two installations.
+   */
   #snapshotTaken = false
   /** Members of the ring installed last, in ring order. */
   #members: readonly Processor[] = []
   /** In COMMIT and RECOVERY: members of the ring being formed. */
   #newMembers: readonly Processor[] = []
   /**
-   * The node ids of each, as they were when the ring was agreed on. Where processors are named by address, one may
-   * leave with one id and come back with another.
+   * The node ids of the old and new members, as of when each ring was agreed. If processors are identified by address,
+   * one may leave with one id and return with another.
    */
   #memberIds: readonly number[] = []
   #newMemberIds: readonly number[] = []
@@ -97,19 +99,19 @@ export class Membership {
   readonly #watcher: MembershipWatcher
   readonly #outsiders: Outsiders
   readonly #recovery = new Recovery()
-  /** This node could not receive the ring's messages: it forms a ring of its own next. */
+  /** True if this node failed to receive the ring's messages, and will next form a single-node ring. */
   #failedToReceive = false
-  /** As the representative: the new ring's first token was sent. */
+  /** True once this node, as the representative, has sent the new ring's first token. */
   #originatedToken = false
   readonly #proposal = createCommitToken()
   readonly #firstToken = createOrfToken()
   /**
-   * Rings in a row that were lost in RECOVERY. In the next one, the numbers of tokens are that much higher: a C node
-   * with a broken second ring waits for ever for the other copy of a token unless its number is above the last one's
-   * (spec: legacy 13.5).
+   * The number of consecutive rings lost in RECOVERY, which is added to the next ring's token numbers. A C node with a
+   * broken second ring waits forever for a token's second copy unless its number exceeds the previous one (spec: legacy
+   * 13.5).
    */
   #lostRings = 0
-  /** See `#awaitsLastToken`. Undefined until such a join arrives in this RECOVERY. */
+  /** The deadline used by `#awaitsLastToken`. Undefined until an early join arrives during this RECOVERY. */
   #lastTokenDueAt: number | undefined
 
   constructor(environment: RingEnvironment, ordering: Ordering, watcher: MembershipWatcher) {
@@ -148,12 +150,12 @@ export class Membership {
     return this.#environment.wire.processorOf(this.ring.rep) === this.#self
   }
 
-  /** False while `ring` is one that is being formed, or that was to be formed when the last attempt failed. */
+  /** False while `ring` refers to a ring that is forming, or whose formation failed. */
   get isInstalled(): boolean {
     return sameRingId(this.ring, this.#oldRing)
   }
 
-  /** Whether this node id is a member of the ring whose token goes round. */
+  /** Whether this node id is a member of the ring whose token is circulating. */
   hasMember(nodeId: number): boolean {
     return (this.#state === 'recovery' ? this.#newMemberIds : this.#memberIds).includes(nodeId)
   }
@@ -163,7 +165,7 @@ export class Membership {
     return this.#sets.candidates()
   }
 
-  /** In GATHER: more than half of the time for consensus has passed. */
+  /** In GATHER, whether more than half of the consensus timeout has passed. */
   get isRoundHalfOver(): boolean {
     const { timers } = this.#environment
     return timers.remaining('consensus', timers.now) < this.#consensusMs / 2
@@ -185,14 +187,17 @@ export class Membership {
     return seq === this.#oldRing.seq || seq === this.ring.seq
   }
 
-  /** The originator is a member, and its node id fits. Any other message of this ring is forged (B4). */
+  /**
+   * Whether a multicast's originator is a member with a matching node id. Any other message of this ring is forged
+   * (B4).
+   */
   isOrigin(mcast: McastHeader): boolean {
     return this.#state === 'recovery'
       ? isOriginOf(mcast, this.#newMembers, this.#newMemberIds)
       : isOriginOf(mcast, this.#members, this.#memberIds)
   }
 
-  /** `ringSequence`: as read from the ring-id file, 0 when there was none. */
+  /** Starts the protocol. `ringSequence` is the value from the ring id file, or 0 if there was none. */
   start(ringSequence: number): void {
     this.ring.rep = this.#environment.wire.repOf(this.#self)
     // rule: resume-ring-sequence
@@ -207,9 +212,9 @@ export class Membership {
     this.messages.sendLeave(this.#sets, this.ring.seq)
   }
 
-  // ---- GATHER ----------------------------------------------------------------------------------------------------
+  // ---- GATHER -------------------------------------------------------------------------------------------------------
 
-  /** Gives up the present ring, or the one being formed, and asks all nodes for agreement on the next. */
+  /** Abandons the current or forming ring, and starts a consensus round for the next one. */
   enterGather(reason: GatherReason, announced = true): void {
     const { timers, stats, event, observer } = this.#environment
     this.#ordering.log.abandonRecovery()
@@ -247,7 +252,7 @@ export class Membership {
     }
   }
 
-  /** Tells the wire generation what this node refers to. */
+  /** Tells the wire codec which processors and rings are still referenced, so that it keeps their identifiers. */
   #holdNames(settled: boolean): void {
     const { proc, failed } = this.#sets
     this.#environment.wire.hold?.([...this.#members, ...proc, ...failed], [this.ring, this.#oldRing], settled)
@@ -303,7 +308,7 @@ export class Membership {
     return timers.now < this.#lastTokenDueAt
   }
 
-  /** Whether a join is a reason to give up the ring that works. */
+  /** Whether a join justifies abandoning an operational ring. */
   #mayInterrupt(join: Join): boolean {
     const isMember = this.#members.includes(join.systemFrom)
     // The join was sent before this ring formed.
@@ -319,12 +324,13 @@ export class Membership {
     if (!this.#sets.hasRoomFor(join) && !this.#sets.startAgainFor(join, this.#members)) return
     const effect = this.#verdicts.absorb(join)
     if (effect === 'merged') {
-      // If this join lists this node as failed, answer with the next periodic join, not at once. Example: 1 and 2 list
-      // each other as failed, and the other nodes believe the join that comes first. An answer of 2 that overtakes the
-      // join of 1 on the way to 3, but not on the way to 4, would put 3 and 4 on different sides. Such halves may have
-      // no majority, and wait for each other.
+      // If this join lists this node as failed, reply with the next periodic join rather than immediately. Example: 1
+      // and 2 list each other as failed, and the other nodes side with whichever join arrives first. If the reply from
+      // 2 overtook the join from 1 at node 3 but not at node 4, then 3 and 4 would take different sides. Neither half
+      // might have a majority, and each would wait for the other.
       this.enterGather('mergeDuringJoin', !join.failedList.includes(this.#self))
-      // A join that changes the sets does not count as agreement; its repetition does. Evidence does not wait for that.
+      // A join that changes the sets counts as agreement only when it is repeated. With direct evidence of a failure,
+      // do not wait.
       if (this.#connectivity.hasEvidence) this.#processJoin(join)
       return
     }
@@ -373,13 +379,13 @@ export class Membership {
     this.enterGather('consensusTimeout')
   }
 
-  /** The hosts of these processors have sent death notices, or refuse datagrams. */
+  /** Declares processors failed because their hosts sent death notices or refuse datagrams. */
   daemonsDied(processors: readonly Processor[], evidence: 'exited' | 'refused'): void {
     this.#verdicts.failDead(processors, evidence)
     this.#announceVerdict(evidence === 'exited' ? 'daemonExited' : 'daemonDied')
   }
 
-  /** The hosts of these processors answer nothing; said again and again while that lasts. */
+  /** Handles hosts that do not respond at all. It is called repeatedly while they stay silent. */
   hostsSilent(processors: readonly Processor[]): void {
     if (this.#state !== 'gather') this.enterGather('hostSilent')
     else if (this.#verdicts.failSilentHosts(processors)) this.#announceVerdict('hostSilent')
@@ -431,7 +437,9 @@ export class Membership {
     this.#environment.timers.startPause()
   }
 
-  /** After a pause, a join that waited in the sockets is out of date, and so is the rest of the input. */
+  /**
+   * After a process pause, discards the queued input, because its joins are stale. Returns true if any was discarded.
+   */
   #discardAfterPause(): boolean {
     const { timers, lower, event } = this.#environment
     const gapMs = this.pauses.takePause(timers.now, timers.parameters.tokenTimeoutMs)
@@ -441,7 +449,7 @@ export class Membership {
     return discarded > 0
   }
 
-  // ---- COMMIT ----------------------------------------------------------------------------------------------------
+  // ---- COMMIT -------------------------------------------------------------------------------------------------------
 
   #proposeRing(): void {
     const { wire } = this.#environment
@@ -478,8 +486,9 @@ export class Membership {
   }
 
   /**
-   * The sets of this node have grown since it agreed to this ring. The nodes before it are in COMMIT, and would ignore
-   * its joins until their token times out. A join with the number of their ring calls them back at once.
+   * Declines a proposed ring, because this node's sets have grown since it agreed. The preceding nodes are in COMMIT
+   * and would ignore its joins until their token times out, so it sends a join with their ring's number to return them
+   * to GATHER.
    */
   #decline(token: CommitToken): void {
     this.#ringSeq.declined(token.ring.seq)
@@ -533,7 +542,7 @@ export class Membership {
     this.#environment.timers.startTokenRetransmit()
   }
 
-  // ---- RECOVERY --------------------------------------------------------------------------------------------------
+  // ---- RECOVERY -----------------------------------------------------------------------------------------------------
 
   #enterRecovery(token: CommitToken): void {
     const { timers, stats, event, observer, wire, pool } = this.#environment
@@ -581,7 +590,7 @@ export class Membership {
     timers.startTokenRetransmit()
   }
 
-  /** The part of a token visit that only RECOVERY has. Installs the ring when all members have all messages. */
+  /** Performs the RECOVERY-specific part of a token visit. Installs the ring once all members have all messages. */
   recover(token: OrfToken): void {
     token.tokenSeq = (token.tokenSeq + this.#lostRings) >>> 0
     // rule: every-member-installs
@@ -590,9 +599,9 @@ export class Membership {
     }
   }
 
-  // ---- OPERATIONAL -----------------------------------------------------------------------------------------------
+  // ---- OPERATIONAL --------------------------------------------------------------------------------------------------
 
-  /** A token of the installed ring came, so all members have installed it. */
+  /** Called when a token of the installed ring arrives, which shows that all members have installed it. */
   confirmInstallation(): void {
     this.#outsiders.tokenReceived()
   }
@@ -691,7 +700,7 @@ export class Membership {
   }
 }
 
-/** `nodeIds` are those of the members, in the same order. */
+/** Whether a multicast comes from a member. `nodeIds` holds the members' node ids, in the same order as `members`. */
 function isOriginOf(mcast: McastHeader, members: readonly Processor[], nodeIds: readonly number[]): boolean {
   const index = members.indexOf(mcast.systemFrom)
   return index >= 0 && nodeIds[index] === mcast.nodeId

@@ -1,8 +1,10 @@
-// Which members a node watches: its two neighbours in the ring. A C daemon watches no other node, so the search goes on
-// behind it, up to the next member that is known to watch. In: the ring, who has sent probes. Out: members.
+// Chooses the members that a node monitors: its two neighbours in the ring. A C daemon monitors no other node, so the
+// search continues past it to the next member that is known to monitor. In: the ring, and which members send probes.
+// Out: the members to monitor.
 //
-// Example: in the ring 1 2 3 4 5 6, nodes 1, 4 and 5 send probes. Node 1 watches 2, 3, 4 on one side and 6, 5 on the
-// other. Node 5 watches 6, 1 and 4. In a ring of this engine alone, each node watches two, whatever its size.
+// Example: in the ring 1 2 3 4 5 6, nodes 1, 4 and 5 send probes. Node 1 monitors 2, 3, 4 on one side and 6, 5 on the
+// other. Node 5 monitors 6, 1 and 4. In a ring of only corosync-ts nodes, each node monitors two, regardless of ring
+// size.
 
 import type { Processor } from '../../base/wire/generation.js'
 

@@ -1,6 +1,6 @@
-// The total order of messages: what a member has received, what it has to send, and what it does with both when the
-// token comes (spec: totem 4.7 to 4.11). In: tokens, multicasts. Out: multicasts, deliveries in order. Which ring that
-// is, and who is a member of it, is decided in membership.ts.
+// Total ordering of messages: holds a member's received and outgoing messages, and processes both when the token
+// arrives (spec: totem 4.7 to 4.11). In: tokens and multicasts. Out: multicasts, and deliveries in order. The ring and
+// its members are determined in membership.ts.
 
 import type { OrfToken, RingId } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
@@ -22,7 +22,7 @@ const RECOVERY_VISIT_BYTES = [Number.POSITIVE_INFINITY, 256 << 10, 64 << 10] as 
 export class Ordering {
   readonly log: ReceiveLog
   readonly outbox: Outbox
-  /** The last token that left, or the one that is held. */
+  /** The last token that was sent, or the one that is being held. */
   readonly copy: TokenCopy
   readonly history = new TokenHistory()
   readonly hold = new TokenHold()
@@ -30,7 +30,7 @@ export class Ordering {
   readonly #environment: RingEnvironment
   readonly #flow: FlowControl
   readonly #served = new Served()
-  /** Since the last ring was installed. */
+  /** The number of RECOVERY attempts since the last ring was installed. */
   #recoveryAttempts = 0
 
   constructor(environment: RingEnvironment, deliver: DeliverFrame) {
@@ -47,8 +47,8 @@ export class Ordering {
   }
 
   /**
-   * RECOVERY begins: the numbers of the new ring count from the start. `agreedWindow`: that of its members, 0 if they
-   * have none. `members`: their number.
+   * Resets the sequence numbers when RECOVERY begins. `agreedWindow` is the new ring's agreed window, or 0. `members`
+   * is the number of members.
    */
   begin(oldRing: RingId, agreedWindow: number, members: number): void {
     const { firstSeq, timers } = this.#environment
@@ -71,8 +71,8 @@ export class Ordering {
   }
 
   /**
-   * The middle of a token visit: sends what other members asked for, asks for what is missing here, and sends new
-   * messages, all as far as flow control allows. Returns how many multicasts were sent.
+   * The main part of a token visit: retransmits requested messages, requests missing ones, and sends new ones, within
+   * the flow control limits. Returns the number of multicasts sent.
    */
   exchange(token: OrfToken, ring: RingId): number {
     const { log, outbox, hold } = this

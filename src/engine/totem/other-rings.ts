@@ -1,6 +1,6 @@
-// How two rings find each other without joins (spec: totem 4.12). In: multicasts and merge detect messages of other
-// rings, the timer 'call'. Out: the sender in the gather sets, with a new GATHER; calls for absent nodes. Whether an
-// outsider is worth the interruption is decided in outsiders.ts.
+// Discovers other rings without joins (spec: totem 4.12). In: multicasts and merge detect messages from other rings,
+// and the 'call' timer. Out: a new GATHER round that includes the sender, and merge detects for absent nodes.
+// outsiders.ts decides whether a non-member justifies interrupting the ring.
 
 import { type McastHeader, type MergeDetect, type Processor, sameRingId } from '../../base/wire/generation.js'
 import type { RingEnvironment } from './environment.js'
@@ -55,8 +55,9 @@ export class OtherRings {
   }
 
   /**
-   * An absent node may wait to hear from this node in particular, so every member announces the ring, not only the
-   * representative. A node that refused a member of this ring is named in the message: it is asked to answer.
+   * Sends merge detects for absent nodes. Every member does so, not only the representative, because an absent node may
+   * be waiting for this particular node. A node that refused a member of this ring is addressed by id, to ask it to
+   * respond.
    */
   callAbsent(): void {
     const { wire, timers } = this.#environment
@@ -70,7 +71,9 @@ export class OtherRings {
     timers.startCall()
   }
 
-  /** Another node has sent the message of an absent one again. That does not show that the way from there is open. */
+  /**
+   * Whether another node retransmitted this message of an absent node, which does not show that the direct path works.
+   */
   #isRelayed({ systemFrom, nodeId }: McastHeader): boolean {
     const { lower, timers } = this.#environment
     if (lower.signs === undefined || !this.#outsiders.isAbsent(systemFrom)) return false
@@ -79,7 +82,7 @@ export class OtherRings {
 
   #admitInGather(sender: Processor, reason: GatherReason): void {
     if (!this.#sets.proc.has(sender)) this.#admit(sender, reason)
-    // By then it should have answered with a join.
+    // By the middle of the round, the sender should have replied with a join.
     else if (this.#membership.isRoundHalfOver) this.#sets.didNotAnswer(sender)
   }
 

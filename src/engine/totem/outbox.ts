@@ -1,5 +1,5 @@
-// Messages of this node that wait for the token, and their way out: each gets the next sequence number of the ring,
-// goes into the receive log like a message of any other node, and is multicast (spec: totem 4.7, 6.6).
+// Queues this node's messages until the token arrives. Each message then gets the ring's next sequence number, is
+// stored in the receive log like any other node's message, and is multicast (spec: totem 4.7, 6.6).
 
 import {
   createMcastHeader,
@@ -16,13 +16,13 @@ import { SendQueue } from './send-queue.js'
 import { seqLess, seqNext } from './sequence.js'
 import { ringIdentity, type TotemLower, type TotemObserver } from './types.js'
 
-/** Bytes that a queue of new messages may hold. With the frame size it gives the number of places (spec: totem 6.5). */
+/** The capacity of a send queue in bytes. Divided by the frame size, it gives the number of slots (spec: totem 6.5). */
 const QUEUE_BYTES = 4 * 1048576
-/** Places that are never offered to the layer above. */
+/** The number of queue slots that are never offered to the layer above. */
 const RESERVED_PLACES = 2
 
 export class Outbox {
-  /** Places of each queue of new messages. */
+  /** The number of slots in each send queue. */
   readonly queueSize: number
   /**
    * True from the installation of a ring until its services are synchronised. Messages of that phase have a queue of
@@ -58,27 +58,27 @@ export class Outbox {
     this.#header.systemFrom = self
   }
 
-  /** Free places for the layer above. */
+  /** The number of free slots available to the layer above. */
   get available(): number {
     return this.queueSize - this.#active().length - RESERVED_PLACES
   }
 
-  /** Queues a filled frame. The frame passes to the ring. */
+  /** Queues a filled frame and takes ownership of it. */
   push(frame: Frame): void {
     this.#active().push(frame)
   }
 
-  /** Messages that the next token can take along. */
+  /** The number of messages that are waiting for the next token. */
   get waiting(): number {
     return this.#log.isRecovering ? this.#retransQueue.length : this.#active().length
   }
 
-  /** Messages wait that are not of the transitional phase. */
+  /** Whether any regular (non-transitional) messages are queued. */
   get hasNewMessages(): boolean {
     return this.#newMessages.length > 0
   }
 
-  /** The queue of messages to send again in RECOVERY, emptied. */
+  /** Empties and returns the queue of old-ring messages to retransmit in RECOVERY. */
   clearRetransQueue(): SendQueue {
     const queue = this.#retransQueue
     for (let frame = queue.shift(); frame !== null; frame = queue.shift()) this.#pool.give(frame)
@@ -86,8 +86,7 @@ export class Outbox {
   }
 
   /**
-   * Numbers and multicasts up to `allowed` messages, starting behind the sequence number of the token, and raises that.
-   * Returns how many were sent.
+   * Numbers and multicasts up to `allowed` messages, advancing the token's sequence number. Returns how many were sent.
    */
   send(token: OrfToken, ring: RingId, allowed: number): number {
     const { queue, isRecovering } = this.#log

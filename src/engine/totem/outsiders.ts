@@ -1,6 +1,6 @@
-// Outsiders are nodes that are not members of the present ring. Each datagram of one shows that a larger ring may be
-// possible, but forming it interrupts the present ring. This machine decides when an outsider is worth that.
-// In: datagrams of outsiders while the ring is OPERATIONAL, installations. Out: yes or no.
+// Decides when to respond to an outsider, a node that is not a member of the current ring. Any datagram from one shows
+// that a larger ring may be possible, but forming it interrupts the current ring. In: datagrams from outsiders while
+// the ring is OPERATIONAL, and ring installations. Out: whether to start a new membership round.
 
 import type { Join, McastHeader, Processor, RingId } from '../../base/wire/generation.js'
 import { Absent } from './absent.js'
@@ -8,8 +8,8 @@ import type { Grounds } from './gather-sets.js'
 import { RetryPauses } from './retry-pauses.js'
 
 /**
- * An outsider refuses when it lists this node as failed. After one refusal was believed, further ones are ignored for
- * as long as this many joins take. The outsider corrects its list with the next join, so a few suffice.
+ * A "refusal" is a join in which an outsider lists this node as failed. After one is accepted, further ones are ignored
+ * for this many join intervals. The outsider corrects its list with its next join, so a few are enough.
  */
 const IGNORED_JOINS = 4
 
@@ -18,15 +18,15 @@ export class Outsiders {
   readonly #absent = new Absent()
   readonly #pauses = new RetryPauses()
   /**
-   * Until when refusals of a processor are ignored. Two rings that are about to merge can both act on an outdated join
-   * of the other. Each then forms a new ring at once, and the next joins are outdated again. Ignoring them for a while
-   * ends that.
+   * The time until which each processor's refusals are ignored. Two merging rings can both act on a stale join from the
+   * other. Each then forms a new ring immediately, which makes the next joins stale too. Ignoring refusals briefly
+   * breaks the loop.
    */
   readonly #refusalIgnoredUntil = new Map<Processor, number>()
   /**
-   * A token has come since the installation, so it has been everywhere and all members have installed the ring. Until
-   * then outsiders are ignored; they repeat themselves. A member that has not installed the ring still has the failed
-   * list of the attempt, and would spread it in a new GATHER: two rings could interrupt each other like that for ever.
+   * True once a token has arrived since the installation, which shows that all members have installed the ring. Until
+   * then, outsiders are ignored, and they will retry. A member that has not installed the ring still has its old failed
+   * list and would spread it in a new GATHER, so two rings could interrupt each other forever.
    */
   #installedByAll = false
 
@@ -35,8 +35,8 @@ export class Outsiders {
   }
 
   /**
-   * A ring was installed without the processors in `grounds`. `cDaemons`: those that tried to get into it.
-   * `roundMs`: token timeout plus consensus timeout.
+   * Records that a ring was installed without the processors in `grounds`. `cDaemons` lists the C daemons that tried to
+   * join it. `roundMs` is the token timeout plus the consensus timeout.
    */
   ringInstalled(
     members: readonly Processor[],
@@ -54,27 +54,27 @@ export class Outsiders {
     }
   }
 
-  /** A token of the installed ring has come. */
+  /** Called when a token of the installed ring arrives. */
   tokenReceived(): void {
     this.#installedByAll = true
   }
 
-  /** A multicast of another ring came: whether a ring with its sender may be tried. */
+  /** Whether a multicast from another ring should trigger an attempt to merge with its sender. */
   admitsMcast(mcast: McastHeader, ring: RingId, members: readonly Processor[], now: number): boolean {
     if (!this.#listensTo(mcast.systemFrom, now)) return false
-    // A member of this ring has left its former rings for good: this is a late packet, and says nothing new.
+    // A current member's message from an older ring is just a delayed packet.
     if (mcast.ring.seq < ring.seq && members.includes(mcast.systemFrom)) return false
     return this.#absent.admits(mcast.systemFrom, members, now)
   }
 
-  /** A merge detect message came. `target`: the processor that the sender waits for, 0 when it waits for none. */
+  /** Whether a merge detect should trigger a merge. `target` is the processor that the sender waits for, or 0. */
   admitsMergeDetect(sender: Processor, target: Processor, members: readonly Processor[], now: number): boolean {
     if (!this.#listensTo(sender, now)) return false
     if (target !== 0 && this.#absent.isAsked(sender, target, this.#self, members, now)) return true
     return this.#absent.admits(sender, members, now)
   }
 
-  /** A join of an outsider came. */
+  /** Whether an outsider's join should trigger a merge. */
   admitsJoin(join: Join, members: readonly Processor[], now: number): boolean {
     if (join.notes !== undefined) this.#pauses.replaced(join.systemFrom)
     return this.#listensTo(join.systemFrom, now) && this.#absent.admitsJoin(join, members, now)
@@ -84,7 +84,7 @@ export class Outsiders {
     return this.#installedByAll && !this.#pauses.ignores(processor, now)
   }
 
-  /** The ring lacks processors that it once heard of: it calls them regularly. */
+  /** Whether known processors are missing from the ring, in which case merge detects are sent to them periodically. */
   get someAbsent(): boolean {
     return this.#absent.size > 0
   }
@@ -93,7 +93,7 @@ export class Outsiders {
     return this.#absent.has(processor)
   }
 
-  /** Absent processors that this node calls by name: they refused, so the next attempt is theirs. */
+  /** Returns the absent processors that must start the next attempt, which this node addresses by id. */
   awaited(): Iterable<Processor> {
     return this.#absent.refusing()
   }
@@ -102,7 +102,7 @@ export class Outsiders {
     return now < (this.#refusalIgnoredUntil.get(processor) ?? Number.NEGATIVE_INFINITY)
   }
 
-  /** A refusal of this processor was believed. */
+  /** Records that a processor's refusal was accepted, so that further ones are ignored for a while. */
   refusalBelieved(processor: Processor, now: number, joinMs: number): void {
     this.#refusalIgnoredUntil.set(processor, now + IGNORED_JOINS * joinMs)
   }

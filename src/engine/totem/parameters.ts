@@ -22,23 +22,23 @@ export interface TotemParameters {
   readonly failRecvConst: number
   /** Token visits without a new message before the token is held. */
   readonly seqnoUnchangedConst: number
-  /** Messages on the ring during one rotation. */
+  /** The maximum number of messages that the whole ring sends in one token rotation. */
   readonly windowSize: number
   /** Messages one processor may send per token visit. */
   readonly maxMessages: number
   /**
-   * The window that this node offers to a ring whose members all offer one (see window-offer.ts); 0: `windowSize` and
-   * `maxMessages` hold on every ring.
+   * The larger window that this node offers, used if all members offer one (see window-offer.ts). If 0, `windowSize`
+   * and `maxMessages` always apply.
    */
   readonly windowOffer: number
   /** Token visits during which a message may be missing before it is requested. */
   readonly missCountConst: number
   readonly cancelTokenHoldOnRetransmit: boolean
-  /** Death notices are sent and accepted (see death-notices.ts). */
+  /** If true, death notices are sent and accepted (see death-notices.ts). */
   readonly usesDeathNotices: boolean
-  /** A node whose host refuses datagrams is declared failed at once (see failure-detector.ts). */
+  /** If true, a node whose host refuses datagrams is declared failed immediately (see failure-detector.ts). */
   readonly removesDeadDaemons: boolean
-  /** The same for a node whose host answers nothing for a second. */
+  /** If true, a node whose host does not respond for one second is declared failed. */
   readonly removesSilentHosts: boolean
   /** Largest frame that a link carries, in bytes; packing leaves room for the headers (spec: totem 6.3). */
   readonly netMtu: number

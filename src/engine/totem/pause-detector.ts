@@ -1,13 +1,13 @@
-// Detects that this process did not run for a while. Join messages that waited in the sockets meanwhile are out of
-// date: the ring discards them (spec: totem 4.3.3). In: beats, about five in a token timeout. Out: the length of a
-// pause.
+// Detects that this process was not scheduled for a while. Join messages that were queued in the sockets during the
+// pause are stale, and the ring discards them (spec: totem 4.3.3). In: ticks (`beat`), about five per token timeout.
+// Out: the length of a pause.
 
 export class PauseDetector {
   #lastBeat = 0
-  /** Time between the last two beats, ms. */
+  /** The time between the last two ticks, in ms. */
   #gap = 0
 
-  /** The process runs at `now`. */
+  /** Records a tick: the process is running at `now`. */
   beat(now: number): void {
     this.#gap = now - this.#lastBeat
     this.#lastBeat = now
@@ -19,7 +19,7 @@ export class PauseDetector {
     this.#lastBeat = now
   }
 
-  /** Whether any call at `now` should count as a beat. A pause that was noticed but not reported yet must be kept. */
+  /** Whether a call at `now` should count as a tick. It must not overwrite a pause that has not been reported yet. */
   wantsBeat(now: number, tokenTimeoutMs: number): boolean {
     return now - this.#lastBeat >= tokenTimeoutMs / 10 && this.#gap <= tokenTimeoutMs / 2
   }

@@ -1,10 +1,10 @@
-// The messages of a ring that this node has, and how far it has got with them (spec: totem 4.6, 4.11):
+// Stores a ring's messages on this node, and tracks how far they have been processed (spec: totem 4.6, 4.11):
 //
 //     released    delivered     aru          high
 //   ------|-----------|----------|-- gap ------|-->  sequence number
 //
-// There are two sort queues: one for the ring installed last, one for the ring being formed. In: multicasts, the aru of
-// tokens. Out: frames to deliver, in agreed order.
+// There are two sort queues: one for the last installed ring, and one for the ring being formed. In: multicasts, and
+// each token's aru. Out: frames to deliver, in agreed order.
 
 import {
   copyRingId,
@@ -26,7 +26,10 @@ import type { RingIdentity } from './types.js'
 export const WRAPPER = 1
 export const ORDINARY = 2
 
-/** Called for each frame when its turn comes. `previous`: the old ring, while its last messages are delivered. */
+/**
+ * Called for each frame in delivery order. `previous` is the old ring while its last messages are delivered, or else
+ * null.
+ */
 export type DeliverFrame = (seq: number, frame: Frame, previous: RingIdentity | null) => void
 
 export class ReceiveLog {
@@ -37,9 +40,9 @@ export class ReceiveLog {
   aru = 0
   /** The highest sequence number seen. If it is above the aru, messages between them are missing. */
   high = 0
-  /** Messages of the installed ring are delivered up to here. */
+  /** The sequence number of the last delivered message of the installed ring. */
   highDelivered = 0
-  /** Messages up to here are released: every member has them, so their frames are free again. */
+  /** The sequence number of the last released message. Every member has those messages, so their frames were freed. */
   lastReleased = 0
   /** `aru` and `high` of the installed ring, saved before the first attempt to form the next one. */
   snapshotAru = 0
@@ -73,7 +76,7 @@ export class ReceiveLog {
     return this.#recovering ? this.#recovered : this.#regular
   }
 
-  /** True in RECOVERY, until the ring is installed or the attempt is given up. */
+  /** True in RECOVERY, until the ring is installed or the attempt is abandoned. */
   get isRecovering(): boolean {
     return this.#recovering
   }
@@ -94,7 +97,7 @@ export class ReceiveLog {
     this.advanceAru()
   }
 
-  /** In RECOVERY: the old message in this wrapper has already come in a wrapper of another node. */
+  /** In RECOVERY, whether another node has already retransmitted the old message in this wrapper. */
   isRecovered(wrapper: Frame): boolean {
     return this.#openWrapped(wrapper.buf, wrapper.off, wrapper.len) && this.#recoveredSeqs.has(this.#inner.seq)
   }
@@ -128,7 +131,7 @@ export class ReceiveLog {
     this.snapshotHigh = this.high
   }
 
-  /** `aru` and `high` refer to the ring being formed from now on. Its queue is empty. */
+  /** Starts RECOVERY: empties the new ring's queue, and makes `aru` and `high` refer to that ring. */
   beginRecovery(oldRing: RingId): void {
     this.#recovering = true
     copyRingId(oldRing, this.#oldRing)
@@ -139,7 +142,7 @@ export class ReceiveLog {
     this.lastReleased = this.#firstSeq
   }
 
-  /** The attempt to form a ring failed, if there was one: `aru` and `high` refer to the old ring again. */
+  /** Abandons RECOVERY, if it is running, and restores the old ring's `aru` and `high`. */
   abandonRecovery(): void {
     if (!this.#recovering) return
     this.#recovering = false

@@ -1,6 +1,6 @@
-// RECOVERY: members that come from the same old ring exchange its messages, so that all have the same ones before the
-// new ring is installed (spec: totem 4.5). This machine chooses the transitional members and the old messages to send
-// again, and finds out when every member has every message. The states are in membership.ts.
+// The RECOVERY state: members from the same old ring exchange its messages, so that all have the same ones before the
+// new ring is installed (spec: totem 4.5). This class chooses the transitional members and the old messages to
+// retransmit, and detects when every member has every message. The state transitions are in membership.ts.
 
 import {
   type CommitEntry,
@@ -27,14 +27,14 @@ export class Recovery {
   transitionalMembers: Processor[] = []
   /** Originators whose messages are delivered even behind a gap. */
   deliverMembers: Processor[] = []
-  /** This node has every message of the old ring that a transitional member has. */
+  /** True if this node has every message of the old ring that any transitional member has. */
   received = true
   #installSeq = 0
   #rotations = 0
   #quietVisits = 0
   #flagSetByMe = false
 
-  /** A new RECOVERY begins: counting starts again. */
+  /** Resets the counters for a new RECOVERY. */
   begin(): void {
     this.#installSeq = 0
     this.#rotations = 0
@@ -96,8 +96,8 @@ export class Recovery {
   }
 
   /**
-   * The part of a token visit that only RECOVERY has. `queued`: old messages that still wait here. `myAru`: the aru of
-   * this node on the new ring. Returns true if this node installs the ring now.
+   * Performs the RECOVERY-specific part of a token visit. `queued` is the number of old messages still to send, and
+   * `myAru` is this node's aru on the new ring. Returns true if this node should install the ring now.
    */
   visit(token: OrfToken, queued: number, myAru: number): boolean {
     if (queued > 0) {

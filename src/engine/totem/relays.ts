@@ -1,11 +1,13 @@
-// Which nodes pass on a question to a suspect. Only nodes of this engine do, and a node knows that of its neighbours
-// alone. So each question takes one known relay, and one of the other nodes in turn.
-// In: the senders of probes. Out: relays.
+// Chooses the nodes that relay a probe to a suspect. Only corosync-ts nodes relay, and a node can identify only its
+// neighbours as such. Each probe therefore uses one known relay, plus one other node in rotation. In: the senders of
+// probes. Out: relays.
 
 import type { Processor } from '../../base/wire/generation.js'
 
 export class Relays {
-  /** Kept over a change of the ring: probes pause until the new one is installed. */
+  /**
+   * The nodes known to relay. They are kept across a ring change, because probes pause until the new ring is installed.
+   */
   readonly #known = new Set<Processor>()
   #turn = 0
 
@@ -17,7 +19,7 @@ export class Relays {
     for (const processor of this.#known) if (!members.includes(processor)) this.#known.delete(processor)
   }
 
-  /** Up to two of the candidates. */
+  /** Returns up to two relays from the candidates. */
   choose(candidates: readonly Processor[]): Processor[] {
     const known = candidates.find(processor => this.#known.has(processor))
     const others = candidates.filter(processor => processor !== known)

@@ -1,5 +1,5 @@
-// The retransmission list of a token: sending what other members miss, requesting what is missing here (spec: totem
-// 4.9).
+// Processes a token's retransmit list: resends the messages that other members lack, and requests those missing here
+// (spec: totem 4.9).
 
 import {
   copyRingId,
@@ -13,8 +13,8 @@ import type { SortQueue } from './sort-queue.js'
 import type { TotemLower } from './types.js'
 
 /**
- * The requests that this node served at the last visit. If one of them comes again, the way from here to the node that
- * asks may be cut. So the request stays in the token for one visit, and another member can serve it.
+ * The retransmit requests that this node served at the last token visit. If one is repeated, the path to the requester
+ * may be broken, so it stays in the token for one rotation to let another member serve it.
  */
 export class Served {
   readonly #seqs = new Uint32Array(RETRANSMIT_ENTRIES_MAX)
@@ -27,7 +27,7 @@ export class Served {
     return false
   }
 
-  /** How many requests in the token this visit will leave to other members. */
+  /** Returns the number of requests in the token that this visit will leave to other members. */
   countRequestedAgain(token: OrfToken): number {
     let count = 0
     for (let i = 0; i < token.retransmitCount; i++) if (this.has(token.retransmitSeqs[i] as number)) count++

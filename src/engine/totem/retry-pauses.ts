@@ -1,17 +1,17 @@
-// A C daemon that is left out of the ring tries again at once, whether that can work or not. So a node pauses before it
-// answers one that it has heard in several attempts without getting it into the ring. In: the C daemons that were heard
-// and left out, at each installation. Out: whether to ignore one.
+// Backs off from C daemons that repeatedly fail to join the ring. An excluded C daemon retries immediately, even if it
+// cannot succeed, so after several failed attempts this node ignores it for a while. In: the C daemons that were heard
+// but excluded, at each installation. Out: whether to ignore one.
 //
-// Example: C daemon 3 does not hear node 2. It declares 1 and 2 failed, forms its own ring, hears 1, and sends a join.
-// If 1 answered each time, the ring {1, 2} would never deliver a message.
+// Example: C daemon 3 cannot hear node 2. It declares 1 and 2 failed, forms its own ring, hears 1, and sends a join. If
+// 1 responded each time, the ring {1, 2} would never deliver a message.
 
 import type { Processor } from '../../base/wire/generation.js'
 
-/** The first failure costs no pause. From the second on it is 2, 4, and then this many rounds. */
+/** The maximum backoff, in membership rounds. The first failure has none; later ones wait 2, 4, and then this many. */
 const PAUSE_ROUNDS_MAX = 8
 
 interface Pause {
-  /** Attempts in a row. */
+  /** The number of consecutive failed attempts. */
   readonly failures: number
   readonly until: number
 }
@@ -19,7 +19,9 @@ interface Pause {
 export class RetryPauses {
   #pauses = new Map<Processor, Pause>()
 
-  /** `size`: of the new ring. `roundMs`: token timeout plus consensus timeout. */
+  /**
+   * Updates the backoff for a new ring of `size` members. `roundMs` is the token timeout plus the consensus timeout.
+   */
   ringInstalled(size: number, leftOut: readonly Processor[], now: number, roundMs: number): void {
     const pauses = new Map<Processor, Pause>()
     // The smaller side never pauses: the C daemons would hear it, and wait for its answer instead of working.
@@ -31,7 +33,7 @@ export class RetryPauses {
     this.#pauses = pauses
   }
 
-  /** The node runs this engine now, which does not try in vain. */
+  /** Clears the backoff for a node that now runs corosync-ts, which makes no futile retries. */
   replaced(processor: Processor): void {
     this.#pauses.delete(processor)
   }

@@ -4,24 +4,28 @@
 
 const RING_SEQ_STEP = 4
 /**
- * How far one join or commit token can raise the highest number known here. True ones grow in steps of four and are
- * never further away. A forged one raises it by this much at most; the other nodes follow with this node's next join.
+ * The most that one join or commit token can raise the highest known sequence number. Genuine numbers grow in steps of
+ * four and are never this far apart. This bounds the effect of a forged one; other nodes catch up with this node's next
+ * join.
  */
 const RING_SEQ_STEP_MAX = 2 ** 36
-/** Joins raise it to this at most. From here on only new rings do, which leaves room in the integers. */
+/** The limit to which joins can raise the sequence number. Beyond it only new rings do, so it stays a safe integer. */
 const RING_SEQ_MAX = 2 ** 52
 
 export class RingSequence {
   #highest = 0
-  /** Of the last ring that was proposed to this node in vain. */
+  /** The sequence number of the last proposed ring that this node declined. */
   #declined = 0
 
-  /** For a ring that this node proposes. */
+  /** The sequence number for the next ring that this node proposes. */
   get next(): number {
     return this.#highest + RING_SEQ_STEP
   }
 
-  /** For this node's joins. `ownSeq`: of the ring installed last, or of the one that was to be formed. */
+  /**
+   * Returns the sequence number for this node's joins. `ownSeq` belongs to the last ring that it installed or committed
+   * to.
+   */
   forJoins(ownSeq: number): number {
     return Math.max(ownSeq, this.#declined)
   }
@@ -31,17 +35,17 @@ export class RingSequence {
     return seq > this.forJoins(ownSeq) && seq <= this.#highest + RING_SEQ_STEP_MAX
   }
 
-  /** This node starts with the number, or commits to a ring with it. */
+  /** Records the sequence number that this node starts with or commits to. */
   adopted(seq: number): void {
     this.#highest = Math.max(this.#highest, seq)
   }
 
-  /** Another node has named the number. */
+  /** Records a sequence number received from another node. */
   heard(seq: number): void {
     this.adopted(Math.min(seq, this.#highest + RING_SEQ_STEP_MAX, RING_SEQ_MAX))
   }
 
-  /** This node does not accept the ring with this number. */
+  /** Records that this node declined the ring with this sequence number. */
   declined(seq: number): void {
     this.heard(seq)
     this.#declined = Math.min(seq, this.#highest)

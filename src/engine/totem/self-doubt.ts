@@ -1,6 +1,6 @@
-// A node that was not scheduled, or whose socket overflowed, has missed packets. The silence of others then says
-// nothing about them. In: how late timers fire, the kernel's count of dropped datagrams. Out: since when this node has
-// listened without a gap.
+// Detects when this node may have missed packets, because it was not scheduled or its socket overflowed. Silence from
+// other nodes is then no evidence that they failed. In: timer lateness, and the kernel's count of dropped datagrams.
+// Out: how long this node has been receiving without interruption.
 
 /** A timer that fires later than this shows that the process did not run. */
 const LATE_MS = 50
@@ -8,7 +8,7 @@ const LATE_MS = 50
 export type DoubtCause = 'paused' | 'overflow'
 
 export class SelfDoubt {
-  /** What went wrong last. */
+  /** The cause of the most recent interruption. */
   cause: DoubtCause = 'paused'
   readonly #droppedInput: () => number
   #dropped = 0
@@ -19,12 +19,12 @@ export class SelfDoubt {
     this.#droppedInput = droppedInput
   }
 
-  /** A timer fires `lateMs` after its deadline. */
+  /** Records that a timer fired `lateMs` after its deadline. */
   woke(now: number, lateMs: number): void {
     if (lateMs > LATE_MS) this.#noteGap(now, 'paused')
   }
 
-  /** Costs a system call. An overflow counts from the first call after it. */
+  /** Checks for dropped datagrams, which costs a system call. An overflow is dated to the first check that sees it. */
   checkSocket(now: number): void {
     const dropped = this.#droppedInput()
     if (dropped === this.#dropped) return
@@ -32,7 +32,7 @@ export class SelfDoubt {
     this.#noteGap(now, 'overflow')
   }
 
-  /** For how long this node has run and read everything that came. */
+  /** Returns how long this node has been running and receiving without interruption, in ms. */
   attentiveMs(now: number): number {
     return now - this.#lastGap
   }

@@ -17,7 +17,7 @@ export class SendQueue {
     return this.#length
   }
 
-  /** The caller has checked that there is room. */
+  /** Appends a frame. Throws if the queue is full, so the caller must check first. */
   push(frame: Frame): void {
     if (this.#length === this.capacity) throw new Error('send queue overrun')
     let at = this.#first + this.#length

@@ -5,13 +5,13 @@
 const HALF = 0x80000000
 const SHIFT = 0x10000
 
-/** a comes before b. */
+/** Whether sequence number `a` comes before `b`. */
 export function seqLess(a: number, b: number): boolean {
   if (a > HALF || b > HALF) return (a - SHIFT) >>> 0 < (b - SHIFT) >>> 0
   return a < b
 }
 
-/** a comes before b or is b. */
+/** Whether sequence number `a` comes before `b` or equals it. */
 export function seqLessOrEqual(a: number, b: number): boolean {
   return a === b || seqLess(a, b)
 }

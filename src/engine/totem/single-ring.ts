@@ -1,8 +1,8 @@
-// The single-ring protocol of Totem: ordered multicast and membership (spec: totem 4). This class is what the rest of
-// the engine sees. It takes datagrams, timers and messages in, and carries the token through its visits; the states of
-// the node are in membership.ts. In: datagrams, passed deadlines, frames to send. Out: datagrams (TotemLower),
-// deliveries and configuration changes in total order (TotemUpper), events. It knows nothing of sockets, clocks or
-// process groups.
+// The Totem single-ring protocol: totally ordered multicast and membership (spec: totem 4). This class is the interface
+// to the rest of the engine. It dispatches datagrams and timers, and processes each token visit; the membership states
+// are in membership.ts. In: datagrams, expired deadlines and frames to send. Out: datagrams (TotemLower), deliveries
+// and configuration changes in total order (TotemUpper), and events. It knows nothing of sockets, clocks or process
+// groups.
 
 import {
   createCommitToken,
@@ -41,14 +41,14 @@ import {
 } from './types.js'
 
 /**
- * A visit with no more multicasts than that delivers them before it sends them. Whoever waits for its own message has
- * it sooner by the time of some system calls.
+ * A token visit with at most this many multicasts delivers them locally before sending them. This saves a client that
+ * waits for its own message the time of a few system calls.
  */
 const EARLY_DELIVERIES_MAX = 2
 /** A message that is still missing after this many visits is reported. By default it was requested seven times. */
 const OVERDUE_VISITS = 12
 
-/** Events without content that come with every idle rotation. */
+/** Preallocated events without a payload, some of which occur on every idle rotation. */
 const TOKEN_HELD: TotemEvent = { kind: 'tokenHeld' }
 const TOKEN_RESENT: TotemEvent = { kind: 'tokenResent' }
 const SYNCHRONISED: TotemEvent = { kind: 'synchronised' }
@@ -59,21 +59,26 @@ export interface SingleRingOptions {
   readonly parameters: TotemParameters
   readonly lower: TotemLower
   readonly upper: TotemUpper
-  /** Left out, or undefined: every ring has quorum. */
+  /** Returns the quorum rules. If it is omitted or returns undefined, every ring is quorate. */
   readonly quorumRules?: () => QuorumRules | undefined
-  /** Uniform in [0, 1). */
+  /** Returns a uniform random number in [0, 1). */
   readonly random: () => number
   readonly event: (event: TotemEvent) => void
   readonly observer?: TotemObserver | undefined
-  /** Tests only: sequence number from which a new ring counts, so that the wrap is near (spec: totem 5). */
+  /**
+   * For tests only: the first sequence number of a new ring, which lets tests reach the wraparound quickly (spec: totem
+   * 5).
+   */
   readonly firstSeq?: number
-  /** Tests and the simulator: a broken invariant throws. Otherwise it is an event, and the ring continues. */
+  /**
+   * If true (tests and the simulator), a violated invariant throws. Otherwise it is reported and the ring continues.
+   */
   readonly strict?: boolean | undefined
 }
 
 export class SingleRing {
   readonly stats = createTotemStats()
-  /** Frames for the layer that packs messages. The payload begins `headerLength` behind `frame.off`. */
+  /** The frame pool for the packing layer. A frame's payload starts at `frame.off + headerLength`. */
   readonly pool: FramePool
   readonly headerLength: number
   /** The byte order in which this node writes. */
@@ -97,7 +102,7 @@ export class SingleRing {
   readonly #hasTrailingBytes: boolean
   #running = false
 
-  // Records, filled again for every datagram.
+  // Decoded message objects, reused for every datagram to avoid allocation.
   readonly #token = createOrfToken()
   readonly #mcast = createMcastHeader()
   readonly #mergeDetect = createMergeDetect()
@@ -158,9 +163,9 @@ export class SingleRing {
     this.#detector = new FailureDetector(environment, this.#membership, () => this.#samples.rotationMs)
   }
 
-  // ---- what the driver calls -------------------------------------------------------------------------------------
+  // ---- driver interface ---------------------------------------------------------------------------------------------
 
-  /** The interface is up for the first time. `ringSequence`: as read from the ring-id file, 0 when there was none. */
+  /** Starts the protocol when the interface first comes up. `ringSequence` is the value from the ring id file, or 0. */
   start(now: number, ringSequence: number): void {
     this.#timers.now = now
     this.#running = true
@@ -174,8 +179,8 @@ export class SingleRing {
   }
 
   /**
-   * The host of a node has refused a datagram: its port is closed. Call this after the datagrams that came earlier have
-   * been handed in.
+   * Reports that a node's host refused a datagram because its port is closed. Call this only after passing in all
+   * datagrams that arrived earlier.
    */
   refused(now: number, nodeId: number): void {
     if (!this.#running) return
@@ -183,7 +188,7 @@ export class SingleRing {
     this.#detector.refused(this.#wire.processorOfNode(nodeId))
   }
 
-  /** A death notice in the name of a node has arrived. `hash` is that of the whole datagram. */
+  /** Processes a death notice for a node. `hash` is the hash of the whole datagram. */
   deathNotice(now: number, nodeId: number, hash: Uint8Array): void {
     if (!this.#running) return
     this.#timers.now = now
@@ -211,8 +216,8 @@ export class SingleRing {
     if (!this.#running) return
     this.#detector.parametersChanged()
     this.#notices.updateRecipients()
-    // Beats come five times in a token timeout. With a shorter timeout, the time since the last beat of the old, slower
-    // pace would look like a pause.
+    // The pause detector ticks five times per token timeout. With a shorter timeout, the time since the last tick at
+    // the old rate would look like a pause.
     this.#membership.restartPauses()
   }
 
@@ -292,7 +297,7 @@ export class SingleRing {
           break
       }
     }
-    // Any timer shows that this process runs. An idle node need not wake up for the beat alone.
+    // Any timer shows that the process is running, so an idle node need not wake up just for the pause detector.
     if (this.#running && membership.pauses.wantsBeat(now, timers.parameters.tokenTimeoutMs)) this.#beat()
   }
 
@@ -301,7 +306,7 @@ export class SingleRing {
     this.#timers.startPause()
   }
 
-  /** One datagram. `from` is for log text only. */
+  /** Processes one datagram. `from` is used only for logging. */
   receive(now: number, buf: Uint8Array, off: number, len: number, from: string): void {
     if (!this.#running) return
     this.#timers.now = now
@@ -353,25 +358,26 @@ export class SingleRing {
     this.stats.rx_msg_dropped++
   }
 
-  // ---- what the layer above calls --------------------------------------------------------------------------------
+  // ---- interface for the layer above --------------------------------------------------------------------------------
 
-  /** Places of one send queue. */
+  /** The number of slots in one send queue. */
   get queueSize(): number {
     return this.#ordering.outbox.queueSize
   }
 
-  /** Free places in the queue that is being filled. */
+  /** Returns the number of free slots in the active send queue. */
   available(): number {
     return this.#ordering.outbox.available
   }
 
-  /** Queues a filled frame; the frame passes to the ring. */
+  /** Queues a filled frame and takes ownership of it. */
   queue(frame: Frame): void {
     this.#ordering.outbox.push(frame)
   }
 
   /**
-   * A message waits to be sent. If the ring is idle, asks the representative to pass on the token (spec: totem 4.8).
+   * Signals that a message is waiting. If the ring is idle, asks the representative to release the token (spec: totem
+   * 4.8).
    */
   requestToken(): void {
     const { hold } = this.#ordering
@@ -380,7 +386,7 @@ export class SingleRing {
     this.#membership.messages.sendHoldCancel(this.#membership.ring)
   }
 
-  /** The services are synchronised: ordinary messages are sent again (spec: totem 10.4). */
+  /** Resumes sending ordinary messages after the services have synchronised (spec: totem 10.4). */
   transitionalAck(): void {
     const { outbox } = this.#ordering
     this.#upper.flushPacking()
@@ -393,17 +399,17 @@ export class SingleRing {
     return this.#membership.state
   }
 
-  /** Of the last tokens: mean time between two, ms; 0 while there were none. */
+  /** The mean interval between recent tokens, in ms; 0 if there were none. */
   get meanTokenIntervalMs(): number {
     return this.#samples.meanIntervalMs
   }
 
-  /** Of the last tokens: how long one takes to come round, ms; 0 while the ring had nothing to do. */
+  /** The rotation time of recent tokens, in ms; 0 while the ring is idle. */
   get tokenRotationMs(): number {
     return this.#samples.rotationMs
   }
 
-  /** Of the last tokens: how many messages waited here when one left, on average. */
+  /** The mean number of messages still queued when recent tokens were forwarded. */
   get meanBacklog(): number {
     return this.#samples.meanBacklog
   }
@@ -418,7 +424,7 @@ export class SingleRing {
   }
 
   /**
-   * The place of the packet delivered last among all packets since the start. While `deliver` runs, that is the packet
+   * The position of the last delivered packet among all packets since startup. During `deliver`, this is the packet
    * being delivered.
    */
   get position(): number {
@@ -426,14 +432,14 @@ export class SingleRing {
     return safe.positionOf(log.highDelivered)
   }
 
-  /** During a visit of the token: all messages so far are safe. A short one that is sent now leaves at once. */
+  /** During a token visit, whether all messages so far are safe. A short message sent now goes out immediately. */
   get isAllSafe(): boolean {
     return this.state === 'operational' && this.#ordering.safe.seq === this.#token.seq
   }
 
-  // ---- the token -------------------------------------------------------------------------------------------------
+  // ---- token handling -----------------------------------------------------------------------------------------------
 
-  /** A visit of the token, step by step (spec: totem 4.7). */
+  /** Processes one token visit (spec: totem 4.7). */
   #receiveToken(token: OrfToken): void {
     const { log, history, safe } = this.#ordering
     const membership = this.#membership
@@ -458,7 +464,8 @@ export class SingleRing {
       membership.confirmInstallation()
       this.#releaseMessages(token)
       moreSafe = safe.tokenCame(token.aru)
-      // Somebody waits for that, and nothing else is on its way: what follows may leave with this token.
+      // A client is waiting and nothing else is in flight. Notify it now, so that its next message can use this token
+      // visit.
       if (moreSafe && safe.seq === token.seq && this.#upper.awaitsSafe?.()) {
         this.#tellSafe()
         moreSafe = false
@@ -482,7 +489,7 @@ export class SingleRing {
     this.#passToken(token)
     // rule: report-only-safe
     if (moreSafe) this.#tellSafe()
-    // Delivery comes after the token has left, so that a slow program here does not slow down the ring.
+    // Deliver after forwarding the token, so that a slow local client does not slow down the ring.
     if (membership.state === 'operational') {
       log.deliverContiguous(log.high, null)
       this.#invariant(!seqLess(log.aru, log.highDelivered), 'nothing behind a gap is delivered')
@@ -501,7 +508,7 @@ export class SingleRing {
     return false
   }
 
-  /** A ring without new messages looks for other rings to merge with, and later holds its token. */
+  /** Tracks idleness. An idle ring looks for other rings to merge with, and eventually holds its token. */
   #noteQuiet(token: OrfToken): void {
     const timers = this.#timers
     if (this.#ordering.hold.noteSeq(token.seq)) {
@@ -521,10 +528,10 @@ export class SingleRing {
   }
 
   /**
-   * The token's aru is "all received up to" for the whole ring: every member has the messages up to it. A member that
-   * lacks messages lowers it to its own aru and signs with its node id in `aruAddr`. Only this member raises it again,
-   * as it catches up. While `aruAddr` is 0, every member sets the aru to its own. The same goes for an id that is not
-   * of a member: only a forged token has one, and the aru would stay where it is for ever.
+   * Updates the token's aru ("all received up to"), up to which every member has all messages. A member that lacks
+   * messages lowers it to its own aru and stores its node id in `aruAddr`. Only that member raises it again, as it
+   * catches up. While `aruAddr` is 0, every member sets the aru to its own. The same applies if `aruAddr` is not a
+   * member, which happens only in a forged token and would otherwise freeze the aru forever.
    */
   #updateAru(token: OrfToken): void {
     const { aru } = this.#ordering.log
@@ -563,7 +570,9 @@ export class SingleRing {
     this.#upper.safeReached?.(safe.position)
   }
 
-  /** Somebody waits for messages to become safe, which takes rotations: an idle ring goes on as if it were busy. */
+  /**
+   * Keeps an idle ring's token moving while a client waits for messages to become safe, which takes further rotations.
+   */
   #hastenSafe(): void {
     const { hold, log, safe } = this.#ordering
     if (hold.isHeld && safe.seq !== log.highDelivered && this.#upper.awaitsSafe?.()) this.requestToken()
@@ -590,7 +599,7 @@ export class SingleRing {
     else timers.cancel('heartbeat')
   }
 
-  /** A member has something to send: the representative passes on the token that it holds. */
+  /** Handles a hold cancel from a member that wants to send: the representative forwards the token that it holds. */
   #receiveHoldCancel(): void {
     const { copy, hold } = this.#ordering
     this.stats.token_hold_cancel_rx++
@@ -603,7 +612,7 @@ export class SingleRing {
     }
   }
 
-  // ---- multicasts ------------------------------------------------------------------------------------------------
+  // ---- multicasts ---------------------------------------------------------------------------------------------------
 
   #receiveMcast(buf: Uint8Array, off: number, len: number): void {
     const mcast = this.#mcast

@@ -3,7 +3,7 @@
 
 import type { Frame, FramePool } from './frame.js'
 
-/** Number of sequence numbers that fit into the queue. Flow control counts on all members having the same. */
+/** The number of sequence numbers that the queue holds. Flow control requires the same size on all members. */
 export const SORT_QUEUE_SIZE = 16384
 const MASK = SORT_QUEUE_SIZE - 1
 
@@ -54,7 +54,7 @@ export class SortQueue {
     return this.get(seq) !== null
   }
 
-  /** Takes over the frame. The caller has checked that `seq` is in range and absent. */
+  /** Stores a frame and takes ownership of it. The caller must check that `seq` is in range and not already present. */
   insert(seq: number, frame: Frame): void {
     this.#frames[seq & MASK] = frame
     this.#misses[seq & MASK] = 0

@@ -3,7 +3,7 @@
 
 import type { TotemParameters } from './parameters.js'
 
-/** Merge detect messages to absent nodes in the time of one round (see `roundMs`). */
+/** The number of merge detects sent to absent nodes per membership round (see `roundMs`). */
 const CALLS_PER_ROUND = 4
 
 export const TIMER_NAMES = [
@@ -84,7 +84,7 @@ export class TimerTable {
 
 /** The timers with their intervals. All of them count from the time that the driver gave with its last call. */
 export class RingTimers extends TimerTable {
-  /** The time of the present call, ms. */
+  /** The time of the driver's current call, in ms. */
   now = 0
   parameters: TotemParameters
 
@@ -97,7 +97,7 @@ export class RingTimers extends TimerTable {
     this.start(name, this.now + ms)
   }
 
-  /** The ring is given up unless a token comes in time. */
+  /** Starts the token timeout, after which the ring is abandoned unless a token has arrived. */
   startToken(): void {
     this.startIn('token', this.parameters.tokenTimeoutMs)
     this.startTokenWarning()
@@ -121,7 +121,7 @@ export class RingTimers extends TimerTable {
     this.startIn('call', this.roundMs / CALLS_PER_ROUND)
   }
 
-  /** The time from the loss of the token to the end of the agreement that follows. */
+  /** The duration of one membership round: the token timeout plus the consensus timeout. */
   get roundMs(): number {
     return this.parameters.tokenTimeoutMs + this.parameters.consensusMs
   }

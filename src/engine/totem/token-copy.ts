@@ -1,5 +1,5 @@
-// The token that this node sent last, byte for byte. It is sent again when the next node shows no sign of having it,
-// and the representative of an idle ring keeps it here for a while.
+// An exact copy of the last token that this node sent. It is retransmitted if there is no evidence that the next node
+// received it. The representative of an idle ring also holds the token here.
 
 import {
   type CommitToken,
@@ -40,7 +40,7 @@ export class TokenCopy {
     this.#length = this.#wire.writeCommitToken(token, this.#bytes, 0)
   }
 
-  /** Sends it to the next processor. If it was held, that ends. */
+  /** Sends the token to the next processor, ending any hold. */
   send(): void {
     this.#timers.cancel('hold')
     this.#lower.unicast(this.#wire.nodeIdOf(this.target), this.#bytes, 0, this.#length)

@@ -1,36 +1,34 @@
-// What earlier visits of the token say about the present one: whether it is old, whether a member has stopped
-// receiving, whether RECOVERY makes no progress. In: tokens of the ring, in the order in which they come. Out: answers.
+// Compares each token with earlier visits, to detect a duplicate token, a member that has stopped receiving, or a
+// stalled RECOVERY. In: the ring's tokens in arrival order. Out: the results of those checks.
 
 import type { OrfToken } from '../../base/wire/generation.js'
 import { seqLessOrEqual } from './sequence.js'
 import { SORT_QUEUE_SIZE } from './sort-queue.js'
 
-/** Before the first token of a ring, whose number is 0. */
+/** The token number that precedes a ring's first token, number 0. */
 const BEFORE_FIRST = 0xffffffff
-/** No rotation raises a ring's sequence number by as much. A token that says so does not belong to this ring. */
+/** No single rotation raises the sequence number this much, so a token that does cannot belong to this ring. */
 const SEQ_STEP_MAX = 2 * SORT_QUEUE_SIZE
 /**
- * Visits in RECOVERY during which every member has every message, no member sends, and yet the token says that old
- * messages are to come. Only a forged token can say so, and it would go round for ever.
+ * RECOVERY counts as stalled after this many visits in which every member has every message and none sends, but the
+ * token still announces old messages. Only a forged token does that, and it would circulate forever.
  */
 const STALLED_RECOVERY_VISITS = 100
 
 export class TokenHistory {
-  /** The aru of the last token, as it came. */
+  /** The aru of the last token, on arrival. */
   #lastAru = 0
-  /** The aru of the token before that. */
+  /** The aru of the second-to-last token, on arrival. */
   #previousAru = 0
   #lastTokenSeq = BEFORE_FIRST
-  /** The sequence number of the last token, as it left. */
+  /** The sequence number of the last token, on departure. */
   #sentSeq = 0
   /** Visits in a row in which the aru did not rise although a member lacked messages. */
   #stuckVisits = 0
-  /**
-   * Visits in a row in which RECOVERY made no progress. Hold cancels of nodes with new messages do not count as any.
-   */
+  /** The number of consecutive visits without progress in RECOVERY. Hold cancels do not count as progress. */
   #stalledVisits = 0
 
-  /** A new ring begins to send, from the number behind `firstSeq`. */
+  /** Resets the history for a new ring, whose first message follows `firstSeq`. */
   begin(firstSeq: number): void {
     this.#lastAru = firstSeq
     this.#lastTokenSeq = BEFORE_FIRST
@@ -39,12 +37,12 @@ export class TokenHistory {
     this.#stalledVisits = 0
   }
 
-  /** The ring is installed: no aru from now on is compared with one of RECOVERY. */
+  /** Resets the aru at installation, so that later values are not compared with those from RECOVERY. */
   ringInstalled(firstSeq: number): void {
     this.#lastAru = firstSeq
   }
 
-  /** A copy of a token that was here already. */
+  /** Whether this is a duplicate of a token that was already processed. */
   isOld(token: OrfToken): boolean {
     return seqLessOrEqual(token.tokenSeq, this.#lastTokenSeq)
   }
@@ -53,32 +51,34 @@ export class TokenHistory {
     return (token.seq - this.#sentSeq) >>> 0 < SEQ_STEP_MAX
   }
 
-  /** The aru of the token before the present one, as it came. */
+  /** The aru of the previous token, on arrival. */
   get previousAru(): number {
     return this.#previousAru
   }
 
-  /** The token is neither old nor implausible: this visit counts. */
+  /** Starts a visit, for a token that is neither a duplicate nor implausible. */
   beginVisit(token: OrfToken): void {
     this.#previousAru = this.#lastAru
     this.#lastAru = token.aru
   }
 
-  /** Visits in a row, this one included, in which some member has kept the aru (as it will leave) where it was. */
+  /**
+   * Returns the number of consecutive visits, including this one, in which some member has held back the outgoing aru.
+   */
   countStuckVisit(token: OrfToken): number {
     const stuck = token.aru === this.#previousAru && token.aruAddr !== 0
     this.#stuckVisits = stuck ? this.#stuckVisits + 1 : 0
     return this.#stuckVisits
   }
 
-  /** Whether RECOVERY makes no progress. `queued`: old messages that wait here. */
+  /** Whether RECOVERY is stalled. `queued` is the number of old messages that this node still has to send. */
   isRecoveryStalled(token: OrfToken, queued: number): boolean {
     const stalled = token.retransFlag !== 0 && token.aruAddr === 0 && queued === 0 && token.seq === this.#sentSeq
     this.#stalledVisits = stalled ? this.#stalledVisits + 1 : 0
     return this.#stalledVisits > STALLED_RECOVERY_VISITS
   }
 
-  /** The visit ends: the token is about to leave with this sequence number, and still has its own old number. */
+  /** Ends a visit. The token has its final `seq`, but its `tokenSeq` has not been incremented yet. */
   endVisit(token: OrfToken): void {
     this.#sentSeq = token.seq
     this.#lastTokenSeq = token.tokenSeq

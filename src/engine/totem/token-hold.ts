@@ -1,16 +1,16 @@
-// An idle ring need not hand its token round at full speed. After some rotations without a new message the
-// representative holds the token for a while, and a member with something to send asks for it (spec: totem 4.8).
+// Slows the token on an idle ring. After several rotations without a new message, the representative holds the token
+// for a while, and a member that wants to send requests it (spec: totem 4.8).
 
 export class TokenHold {
-  /** The ring is idle, as far as this member knows. */
+  /** True if this member considers the ring idle. */
   isHeld = false
-  /** The present visit passes the token on. False only on a representative that holds it. */
+  /** Whether the current visit forwards the token. False only on a representative that is holding it. */
   forwards = true
   /** Visits in a row without a new message on the ring. */
   #quietVisits = 0
   #lastSeq = 0
 
-  /** A new ring begins to count, from the number behind `firstSeq`. */
+  /** Resets the state for a new ring, whose first message follows `firstSeq`. */
   begin(firstSeq: number): void {
     this.#quietVisits = 0
     this.#lastSeq = firstSeq
@@ -25,8 +25,8 @@ export class TokenHold {
   }
 
   /**
-   * At the start of a visit. Every member counts for itself when the ring has become idle; the representative does so
-   * one visit later than the others.
+   * Decides at the start of a visit whether the ring is idle. Each member decides independently; the representative
+   * does so one visit later than the others.
    */
   decide(isRepresentative: boolean, seqnoUnchangedConst: number): void {
     this.isHeld = isRepresentative ? this.#quietVisits > seqnoUnchangedConst : this.#quietVisits >= seqnoUnchangedConst
@@ -34,13 +34,13 @@ export class TokenHold {
     this.forwards = !(isRepresentative && this.isHeld)
   }
 
-  /** This visit sends something after all: the token leaves at once. */
+  /** Ends the hold because this visit has work to do, so that the token is forwarded immediately. */
   end(): void {
     this.isHeld = false
     this.forwards = true
   }
 
-  /** A member wants to send: the ring counts as busy again. */
+  /** Resets the idle count because a member wants to send. */
   cancel(): void {
     this.#quietVisits = 0
   }

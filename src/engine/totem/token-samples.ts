@@ -7,12 +7,15 @@ const SAMPLES = 100
 export class TokenSamples {
   readonly #times = new Float64Array(SAMPLES)
   readonly #backlogs = new Float64Array(SAMPLES)
-  /** 1 for a token that found the ring idle: the representative held it before it came again. */
+  /** 1 for each sample taken while the ring was idle, when the representative held the token before its next visit. */
   readonly #held = new Uint8Array(SAMPLES)
   #next = 0
   #count = 0
 
-  /** `backlog`: messages of this processor that wait for the token. `held`: the ring is idle. */
+  /**
+   * Adds a sample. `backlog` is the number of local messages waiting for the token, and `held` is true if the ring is
+   * idle.
+   */
   add(now: number, backlog: number, held: boolean): void {
     this.#times[this.#next] = now
     this.#held[this.#next] = held ? 1 : 0

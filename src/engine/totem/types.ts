@@ -14,12 +14,15 @@ export function ringIdentity(wire: WireGeneration, ring: RingId): RingIdentity {
   return { nodeId: wire.nodeIdOf(wire.processorOf(ring.rep)), seq: ring.seq }
 }
 
-/** A ring id for people, both numbers in hexadecimal, as the C engine shows it in its log and tools. */
+/** Formats a ring id with both numbers in hexadecimal, as in the C engine's log and tools. */
 export function ringText(ring: RingIdentity): string {
   return `${ring.nodeId.toString(16)}.${ring.seq.toString(16)}`
 }
 
-/** Every installation of a ring delivers two of these (spec: totem 4.6). The lists hold node ids. */
+/**
+ * A configuration change. Each ring installation delivers a transitional and a regular one (spec: totem 4.6). The lists
+ * hold node ids.
+ */
 export interface ConfigurationChange {
   readonly kind: 'transitional' | 'regular'
   /** Members in ring order (ascending). */
@@ -30,26 +33,26 @@ export interface ConfigurationChange {
   readonly joined: readonly number[]
   /** The ring being installed; both changes carry it. */
   readonly ring: RingIdentity
-  /** The regular ring left behind; node id 0 when there was none. */
+  /** The previous regular ring. Its node id is 0 if there was none. */
   readonly previous: RingIdentity
 }
 
-/** What a transport knows of other nodes. Times are those that the ring is told; -Infinity: never. */
+/** The transport's liveness information about other nodes. Times use the ring's clock, and -Infinity means never. */
 export interface LifeSigns {
-  /** When the last datagram of the node's daemon came. */
+  /** Returns the arrival time of the last datagram from the node's daemon. */
   heardAt(nodeId: number): number
-  /** Asks the daemon for an answer on every link. Left out where C daemons answer nothing of that kind. */
+  /** Pings the node's daemon on every link. Omitted by transports on which C daemons do not answer pings. */
   ping?(nodeId: number): void
-  /** Asks the node's host, whose kernel answers also while the daemon is paused. */
+  /** Pings the node's host, whose kernel responds even while the daemon is paused. */
   askHost(nodeId: number): void
   hostAnsweredAt(nodeId: number): number
-  /** Datagrams wait to be read, so the times above may be out of date. */
+  /** Whether datagrams are waiting to be read, in which case the times above may be stale. */
   hasUnread(): boolean
 }
 
 /** This node's death notice, which its host sends after the process has exited. */
 export interface OwnDeathNotice {
-  /** Announced in joins. */
+  /** The hash of the notice, which this node announces in its joins. */
   readonly hash: Uint8Array
   /** Replaces the list of nodes that get the notice. */
   setRecipients(nodeIds: readonly number[]): void
@@ -69,34 +72,34 @@ export interface QuorumRules {
 /** The layer below. Byte ranges are valid during the call: a layer that keeps them copies them. */
 export interface TotemLower {
   /**
-   * To one processor, named by node id: tokens and probes. Everything multicast before has to leave first.
-   * The node itself may be the target (a ring of one).
+   * Sends a token or probe to one node, after flushing all earlier multicasts. In a single-node ring, the target is
+   * this node.
    */
   unicast(nodeId: number, buf: Uint8Array, off: number, len: number): void
   /**
-   * To all other processors. With `loopback`, also to this one, after the current call has returned
-   * (joins and hold cancels need it, spec: totem 7.6).
+   * Sends a datagram to all other processors. With `loopback`, this node also receives it after the current call
+   * returns, as joins and hold cancels require (spec: totem 7.6).
    */
   multicast(buf: Uint8Array, off: number, len: number, loopback: boolean): void
   /** Discards every datagram that was received but not handed to the ring yet. Returns their number. */
   discardInput(): number
   /** Stores the ring sequence number before the ring is used. Synchronous. A failure is fatal, and throws. */
   persistRingSequence(seq: number): void
-  /** How many bytes the receive buffers hold before something is lost. Left out: more than any window has. */
+  /** Returns the capacity of the receive buffers in bytes. If omitted, the capacity is unlimited. */
   receiveRoom?(): number
   /** A member requests lost messages. Called before they are retransmitted. */
   lossReported?(): void
-  /** A counter of the datagrams that the receive buffers have dropped. Left out: they drop none. */
+  /** Returns the number of datagrams that the receive buffers have dropped. If omitted, none are dropped. */
   droppedInput?(): number
-  /** Left out where the transport reports no refusals. Only timeouts find failed nodes then. */
+  /** Liveness information about peers. If the transport omits it, failed nodes are detected only by timeouts. */
   readonly signs?: LifeSigns | undefined
-  /** Absent if this node announces none. */
+  /** This node's own death notice, if it announces one. */
   readonly deathNotice?: OwnDeathNotice | undefined
-  /** A node that does not hear another one stops sending to it, as over knet. */
+  /** True if link failures are symmetric: a node stops sending to a peer that it cannot hear, as knet does. */
   readonly cutsAreMutual?: boolean
   /**
-   * The datagram being received is a join of that node (0: a leave message). Called before the ring acts on it, so that
-   * the answer finds an address that was learned from its source.
+   * Called when the current datagram is a join from this node id, or with 0 for a leave message. It is called before
+   * the ring processes the join, so that the reply can use an address learned from its source.
    */
   joinReceived?(nodeId: number): void
 }
@@ -106,17 +109,17 @@ export interface TotemUpper {
   /** A token has arrived: messages that are being packed should be queued now (spec: totem 4.7 step 8). */
   tokenReceived(): void
   /**
-   * Whether the messages of this visit may be delivered here before they are sent: none of them changes how this node
-   * sends.
+   * Whether this visit's messages may be delivered locally before they are sent. That is safe only if none of them
+   * changes how this node sends.
    */
   deliversEarly?(): boolean
-  /** They were delivered, and the token is still here. Programs that wait for them can be told. */
+  /** Called after early delivery, while this node still holds the token, so that waiting clients can be notified. */
   deliveredEarly?(): void
-  /** The token has left: one-shot work of the synchronisation barrier (spec: totem 4.7 step 18). */
-  tokenSent(): void
   /**
-   * A packet in total order: the payload behind the multicast header. `foreign`: the originator's byte order differs.
+   * Called after the token is forwarded, to run the synchronisation barrier's pending work (spec: totem 4.7 step 18).
    */
+  tokenSent(): void
+  /** Delivers a packet's payload in total order. `foreign` is true if the originator uses the opposite byte order. */
   deliver(buf: Uint8Array, off: number, len: number, originNodeId: number, foreign: boolean): void
   /** The transitional phase is about to begin or end: messages being packed must be queued now (spec: totem 6.6). */
   flushPacking(): void
@@ -124,36 +127,38 @@ export interface TotemUpper {
   useTransitionalContexts(): void
   configurationChanged(change: ConfigurationChange): void
   /**
-   * Every member of the ring has the messages that were delivered up to this position (SingleRing.position). Nothing is
-   * said, then or later, of messages that were not safe when the transitional configuration came.
+   * Called when every member has the messages delivered up to this position (SingleRing.position). Messages that were
+   * not yet safe at a transitional configuration are never reported as safe.
    */
   safeReached?(position: number): void
-  /** Whether somebody waits for delivered messages to become safe. If so, an idle ring does not hold its token. */
+  /**
+   * Whether any client is waiting for delivered messages to become safe. If so, an idle ring does not hold its token.
+   */
   awaitsSafe?(): boolean
 }
 
-/** Watches the ring, and changes nothing: the simulator's checker, the recorder, tests. */
+/** A read-only observer of the ring, used by the simulator's checker, the recorder and tests. */
 export interface TotemObserver {
-  /** A message of this processor got its number at the token. */
+  /** Called when one of this processor's messages is assigned its sequence number. */
   numbered?(ring: RingIdentity, seq: number, buf: Uint8Array, off: number, len: number): void
   /** A packet is delivered. `ring` is the regular ring on which it was numbered. */
   delivered?(ring: RingIdentity, seq: number, originNodeId: number, buf: Uint8Array, off: number, len: number): void
   configured?(change: ConfigurationChange): void
   /**
-   * A visit of the token begins: it is of this ring, and not old. `ringNodeId`: the ring's representative. The token is
-   * valid during the call.
+   * Called when a visit starts with a new token of this ring. `ringNodeId` is the ring's representative. The token is
+   * valid only during the call.
    */
   tokenAccepted?(ringNodeId: number, token: OrfToken): void
   /**
-   * The visit ends: the token is as it will leave, which a held one does later. `aru`, `high`: those of this node.
-   * `multicasts`: sent in this visit, retransmissions included.
+   * Called when a visit ends, with the outgoing token; a held token is sent later. `aru` and `high` are this node's
+   * values. `multicasts` is the number sent in this visit, including retransmissions.
    */
   tokenSent?(token: OrfToken, aru: number, high: number, multicasts: number): void
   /** Messages of the installed ring up to and including `seq` are released. */
   released?(seq: number): void
   /** Every member has the messages of the installed ring up to and including `seq`. */
   safe?(seq: number): void
-  /** The node entered this state. `cause`: the reason for a GATHER, else empty. */
+  /** Called when the node enters a state. `cause` is the reason for entering GATHER, and empty for other states. */
   entered?(state: TotemState, cause: string): void
   /** The events that also go to the log. */
   event?(event: TotemEvent): void

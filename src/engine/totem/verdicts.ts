@@ -1,6 +1,6 @@
-// How processors get into the failed list, and whether this node is in a position to put them there. In: joins of
-// others, the end of a round, evidence. Out: changes of the sets, and the events that say why. The state of the node is
-// changed in membership.ts.
+// Decides which processors go into the failed list, and whether this node's view is reliable enough to decide that. In:
+// other nodes' joins, the end of a round, and direct evidence. Out: changes to the sets, and events that explain them.
+// State transitions are in membership.ts.
 
 import { EVIDENCE_KINDS, type Evidence, type Join, type Processor } from '../../base/wire/generation.js'
 import type { Accusations } from './accusations.js'
@@ -11,7 +11,10 @@ import type { Outsiders } from './outsiders.js'
 
 /** A node that has missed packets listens for this many join intervals before it declares others failed. */
 const ATTENTIVE_JOINS = 6
-/** A silent host is declared failed when the other nodes have had the time to say whether they hear it. */
+/**
+ * The join intervals to wait before declaring a silent host failed, so that other nodes can report whether they hear
+ * it.
+ */
 const JOINS_BEFORE_SILENT = JOINS_BEFORE_NOTES + 2
 
 export interface VerdictParts {
@@ -19,7 +22,7 @@ export interface VerdictParts {
   readonly accusations: Accusations
   readonly connectivity: Connectivity
   readonly outsiders: Outsiders
-  /** Of the ring installed last. */
+  /** Returns the members of the last installed ring. */
   readonly members: () => readonly Processor[]
   readonly keepsQuorumWith: (processors: readonly Processor[]) => boolean
 }
@@ -27,7 +30,7 @@ export interface VerdictParts {
 export class Verdicts {
   readonly #environment: RingEnvironment
   readonly #parts: VerdictParts
-  /** By how much the present round may still be made longer. */
+  /** The remaining time by which the current round may be extended. */
   #spareMs = 0
 
   constructor(environment: RingEnvironment, parts: VerdictParts) {
@@ -35,12 +38,14 @@ export class Verdicts {
     this.#parts = parts
   }
 
-  /** A node that is overloaded for good ends its round after twice the time. */
+  /**
+   * Starts a round. It can be extended to at most twice its length, so a permanently overloaded node still finishes.
+   */
   roundBegan(consensusMs: number): void {
     this.#spareMs = consensusMs
   }
 
-  /** The round is over. If this node may have missed the joins of others, it makes it longer and returns true. */
+  /** Called when the round's time is up. If this node may have missed joins, extends the round and returns true. */
   extendsRound(): boolean {
     const { timers, doubt, event } = this.#environment
     const { now, parameters } = timers
@@ -86,19 +91,24 @@ export class Verdicts {
     return effect
   }
 
-  /** The round has ended without agreement. */
+  /**
+   * Handles a round that ended without consensus: yields the ring, or marks the processors that did not agree as
+   * failed.
+   */
   failUnagreed(): void {
     if (this.#yieldsRing()) return
     this.#environment.event({ kind: 'silentProcessors', nodeIds: this.#nodeIds(this.#parts.sets.failSilent()) })
   }
 
-  /** Members of the last ring believe that, C daemons too. */
+  /** Marks processors whose daemon has died as failed. Members of the last ring accept this, including C daemons. */
   failDead(processors: readonly Processor[], evidence: Evidence): void {
     this.#parts.sets.failProved(processors)
     this.#noteEvidence(processors, evidence, this.#environment.self)
   }
 
-  /** Returns false while it is too early: other nodes may still say that they hear these hosts. */
+  /**
+   * Marks silent hosts as failed. Returns false if it is too early, because other nodes may still report hearing them.
+   */
   failSilentHosts(processors: readonly Processor[]): boolean {
     if (this.#parts.connectivity.joinsPassed < JOINS_BEFORE_SILENT) return false
     if (this.#yieldsRing()) return true
@@ -107,7 +117,7 @@ export class Verdicts {
     return true
   }
 
-  /** Before this node declares others failed: returns true if it leaves the ring to them instead. */
+  /** Called before declaring others failed. Returns true if this node excludes itself instead. */
   #yieldsRing(): boolean {
     const { sets, connectivity } = this.#parts
     connectivity.blame(sets.proc)
@@ -118,7 +128,10 @@ export class Verdicts {
     return true
   }
 
-  /** A C daemon that insists may take the place of one node in the largest set, but not of two. */
+  /**
+   * Returns the largest set for judging a join. A C daemon that repeats its failed list may displace one node of that
+   * set, but not two.
+   */
   #largestSetAgainst({ systemFrom, failedList }: Join): readonly Processor[] {
     const { sets, accusations, connectivity } = this.#parts
     const largest = this.#largestSet()

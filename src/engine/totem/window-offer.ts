@@ -6,25 +6,25 @@ import type { CommitToken } from '../../base/wire/generation.js'
 import type { TotemParameters } from './parameters.js'
 import type { TotemLower } from './types.js'
 
-/** Bits for the number of members, which is 384 at most. The offer stands above them. */
+/** The number of bits for the member count, which is at most 384. The offer is stored above them. */
 const MEMBER_BITS = 9
 const MEMBERS_MASK = (1 << MEMBER_BITS) - 1
-/** The bits above the window are free for later. */
+/** The mask of the offered window. The bits above it are reserved. */
 const WINDOW_MASK = 0xfff
-/** What a byte of a frame takes of a receive buffer: the kernel counts the memory around it, too. */
+/** The receive buffer space used per frame byte, including the kernel's overhead. */
 const BUFFERED_PER_BYTE = 1.5
 
 /** The largest window that can be offered. */
 export const WINDOW_OFFER_MAX = WINDOW_MASK
 
-/** No more than the receive buffers hold: what they drop has to be sent again. */
+/** Returns this node's window offer, limited to what its receive buffers hold, because drops cause retransmissions. */
 export function ownOffer({ windowOffer, windowSize, netMtu }: TotemParameters, lower: TotemLower): number {
   if (windowOffer === 0) return 0
   const held = Math.floor((lower.receiveRoom?.() ?? Number.POSITIVE_INFINITY) / (BUFFERED_PER_BYTE * netMtu))
   return Math.max(windowSize, Math.min(windowOffer, held))
 }
 
-/** `offer`: messages on the ring during one rotation; 0: none, so nobody uses a larger window. */
+/** Adds this node's offer, in messages per rotation, to the commit token. With 0, no node uses a larger window. */
 export function offerWindow(token: CommitToken, offer: number): void {
   if (offer === 0) return
   const members = token.retransFlag & MEMBERS_MASK

@@ -6,7 +6,7 @@ import { BUILT_IN_SERVICES } from '../refusals.js'
 import type { TranslationDraft } from './draft.js'
 import type { FileSection } from './lines.js'
 
-/** Sections without a meaning in corosync 3. */
+/** Sections that have no meaning in corosync 3, with the reason to print. */
 const SECTIONS: Readonly<Record<string, string>> = {
   aisexec: 'Corosync 3 runs as root and always has its built-in services.',
   amf: 'It was disabled, as it is without the section.',

@@ -99,7 +99,7 @@ export class CfgService implements Service {
     return this.#port.nodeId
   }
 
-  // ---- client requests ----
+  // ---- client requests ----------------------------------------------------------------------------------------------
 
   /** Kills a node. Returns NOT_EXIST if it is not a member, or TRY_AGAIN if the ring cannot accept a message now. */
   killNode(nodeId: number, reason: Uint8Array): CsErrorCode {
@@ -168,7 +168,7 @@ export class CfgService implements Service {
     this.#waiting = this.#waiting.map(without)
   }
 
-  // ---- callbacks from the environment ----
+  // ---- callbacks from the environment -------------------------------------------------------------------------------
 
   /** Called with the result of CfgEnvironment.readConfiguration. */
   configurationRead(read: ConfigurationRead): void {
@@ -209,7 +209,7 @@ export class CfgService implements Service {
     for (const program of this.#reopening.splice(0)) program?.logFilesReopened(CsError.TRY_AGAIN)
   }
 
-  // ---- cluster messages ----
+  // ---- cluster messages ---------------------------------------------------------------------------------------------
 
   #kill(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = wire.readCfgKill(buf, off, len, little)

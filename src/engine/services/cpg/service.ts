@@ -225,7 +225,7 @@ export class CpgService implements Service, LocalConnectionHost {
     return this.#records.all.every(record => record.nodeId !== this.port.nodeId)
   }
 
-  // ---- operations for connections ----
+  // ---- operations for connections -----------------------------------------------------------------------------------
 
   connectionsOf(name: Uint8Array): readonly LocalConnection[] {
     return this.#groups.find(name, 0, name.length)?.connections ?? []
@@ -279,7 +279,7 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#unconfigured.add(connection)
   }
 
-  // ---- cluster messages ----
+  // ---- cluster messages ---------------------------------------------------------------------------------------------
 
   #procJoin(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = readCpgProc(buf, off, len, little)
@@ -391,7 +391,7 @@ export class CpgService implements Service, LocalConnectionHost {
     for (const { group, pid } of list) this.#stored.push({ nodeId: origin, pid, group: new Uint8Array(group) })
   }
 
-  // ---- synchronisation (spec: services 2.7) ----
+  // ---- synchronisation (spec: services 2.7) -------------------------------------------------------------------------
 
   #syncInit(transitional: readonly number[], members: readonly number[], ring: RingIdentity): void {
     this.#forgetRound()
@@ -516,7 +516,7 @@ export class CpgService implements Service, LocalConnectionHost {
     this.#leftOut = new Set()
   }
 
-  // ---- events ----
+  // ---- events -------------------------------------------------------------------------------------------------------
 
   #sendChange(group: LocalGroup, left: readonly CpgAddress[], joined: readonly CpgAddress[]): void {
     for (const { nodeId, pid } of joined) {

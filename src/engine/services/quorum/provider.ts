@@ -3,7 +3,7 @@
 import type { LogSink } from '../../../base/log-types.js'
 import { ExitCode } from '../../config/exit-codes.js'
 
-/** What decides; `none`: nothing does, and the node is always quorate. */
+/** The algorithm that decides quorum. With `none`, the node is always quorate. */
 export type QuorumProvider = 'none' | 'votequorum' | 'ykd'
 
 const PROVIDERS: ReadonlyMap<string, QuorumProvider> = new Map([

@@ -194,7 +194,7 @@ export class VotequorumService implements Service {
     return !this.#leaving || this.state.us.state === NodeState.LEAVING
   }
 
-  // ---- client requests that change state (library.ts) ----
+  // ---- client requests that change state (library.ts) ---------------------------------------------------------------
 
   setExpected(expected: number, pid: number): CsErrorCode {
     if (expected > VOTES_MAX) return CsError.INVALID_PARAM
@@ -237,7 +237,7 @@ export class VotequorumService implements Service {
     if (before !== after) this.#log('notice', `${what} changed from ${before} to ${after} by ${who}`)
   }
 
-  // ---- sending ----
+  // ---- sending ------------------------------------------------------------------------------------------------------
 
   sendNodeInfo(): void {
     this.#send(this.#writeNodeInfo())
@@ -281,7 +281,7 @@ export class VotequorumService implements Service {
     port.sendSurely(this.#bytes, 0, length)
   }
 
-  // ---- synchronisation ----
+  // ---- synchronisation ----------------------------------------------------------------------------------------------
 
   #syncBegins(members: readonly number[], ring: RingIdentity): void {
     const { state } = this
@@ -351,7 +351,7 @@ export class VotequorumService implements Service {
     this.library.quorumChanged()
   }
 
-  // ---- messages ----
+  // ---- messages -----------------------------------------------------------------------------------------------------
 
   #receiveNodeInfo(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const info = this.#info
@@ -455,7 +455,7 @@ export class VotequorumService implements Service {
     }
   }
 
-  // ---- configuration ----
+  // ---- configuration ------------------------------------------------------------------------------------------------
 
   #readAtStart(): void {
     const { map, log } = this.#options

@@ -1,8 +1,8 @@
-// Dynamic linear voting, after Yeger-Lotem, Keidar and Dolev (quorum.provider corosync_ykd; spec: services 5): a
-// membership is primary when at least half of the last primary one is in it. The nodes of each new ring tell each other
-// what they know; if that allows it they attempt to be primary, and are when everybody attempts. In: regular
-// configuration changes, messages of its own group. Out: messages, reports to the quorum service. Must not know:
-// synchronisation.
+// Dynamic linear voting by Yeger-Lotem, Keidar and Dolev (quorum.provider corosync_ykd; spec: services 5). A membership
+// is primary if it contains at least half of the previous primary membership. The nodes of each new ring exchange their
+// state; if the states allow it, each sends an attempt message, and the ring is primary once all have done so. In:
+// regular configuration changes, and messages of the ykd group. Out: messages, and reports to the quorum service. It is
+// independent of service synchronisation.
 
 import type { LogSink } from '../../../base/log-types.js'
 import type { QuorumView } from '../../../base/wire/quorum-ipc.js'
@@ -22,10 +22,10 @@ export interface YkdOptions {
   /** The byte order in which this node writes. */
   readonly littleEndian: boolean
   readonly log: LogSink
-  /** To the group; false when the queue has no room now. */
+  /** Sends a message to the ykd group. Returns false if the queue is full. */
   readonly send: (buf: Uint8Array, off: number, len: number) => boolean
   readonly requestToken: () => void
-  /** Of the quorum service. */
+  /** Passes the decision to the quorum service. */
   readonly report: (view: QuorumView) => void
 }
 
@@ -34,17 +34,17 @@ const HALF = 2
 
 export class Ykd {
   readonly #options: YkdOptions
-  /** `state`: states are coming in. `attempt`: all have come. */
+  /** The protocol phase: `state` while collecting the members' states, and `attempt` once all have arrived. */
   #mode: 'state' | 'attempt' = 'state'
   #view: readonly number[] = []
   #ring: RingIdentity = { nodeId: 0, seq: 0 }
   readonly #marked = new Set<number>()
-  /** As they came: of two equally new sessions the first counts. */
+  /** The received states in arrival order. If two sessions have the same id, the first one wins. */
   #states: YkdState[] = []
   #lastPrimary: YkdSession
   #ambiguous: YkdSession[] = []
   #sessionId = 0
-  /** Bytes to send after the next token. */
+  /** The length of the message to send after the next token, or 0 if there is none. */
   #unsent = 0
   readonly #bytes = new Uint8Array(YKD_STATE_LENGTH)
 
@@ -53,7 +53,7 @@ export class Ykd {
     this.#lastPrimary = { members: [options.nodeId], id: 0 }
   }
 
-  /** A new ring; `members` in ring order. */
+  /** Starts the protocol for a new ring. `members` is in ring order. */
   configurationChanged(members: readonly number[], ring: RingIdentity): void {
     this.#view = members
     this.#ring = ring
@@ -74,7 +74,7 @@ export class Ykd {
     this.#send(writeYkdState(state, this.#bytes, 0, this.#options.littleEndian))
   }
 
-  /** A message to the group, in total order. */
+  /** Handles a message of the ykd group, delivered in total order. */
   receive(buf: Uint8Array, off: number, len: number, origin: number, little: boolean): void {
     const message = readYkdMessage(buf, off, len, little)
     if (message === undefined || !this.#view.includes(origin)) return
@@ -90,7 +90,7 @@ export class Ykd {
     }
   }
 
-  /** Attempts go out here, as C nodes send theirs; and what the queue had no room for before. */
+  /** Sends the pending message after a token visit: an attempt, as C nodes do, or one that did not fit in the queue. */
   tokenSent(): void {
     if (this.#unsent > 0) this.#send(this.#unsent)
   }
@@ -105,7 +105,7 @@ export class Ykd {
     const open = this.#states.flatMap(state => state.ambiguous).filter(session => session.id > newest.id)
     if (![newest, ...open].every(session => this.#sharesHalf(session))) return
     this.#sessionId = lastId + 1
-    // One that is as old as it is long would not fit the message.
+    // Keep only the newest ambiguous sessions, so that the list fits in a state message.
     this.#ambiguous = [...this.#ambiguous, { members: this.#view, id: 0 }].slice(-YKD_PROCESSORS_MAX)
     this.#unsent = writeYkdAttempt(this.#bytes, 0, this.#options.littleEndian)
     this.#options.requestToken()
