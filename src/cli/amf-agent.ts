@@ -85,8 +85,8 @@ async function open(cluster: Cluster, say: Say): Promise<Availability> {
   const own = readModel(file, say)
   if (own === undefined) while (service.manager.state === undefined) await wait()
   else if (!(await service.loadWhenQuorate(own))) {
-    const advice = `'corosync-amf load ${file}' puts it in force`
-    say('warning', `${file} differs from the applications that the cluster runs, which stay: ${advice}.`)
+    const advice = `'corosync-amf load ${file}' applies it`
+    say('warning', `${file} differs from the applications that the cluster runs, and was not loaded: ${advice}.`)
   }
   await cleaning
   const names = await ownNames(cluster)
@@ -111,7 +111,7 @@ function readModel(file: string, say: Say): ReturnType<typeof loadAmfModel> | un
   try {
     return loadAmfModel(file)
   } catch (error) {
-    say('error', `${(error as Error).message}. This node takes the applications that others give to the cluster.`)
+    say('error', `${(error as Error).message}. This node uses the applications that other nodes load into the cluster.`)
     return undefined
   }
 }

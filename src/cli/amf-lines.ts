@@ -15,7 +15,7 @@ interface Lockable {
 /** Normal states, such as unlocked, are omitted from the output. */
 export function* availabilityLines(overview: AmfOverview): Generator<string> {
   const { name, nodes, applications, isStarted } = overview
-  yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting, and have no work yet'}`
+  yield `cluster ${name}${lockOf(overview)}${isStarted ? '' : ': units are starting and have no assignments yet'}`
   for (const node of nodes) {
     const present = node.isLeaving ? 'shutting down' : 'ready'
     const absent = node.isLost ? 'LOST (may still run components)' : 'no agent'

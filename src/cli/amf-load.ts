@@ -41,12 +41,12 @@ export async function loadModelFile(
     throw new Failure(`${PROGRAM}: ${file} was not loaded, and nothing has changed. Correct it, or use --force`)
   }
   if (!(await availability.replaceModel(model)))
-    return terminal.out(`the cluster has the applications of ${file} already`)
+    return terminal.out(`the cluster already runs the applications of ${file}`)
   const ending = current === undefined ? [] : [...endingGroups(current, model)].map(nameInDn)
   const effect =
     ending.length === 0 ? 'Nothing is restarted' : `Changed or removed, and therefore stopped: ${ending.join(', ')}`
   terminal.out(
-    `${file} is in force. ${effect}. Keep amf.conf the same on all nodes: it counts again after a stop of all.`,
+    `${file} is in force. ${effect}. Keep amf.conf the same on all nodes: it is read again after a full cluster stop.`,
   )
 }
 

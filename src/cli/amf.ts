@@ -24,27 +24,27 @@ const MS_PER_S = 1000
 /** The number of past events that `watch` prints first, plus one. */
 const EARLIER_EVENTS = 11
 
-const USAGE = `usage: ${PROGRAM} [status] [--json]     what runs where
-       ${PROGRAM} explain [--json] NAME  why something is as it is, what it waits for, and the next step
-       ${PROGRAM} watch                 tell what happens, with the latest events first, until it is interrupted
-       ${PROGRAM} ORDER [--timeout SECONDS] NAME
-       ${PROGRAM} load [--force] FILE   put another amf.conf in force; services that differ are restarted
-       ${PROGRAM} agent                 run the applications of this node; corosync starts it
+const USAGE = `usage: ${PROGRAM} [status] [--json]     show what runs where
+       ${PROGRAM} explain [--json] NAME  explain the state of NAME, what blocks it, and what to do next
+       ${PROGRAM} watch                 print recent events, then follow new ones until interrupted
+       ${PROGRAM} OPERATION [--timeout SECONDS] NAME
+       ${PROGRAM} load [--force] FILE   apply another amf.conf; changed services are restarted
+       ${PROGRAM} agent                 run the applications of this node (started by corosync)
 
-orders:
-  lock, unlock          its units do no work; others take over
-  shutdown              lock it when its units have finished what they do
-  lock-instantiation    end the programs of something that is locked; unlock-instantiation starts them
-  restart               end its programs and start them again
-  repair                use a unit or node again that was given up after failures
-  swap                  an instance: let its active unit and the one that is ready change roles
-  adjust                a group: let the units work that have the best ranks
-  confirm-down          a lost node: you have made sure that it is powered off or runs nothing, so others take over
+operations:
+  lock, unlock          take NAME out of service, so that other units take over; or return it to service
+  shutdown              lock NAME after its units have finished their current work
+  lock-instantiation    stop the processes of a locked NAME; unlock-instantiation starts them
+  restart               restart the processes of NAME
+  repair                re-enable a unit or node that was disabled after failures
+  swap                  exchange the active and standby units of a service instance
+  adjust                move the assignments of a service group to its highest-ranked units
+  confirm-down          confirm that a lost node is powered off or runs nothing, so that other nodes take over
 
-NAME is the shortest name that is clear, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
-An order waits until it is carried out, or so many seconds (${TIMEOUT_S}); 0: it does not wait.
+NAME is an unambiguous short name, such as web, or a distinguished name, such as safSu=a,safSg=web,safApp=shop.
+An operation waits for completion for at most SECONDS (default ${TIMEOUT_S}; 0: do not wait).
 
-exit status: 0, or 1 with a message, also where the state may be out of date`
+exit status: 0; 1 after an error, or if the state may be out of date`
 
 type Order = (availability: Availability, name: string) => Promise<boolean>
 
@@ -122,7 +122,7 @@ function checkRequest({ command, name, json, timeoutS, isForced }: Request): voi
   if ((isOrder || command === 'explain') && name === undefined) throw wrongUse(`${command} needs a name`)
   if (command === 'load' && name === undefined) throw wrongUse('load needs a file')
   if (command === 'watch' && name !== undefined) throw wrongUse(`unexpected argument: '${name}'`)
-  if (timeoutS !== undefined && !isOrder) throw wrongUse('--timeout is for orders only')
+  if (timeoutS !== undefined && !isOrder) throw wrongUse('--timeout is for operations only')
   if (isForced && command !== 'load') throw wrongUse('--force is for load only')
   if (json && command !== undefined && command !== 'explain') throw wrongUse(`${command} has no --json`)
 }
@@ -183,7 +183,7 @@ async function give(availability: Availability, request: Request, terminal: Term
   const name = request.name!
   const last = lastEvent(await availability.state())
   const isChanged = await ORDERS[command!]!(availability, name)
-  if (!isChanged) terminal.out(`${command} ${name}: it is so already`)
+  if (!isChanged) terminal.out(`${command} ${name}: already in that state`)
   if (timeoutS === 0) return
   const isDone = await availability.settled(name, { signal: AbortSignal.timeout(timeoutS * MS_PER_S) })
   const events = (await availability.state()).events.filter(({ number }) => number > last)
@@ -197,7 +197,7 @@ async function give(availability: Availability, request: Request, terminal: Term
     terminal.out(lines[0]!)
     return
   }
-  const late = `${PROGRAM}: ${command} ${name} was ordered, and is not done after ${timeoutS} s`
+  const late = `${PROGRAM}: ${command} ${name} was accepted, but has not completed after ${timeoutS} s`
   throw new Failure([late, ...lines].join('\n'))
 }
 

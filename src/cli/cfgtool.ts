@@ -1,6 +1,5 @@
-// corosync-cfgtool: shows links and nodes, reloads the configuration, stops nodes. Its options, words and exit
-// codes are those of the C program (spec: tools 3), and `--json` prints the state for programs
-// (docs/reference/monitoring.md).
+// corosync-cfgtool: shows links and nodes, reloads the configuration, and stops nodes. Its options, messages and exit
+// codes match the C tool (spec: tools 3). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { RELOAD_ERROR_KEY } from '../engine/services/cfg/reload.js'
 import { readClusterState, type StateWishes, showState, wireOf } from './cfgtool-state.js'

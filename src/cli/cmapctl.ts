@@ -1,5 +1,5 @@
-// corosync-cmapctl: reads, changes and watches the maps of a running daemon. Its options, words and exit codes are
-// those of the C program (spec: tools 4), and `--json` prints for programs (docs/reference/monitoring.md).
+// corosync-cmapctl: reads, changes and watches the maps of a running daemon. Its options, messages and exit codes match
+// the C tool (spec: tools 4). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { readFileSync } from 'node:fs'
 import { textFileText, withPlainBlanks } from '../base/wire/text-file.js'

@@ -52,7 +52,7 @@ const INTRODUCTION = [
   'Old and new nodes cannot talk to each other. Stop the cluster on all nodes, give all nodes the same new file, then start all nodes.',
 ]
 const IF_FROM_2 = [
-  'If corosync 2 ran with it: packets were encrypted there by default. Here they are only with "secauth: on".',
+  'If this file was used with corosync 2: that version encrypted packets by default. Corosync 3 does so only with "secauth: on".',
 ]
 
 function notesOf(title: string, notes: readonly TranslationNote[], kind: TranslationNote['kind']): string[] {

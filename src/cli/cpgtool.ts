@@ -1,5 +1,5 @@
-// corosync-cpgtool: the closed process groups of the cluster and who is in them. Its options, words and exit codes are
-// those of the C program (spec: tools 5), and `--json` prints for programs (docs/reference/monitoring.md).
+// corosync-cpgtool: lists the cluster's closed process groups and their members. Its options, messages and exit codes
+// match the C tool (spec: tools 5). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { printableJson } from '../base/printable.js'
 import { textBytes } from '../base/wire/text.js'

@@ -66,8 +66,8 @@ const WATCHDOG_DEFAULT_S = 6
 const USAGE = `usage: corosync-explain [--json] [WHAT]
 
   membership [-n N]        the last N membership changes, newest first (default ${CHANGES}), each with its reason and the
-                           evidence; also what keeps configured nodes out now
-  quorum                   why this part of the cluster may act or not, and what would change that
+                           evidence; also what currently prevents configured nodes from joining
+  quorum                   why this partition has quorum or not, and what would change that
   timers [--watchdog SECONDS]
                            the timers in use, where each value comes from, advice, and proposed settings; SECONDS is
                            the time after which a watchdog reboots a host without quorum (default:
@@ -177,7 +177,7 @@ async function answerTo(session: Session, operands: readonly string[], choices: 
   const { count, watchdogSeconds } = choices
   const [what, about] = operands
   const surplus = operands[what === 'why-not-joining' ? 2 : 1]
-  if (surplus !== undefined) throw new Failure(`${PROGRAM}: '${surplus}' is one argument too many`)
+  if (surplus !== undefined) throw new Failure(`${PROGRAM}: unexpected argument: '${surplus}'`)
   switch (what) {
     case undefined:
       return orLeftBehind(session, 1, async () =>

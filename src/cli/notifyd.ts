@@ -1,5 +1,5 @@
 // corosync-notifyd: reports changes of members, quorum, programs and links to the log, D-Bus or SNMP. Its
-// options, words and exit codes are those of the C program (spec: tools 7).
+// options, messages and exit codes match the C tool (spec: tools 7).
 
 import { hostname } from 'node:os'
 import { startInBackground } from '../daemon/background.js'

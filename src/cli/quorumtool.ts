@@ -1,6 +1,5 @@
-// corosync-quorumtool: shows and changes quorum and the votes of the nodes. Its
-// options, words and exit codes are those of the C program (spec: tools 6), and `--json` prints for programs
-// (docs/reference/monitoring.md).
+// corosync-quorumtool: shows quorum status and changes the votes of nodes. Its options, messages and exit codes match
+// the C tool (spec: tools 6). `--json` prints machine-readable output (docs/reference/monitoring.md).
 
 import { printableJson } from '../base/printable.js'
 import { VOTES_MAX } from '../base/wire/votequorum-ipc.js'

@@ -28,7 +28,7 @@ const READY_S = 60
 /** One day. */
 const SECONDS_MAX = 86_400
 
-const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or of that name
+const USAGE = `usage: ${PROGRAM} [--json] [NAME]   list locks, maps, queues and other shared state: all, or only NAME
        ${PROGRAM} --ready           wait until this node has the state and another node may stop
        ${PROGRAM} --force-recovery  continue without missing nodes; writes that only they have are lost
        ${PROGRAM} backup FILE       write the state of all services to one file, while they run
@@ -41,11 +41,11 @@ options of --ready:
 options of serve:
   --socket PATH         the socket for clients (/run/corosync-services.sock)
   --mode MODE           the permissions of the socket (${SOCKET_MODE})
-  --group GROUP         the group of the socket, by name or number (that of the server)
+  --group GROUP         the group of the socket, by name or number (the server's group)
                         the availability manager also requires root, the server's user, or a uidgid entry
-  --state-dir DIR       where it keeps the state (the state directory of the daemon)
+  --state-dir DIR       where to store the state (the daemon's state directory)
   --memory-only         keep the state in memory only
-  --hand-over SECONDS   how long it may take at SIGTERM to hand the state over (${HAND_OVER_MS / MS_PER_S})
+  --hand-over SECONDS   time limit for handing over the state on SIGTERM (${HAND_OVER_MS / MS_PER_S})
 
 options of restore:
   -c, --config PATH     the corosync.conf that names the node and its state directory
@@ -90,7 +90,8 @@ async function run(args: readonly string[], terminal: Terminal): Promise<number>
   // --begin is the deprecated name of --force-recovery.
   const commands = ['force-recovery', 'begin', 'ready', 'json'].filter(command => options.has(command))
   const [command = 'json'] = commands
-  if (command !== 'json' && (commands.length > 1 || name !== undefined)) throw misuse(`--${command} stands alone`)
+  if (command !== 'json' && (commands.length > 1 || name !== undefined))
+    throw misuse(`--${command} cannot be combined with other arguments`)
 
   if (isServing) await runServer(options, terminal)
   else if (command === 'ready') await waitUntilReady(millisecondsOf(options, 'timeout', READY_S * MS_PER_S), terminal)
@@ -123,7 +124,8 @@ function groupIdOf(group: string | undefined): number | undefined {
 
 async function runServer(options: Options, terminal: Terminal): Promise<void> {
   const mode = options.get('mode') ?? SOCKET_MODE
-  if (!/^[0-7]{3,4}$/.test(mode)) throw new Failure(`${PROGRAM}: --mode must be like ${SOCKET_MODE}, not '${mode}'`)
+  if (!/^[0-7]{3,4}$/.test(mode))
+    throw new Failure(`${PROGRAM}: --mode must be an octal mode such as ${SOCKET_MODE}, not '${mode}'`)
   const gid = groupIdOf(options.get('group'))
   const chosen = options.get('state-dir')
   if (chosen === '') throw new Failure(`${PROGRAM}: --state-dir must not be empty`)
@@ -150,8 +152,8 @@ async function forceRecovery(cluster: Cluster, terminal: Terminal): Promise<void
     throw new Failure(`${PROGRAM}: ${words}: run this on ${nodesInWords([...new Set(nodes)])}`)
   }
   const begun = await cluster.forceRecovery()
-  for (const service of begun) terminal.out(`${service}: continue without the nodes that are missing`)
-  if (begun.length === 0) terminal.out('nothing waits for missing nodes')
+  for (const service of begun) terminal.out(`${service}: continuing without the missing nodes`)
+  if (begun.length === 0) terminal.out('no service is waiting for missing nodes')
 }
 
 async function list(cluster: Cluster, name: string | undefined, json: boolean, terminal: Terminal): Promise<void> {

@@ -83,7 +83,7 @@ export class AvailabilityAgent {
     const ended = new Promise<void>(resolve => {
       this.#ended = resolve
     })
-    this.#log('notice', `Ending the applications of this node before it leaves the ring. pid=${child.pid}`)
+    this.#log('notice', `Stopping the applications of this node before it leaves the ring. pid=${child.pid}`)
     child.kill('SIGTERM')
     // Allow twice the stop time, because a failed stop is followed by a cleanup.
     const timer = setTimeout(() => child.kill('SIGKILL'), Math.min(AGENT_STOP_MS + 2 * this.#stopMs, PROGRAM_STOP_MS))
@@ -94,7 +94,7 @@ export class AvailabilityAgent {
   /** Requests the agent's view of all applications, for the availability page. */
   report(): Promise<object> {
     return new Promise((resolve, reject) => {
-      if (this.#child?.connected !== true) throw new Error('the agent of this node does not run; the log says why')
+      if (this.#child?.connected !== true) throw new Error('the agent of this node is not running; the log says why')
       const timer = setTimeout(() => reject(new Error('the agent of this node does not answer')), REPORT_MS)
       this.#waiting.push(report => {
         clearTimeout(timer)
@@ -155,7 +155,7 @@ export class AvailabilityAgent {
       this.#ended()
       return
     }
-    this.#log('error', `${words}. It is started again in ${this.#pauseMs} ms.`)
+    this.#log('error', `${words}. Restarting it in ${this.#pauseMs} ms.`)
     this.#restart = setTimeout(() => this.#start(), this.#pauseMs)
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MAX_MS)
   }

@@ -65,8 +65,8 @@ export function* overviewLines(overview: SharedOverview, name: string | undefine
     if (more > 0) yield `${kind}: ${more} more`
     isEmpty &&= things.length === 0
   }
-  if (!excerpt.isComplete) yield 'The list is complete with --json, or with the name of one thing.'
-  if (isEmpty) yield name === undefined ? 'nothing is shared' : `nothing of the name '${name}' is shared`
+  if (!excerpt.isComplete) yield 'For the full list, use --json or give the name of one item.'
+  if (isEmpty) yield name === undefined ? 'nothing is shared' : `nothing named '${name}' is shared`
 }
 
 /** Warnings about services whose state is stale or unknown, one line per reason. */
@@ -142,7 +142,7 @@ function lockThing(how: string, { name, holders, waiting }: LockInfo, excerpt: E
 }
 
 function queueThing({ name, jobs, delayed, taken, dead, waiting }: SharedOverview['queues'][number]): Thing {
-  const counts = [`${counted(jobs.length, 'job')} left`, `${taken.length} in work`]
+  const counts = [`${counted(jobs.length, 'job')} left`, `${taken.length} in progress`]
   if (delayed[0] !== undefined) counts.push(`${delayed.length} delayed (next due ${delayed[0].dueAt.toISOString()})`)
   if (dead.length > 0) counts.push(counted(dead.length, 'dead letter'))
   return {

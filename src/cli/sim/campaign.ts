@@ -171,11 +171,11 @@ export async function runCampaign(options: CampaignOptions, print: (line: string
   tell(now, true)
   if (record.settleChanges.length > 0) {
     const runs = record.settleChanges.map((count, changes) => `${count} with ${changes}`).join(', ')
-    process.stderr.write(`configurations after the end of the faults, on the node with most: ${runs}\n`)
+    process.stderr.write(`configurations installed after the faults stopped (maximum over nodes): ${runs}\n`)
   }
   if (record.undecided !== undefined && record.undecided > 0) {
     process.stderr.write(
-      `too much at a time to judge the answers of replicas: ${record.undecided} registers or queues\n`,
+      `too many concurrent operations to check the results of replicas: ${record.undecided} registers or queues\n`,
     )
   }
   return broken || record.failures.length > failedBefore ? 1 : 0

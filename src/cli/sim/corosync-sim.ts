@@ -63,10 +63,10 @@ options of run, replay and shrink:
                       with knet also: ${LINK_FAULT_NAMES.slice(FAULT_NAMES.length).join(', ')}; with rings: link;
                       or a set: ${Object.keys(FAULT_SETS).join(', ')} (all)
   --engine KIND       node: whole nodes; ring: the single-ring protocol alone (chosen by the seed)
-  --committed         whole nodes, each with a replica that answers when a command is committed
+  --committed         whole nodes, each with a replica that acknowledges commands on commit
   --transport NAME    transport between the nodes: ${TRANSPORTS.join(', ')} (${TRANSPORTS[0]});
                       rings: two redundant rings, on the wire of 1.4 or 2.4
-  --wire GENERATION   what the nodes speak: 3, 2.4 or 1.4 (3)
+  --wire GENERATION   wire protocol of the nodes: 3, 2.4 or 1.4 (3)
 options of run:
   --minutes M         stop after M minutes
   --jobs J            worker processes (one per core)

@@ -48,7 +48,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
     assert.equal(await wrong('lock', 'a', 'b'), "corosync-amf: unexpected argument: 'b'")
     assert.equal(await wrong('watch', 'a'), "corosync-amf: unexpected argument: 'a'")
     assert.equal(await wrong('lock', 'a', '--json'), 'corosync-amf: lock has no --json')
-    assert.equal(await wrong('--timeout', '5'), 'corosync-amf: --timeout is for orders only')
+    assert.equal(await wrong('--timeout', '5'), 'corosync-amf: --timeout is for operations only')
     assert.match((await wrong('lock', 'a', '--timeout=x'))!, /--timeout must be 0 to 86400 seconds, not 'x'$/)
     assert.match((await run('--help')).stdout, /^usage: corosync-amf/)
   })
@@ -88,7 +88,7 @@ describe('corosync-amf', { skip: !isSupportedPlatform() && 'the daemon does not 
       locked.stdout,
       /^Instance w has no active unit\nComponent c of u1 has stopped\nComponent c of u2 has started\nUnit u2 is active for instance w, after an outage of \S+ m?s\nUnit u1 is not in service: it is locked/,
     )
-    assert.match((await run('lock', 'u1')).stdout, /^lock u1: it is so already\nUnit u1 is not in service/)
+    assert.match((await run('lock', 'u1')).stdout, /^lock u1: already in that state\nUnit u1 is not in service/)
     assert.equal(JSON.parse((await run('--json')).stdout).applications[0].instances[0].active[0], 'u2')
     await watching.until(/Administrative command: lock unit u1/)
     watching.kill('SIGTERM')

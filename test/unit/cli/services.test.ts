@@ -60,10 +60,13 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
       return stderr.split('\n')[0]
     }
     assert.equal(await wrong('--jsn'), "corosync-services: unrecognized option '--jsn'")
-    assert.equal(await wrong('--begin', '--json'), 'corosync-services: --begin stands alone')
+    assert.equal(await wrong('--begin', '--json'), 'corosync-services: --begin cannot be combined with other arguments')
     assert.equal(await wrong('a', 'b'), "corosync-services: unexpected argument: 'b'")
     assert.equal(await wrong('serve', 'a'), "corosync-services: unexpected argument: 'a'")
-    assert.equal(await wrong('serve', '--mode=rw'), "corosync-services: --mode must be like 660, not 'rw'")
+    assert.equal(
+      await wrong('serve', '--mode=rw'),
+      "corosync-services: --mode must be an octal mode such as 660, not 'rw'",
+    )
     assert.equal(
       await wrong('serve', '--group=no:such'),
       "corosync-services: --group: there is no group 'no:such' on this host",
@@ -106,7 +109,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     const wanted = [
       `lock printer: held by ${us}`,
       `  ${us} waits`,
-      'queue bills: 1 job left, 1 in work, 1 delayed \\(next due [\\d-]+T[\\d:.]+Z\\), 1 dead letter',
+      'queue bills: 1 job left, 1 in progress, 1 delayed \\(next due [\\d-]+T[\\d:.]+Z\\), 1 dead letter',
       `  ${us} has job ${job.id}, attempt 1`,
       `  job ${dead} failed after 1 attempt: no\\\\.+customer`,
       'map orders: 1 entry',
@@ -117,7 +120,7 @@ describe('corosync-services', { skip: !isSupportedPlatform() && 'the daemon does
     assert.match(stdout, new RegExp(`^${wanted.join('\n')}\n$`))
     assert.match((await run('news')).stdout, /^channel news: .*\n$/)
     assert.equal((await run('serve', '--help')).code, 0)
-    assert.equal((await run('--', 'serve')).stdout, "nothing of the name 'serve' is shared\n")
+    assert.equal((await run('--', 'serve')).stdout, "nothing named 'serve' is shared\n")
     const { schema, locks, queues } = JSON.parse((await run('--json')).stdout)
     assert.equal(schema, 'corosync-services/1')
     assert.equal(locks[0].holders[0].fence, lock.fence)
@@ -259,14 +262,14 @@ describe('corosync-services --force-recovery', {
       return stdout
     }
     try {
-      assert.equal(await recover(), 'nothing waits for missing nodes\n')
+      assert.equal(await recover(), 'no service is waiting for missing nodes\n')
       const lock = cluster.lock('printer')
       while (!(await cluster.cpg.groups()).includes('corosync-ts locks')) await pause(20)
-      assert.equal(await recover(), 'locks: continue without the nodes that are missing\n')
+      assert.equal(await recover(), 'locks: continuing without the missing nodes\n')
       assert.equal((await lock).name, 'printer')
       const [held] = await cluster.locks()
       assert.equal(held?.name, 'printer')
-      assert.equal(await recover('--begin'), 'nothing waits for missing nodes\n')
+      assert.equal(await recover('--begin'), 'no service is waiting for missing nodes\n')
       assert.deepEqual([await cluster.forceRecovery(), await cluster.beginShared()], [[], []])
     } finally {
       await cluster.close()

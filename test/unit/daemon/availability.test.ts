@@ -113,9 +113,9 @@ describe('a daemon with applications', { skip, timeout: 120_000 }, () => {
       assert.equal((await daemon.child.ended).code, 0)
       assert.equal(runs(second), false)
       assert.match(daemon.child.stderr, /amf\.mode is enabled, and packets are not authenticated/)
-      assert.match(daemon.child.stderr, /exited on SIGKILL. It is started again/)
+      assert.match(daemon.child.stderr, /exited on SIGKILL. Restarting it in/)
       assert.match(daemon.child.stderr, /agent of the availability manager exited with status 0/)
-      assert.match(daemon.child.stderr, /Ending the applications of this node(.*\n)*.*Unloading all Corosync/)
+      assert.match(daemon.child.stderr, /Stopping the applications of this node(.*\n)*.*Unloading all Corosync/)
     } finally {
       await daemon.end()
     }

@@ -163,7 +163,7 @@ describe('the list of what programs share', { timeout: 60_000 }, () => {
     ])
     assert.deepEqual(short.slice(-2), [
       'lock: 9980 more',
-      'The list is complete with --json, or with the name of one thing.',
+      'For the full list, use --json or give the name of one item.',
     ])
     assert.equal(short.length, 20 + 6 + 2)
     const one = { ...overview, locks: locks.slice(-1) }
