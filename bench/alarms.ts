@@ -1,5 +1,6 @@
-// False alarms of the failure detector in a day of virtual time, on a bad network with overloaded hosts. No node dies,
-// so every verdict is false. Anyone can run it. --write records the table in docs/reference/measurements.md.
+// Counts false alarms of the failure detector over a day of virtual time, on a lossy network with overloaded hosts. No
+// node fails, so every detected failure is false. Needs no privileges. --write records the table in
+// docs/reference/measurements.md.
 
 import { chooseFirewall } from '../src/sim/choose-fault.js'
 import type { Fault, ScheduledFault } from '../src/sim/faults.js'
@@ -13,7 +14,7 @@ import { record } from './record.js'
 
 const NODES = 5
 const LOSS = 0.05
-/** A day is many runs: the simulator ends one that has too many events. */
+/** The day is split into runs of this length, because the simulator aborts a run that has too many events. */
 const RUN_MS = 20 * 60_000
 const FAULT_EVERY_MS = 30_000
 const { tokenTimeoutMs } = defaultTimers(NODES)

@@ -1,15 +1,15 @@
-// The short answers above the tables, and the headlines among them, which README.md has, too. Both are read off the
-// tables, so that they never say anything else. In: the text of docs/reference/measurements.md. Out: questions and
+// Generates the summary above the measurement tables, and the headlines that README.md repeats. Both are derived from
+// the tables, so they cannot disagree with them. In: the text of docs/reference/measurements.md. Out: questions and
 // answers.
 
 import { type MeasuredTable, markdownTable, measuredTable } from './page.js'
 
 interface Answer {
   readonly question: string
-  /** Heading of the section that has the figures, as links name it. */
+  /** The anchor of the section that has the figures. */
   readonly section: string
   readonly isHeadline?: boolean
-  /** Undefined while the page lacks the figures. */
+  /** Computes the answer; undefined if the page lacks the figures. */
   readonly answer: (page: string) => string | undefined
 }
 
@@ -94,17 +94,17 @@ const ANSWERS: readonly Answer[] = [
   },
 ]
 
-/** Cells by the title of their column. */
+/** Returns the cells of one row, keyed by column title. */
 function row(table: MeasuredTable, title: string): Readonly<Record<string, string | undefined>> {
   return Object.fromEntries(table.get(title) ?? [])
 }
 
-/** The ratio itself, without its goal. */
+/** Extracts the first number of a cell, ignoring the goal after it. */
 function number(cell: string | undefined): number {
   return Number(/\d+(?:\.\d+)?/.exec(cell ?? '')?.[0] ?? Number.NaN)
 }
 
-/** Such as `1.2 to 5.0`; undefined without any. */
+/** Formats a range such as `1.2 to 5.0`; undefined if no cell has a number. */
 function range(cells: readonly (string | undefined)[]): string | undefined {
   const numbers = cells.map(number).filter(Number.isFinite)
   if (numbers.length === 0) return undefined
@@ -112,7 +112,7 @@ function range(cells: readonly (string | undefined)[]): string | undefined {
   return least === most ? least : `${least} to ${most}`
 }
 
-/** On three nodes, from the smallest to the largest ratio. */
+/** Summarises a table by the range of its three-node ratios. */
 function path(name: string): (page: string) => string | undefined {
   return page => {
     const rows = [...measuredTable(page, name)].filter(([title]) => !title.includes('node')).map(([, cells]) => cells)
@@ -122,7 +122,7 @@ function path(name: string): (page: string) => string | undefined {
   }
 }
 
-/** One of ours, and the other systems, which follow in the table. */
+/** Formats our figure, followed by those of the other systems in the table. */
 function beside(table: MeasuredTable, own: string, column: string, unit: string): string | undefined {
   const ours = table.get(own)?.get(column) ?? '-'
   if (ours === '-') return undefined
@@ -133,7 +133,7 @@ function beside(table: MeasuredTable, own: string, column: string, unit: string)
   return `${ours} ${unit}; ${others.join(', ')}`
 }
 
-/** `link`: how the reader's page links to docs/reference/measurements.md; empty in that page itself. */
+/** `link` is the path from the target page to docs/reference/measurements.md; empty for that page itself. */
 export function answersTable(page: string, link: string, only: 'all' | 'headlines'): string {
   const rows = ANSWERS.flatMap(({ question, section, isHeadline = false, answer }) => {
     const text = only === 'all' || isHeadline ? answer(page) : undefined

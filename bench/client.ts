@@ -1,5 +1,5 @@
-// The library as a client beside the stock libqb: round trips, events and one-way messages of a program with either,
-// against the same server of echoes on libqb, in turns within the same run. As root or not; needs libqb's headers.
+// Compares our IPC client with the stock libqb client: round trips, events and one-way messages against the same libqb
+// echo server, alternating within one run. Needs libqb's headers, but not root.
 // --write records the table in docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
@@ -14,11 +14,11 @@ import { recordTable } from './record.js'
 const options = readOptions({ rounds: { type: 'string', default: '7' }, write: { type: 'boolean', default: false } })
 const rounds = Number(options.rounds)
 
-/** What the server does with a request, by its number. */
+/** The request ids of the echo server. */
 const Ask = { ECHO: 0, SILENT: 1, EVENTS: 2, COUNT: 3 } as const
 const NOTHING = new Uint8Array(0)
 
-/** A header and words behind it; the message is `length` bytes longer than that. */
+/** Builds a request header followed by 32-bit words. `length` is the size of the body sent after them. */
 function request(id: number, length: number, ...words: number[]): Uint8Array {
   const bytes = new Uint8Array(16 + 4 * words.length)
   const view = new DataView(bytes.buffer)
@@ -30,9 +30,9 @@ function request(id: number, length: number, ...words: number[]): Uint8Array {
 
 interface Load {
   readonly what: string
-  /** Messages of one run. */
+  /** The number of messages per run. */
   readonly count: number
-  /** Arguments of the program on libqb, which prints microseconds per message. */
+  /** The arguments of the libqb client, which prints microseconds per message. */
   readonly args: readonly string[]
   ours(client: IpcClient, count: number): Promise<void>
 }
@@ -93,7 +93,7 @@ function theirs(name: string, load: Load): number {
   return Number(done.stdout)
 }
 
-/** On a connection of its own, as a program of libqb has. */
+/** Measures our client on a new connection, because the libqb client also uses one per run. */
 async function ours(name: string, load: Load): Promise<number> {
   const client = await IpcClient.connect(
     name,
@@ -121,7 +121,7 @@ for (const transport of ['shm', 'socket'] as const) {
   await server.until(/listening/)
   try {
     for (const load of LOADS) {
-      // A datagram is at most what the program's socket buffer holds.
+      // A datagram cannot exceed the client's socket buffer.
       if (transport === 'socket' && load.what.includes('524288')) continue
       const own: number[] = []
       const other: number[] = []

@@ -1,5 +1,5 @@
-// The command line of the benchmarks with watched rings: checks of its options, and the line above a table that
-// repeats it. A wrong option ends the program with status 2, before any daemon is started.
+// Command-line helpers for benchmarks that use WatchedRing: option validation, and the line above a table that records
+// the command. An invalid option exits with status 2 before any daemon starts.
 
 import { spawnSync } from 'node:child_process'
 import { benchCommand } from './options.js'
@@ -26,7 +26,7 @@ export function wholeNumber(option: string, text: string, least: number, most = 
   return refuse(`--${option}: '${text}' is not a whole number ${range}`)
 }
 
-/** The different items of a list with commas. */
+/** Splits a comma-separated list and removes duplicates. */
 export function itemsOf(text: string): string[] {
   return [...new Set(text.split(','))]
 }
@@ -42,7 +42,7 @@ export function firstLine(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n')[0]!.replaceAll('|', '/')
 }
 
-/** The command, `how` the figures came about, the version of C corosync, and the machine. */
+/** The line above a table: the command, the method (`how`), the version of C corosync, and the machine. */
 export function methodLine(how: string): string {
   const [, version] = /version '(.*)'/.exec(spawnSync('corosync', ['-v'], { encoding: 'utf8' }).stdout) ?? []
   return `\`${benchCommand()}\`: ${how}; C is corosync ${version}; ${machine()}.`

@@ -1,5 +1,5 @@
-// Three servers of etcd, ZooKeeper or NATS on loopback, with their data in memory, for bench/commit.ts. In: a
-// directory. Out: the leader's address, and the processes, which the caller ends.
+// Starts three etcd, ZooKeeper or NATS servers on loopback for bench/commit.ts. In: their data directory. Out: the
+// leader's address, and the processes, which the caller must stop.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
@@ -15,13 +15,13 @@ const ZOOKEEPER_JAR = '/usr/share/java/zookeeper.jar'
 
 export interface Servers {
   readonly processes: readonly ChildProcess[]
-  /** Where clients reach them. */
+  /** The client addresses of the servers. */
   readonly addresses: readonly string[]
   /** Resolves with the address of the leader, once there is one. */
   leader(): Promise<string>
 }
 
-/** What is missing on this machine; undefined if it can run these servers. */
+/** Returns the missing command or file, or undefined if this machine can run the system's servers. */
 export function missingServer(system: 'etcd' | 'zookeeper' | 'nats'): string | undefined {
   const needed = { etcd: ['etcd', 'etcdctl'], zookeeper: ['java'], nats: ['nats-server'] }[system]
   const folders = (process.env.PATH ?? '').split(delimiter)
@@ -43,7 +43,7 @@ async function until<T>(what: string, look: () => Promise<T | undefined>): Promi
   throw new Error(`${what} has no leader after ${START_MS / 1000} s`)
 }
 
-/** The answer of a server that closes the connection after it. */
+/** Sends a request and reads the response until the server closes the connection. */
 function ask(port: number, question: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = ''

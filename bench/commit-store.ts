@@ -1,7 +1,6 @@
-// A program that writes to a replicated store, watches it and takes locks, for bench/contest.ts, which forks it: an
-// adapter for each system, and one loop for all. In: how to connect, then sizes and durations. Out: milliseconds of
-// each write or lock, and how many there were per second; how long after a write a watcher has the value; how many
-// messages a subscriber gets per second.
+// The client process that bench/contest.ts forks. It writes to a replicated store, watches it and takes locks, through
+// one adapter per system and a common measurement loop. In: connection options, then sizes and durations. Out: latency
+// and rate of writes or locks, the delay from a write to a watcher, and messages per second at a subscriber.
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -13,11 +12,11 @@ import { publish, type Subscriber, subscribe } from './publishing.js'
 import { clockMs, median } from './readings.js'
 
 const KEYS = 100
-/** Entries on their way while a store is filled. */
+/** The number of writes in flight while filling a store. */
 const FILLING = 64
-/** Between two writes that others watch: each has its own event. */
+/** The pause between watched writes, so that each produces its own event. */
 const WATCHED_PAUSE_MS = 3
-/** Values that are older were there before the watcher. */
+/** Values older than this predate the watcher, and are ignored. */
 const AGE_MAX_MS = 500
 const NODES = [1, 2, 3].map(nodeId => ({ nodeId, address: `127.0.0.${nodeId}` }))
 
@@ -30,41 +29,41 @@ export interface StoreOptions {
   readonly port: number
   /** Options of `replicate`. For `shared`, the directory is the `stateDir`. */
   readonly replica: { readonly quorum?: 'majority'; readonly directory?: string; readonly fsync?: boolean }
-  /** `host:port` of the servers that the program uses. */
+  /** The `host:port` of each server that this client uses. */
   readonly endpoints: readonly string[]
-  /** Holds the clients of the other systems, as npm installs them. */
+  /** The directory in which npm has installed the client libraries of the other systems. */
   readonly clients: string
 }
 
 export interface StoreLoad {
   /**
-   * `lock`: taken and released, one after the other. `stamp`: a key gets the time, for those that watch it. `publish`:
+   * `lock` acquires and releases a lock repeatedly. `stamp` writes the current time to a watched key. `publish` sends
    * messages to all subscribers.
    */
   readonly kind?: 'write' | 'lock' | 'stamp' | 'publish'
   readonly bytes: number
-  /** Of published messages: how many the sender may be ahead of what it gets itself. */
+  /** The number of operations in flight. For `publish`, messages that the sender has not yet received itself. */
   readonly inFlight: number
   readonly seconds: number
 }
 
-/** So many entries are written, once. */
+/** A request to write `entries` entries once. */
 export interface StoreFill {
   readonly entries: number
   readonly bytes: number
 }
 
-/** From `begin` to `end`, the program notes how old each value is when it comes. */
+/** Between `begin` and `end`, the client records the age of each value on arrival. */
 export interface StoreWatch {
   readonly watch: 'begin' | 'end'
 }
 
-/** From `begin` to `end`, the program counts messages. The end waits for the last one. */
+/** Between `begin` and `end`, the client counts messages. `end` waits for the last one. */
 export interface StoreSubscription {
   readonly subscribe: 'begin' | 'end'
 }
 
-/** Each is answered with a reading: that of connecting and filling says how long it took. */
+/** Each request returns a reading. For connecting and filling, the reading is the elapsed time. */
 export type StoreRequest = StoreOptions | StoreLoad | StoreFill | StoreWatch | StoreSubscription
 
 export interface StoreReading {
@@ -74,7 +73,7 @@ export interface StoreReading {
 
 interface StoreClient extends Partial<Subscriber> {
   put(key: number, value: Uint8Array): Promise<unknown>
-  /** Takes a lock that ends with its owner, and gives it back. */
+  /** Acquires and releases a lock that would also be released if its owner failed. */
   lock?(): Promise<unknown>
   /** Calls back with each new value of that key. */
   watch?(key: number, changed: (value: Uint8Array) => void): unknown
@@ -144,7 +143,7 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     const leaseId = await lease.grant()
     return {
       put: (key, value) => client.put(`k${key}`).value(Buffer.from(value)),
-      // One lease for all: half the work of the lock that the library offers.
+      // All locks share one lease, which halves the work compared with the library's own lock.
       async lock() {
         const put = client.put('lock').value('').lease(leaseId)
         const { succeeded } = await client.if('lock', 'Create', '==', 0).then(put).commit()
@@ -169,13 +168,13 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
       new Promise((resolve, reject) => {
         client[name](...args, (error: unknown, result: unknown) => (error ? reject(error) : resolve(result)))
       })
-    // The second program finds them.
+    // Ignore the error if another client has already created the node.
     const create = (path: string) => call('create', path, Buffer.alloc(0)).catch(() => {})
     for (let key = 0; key < KEYS; key++) await create(`/k${key}`)
     await create('/lock')
     return {
       put: (key, value) => call('setData', `/k${key}`, Buffer.from(value), -1),
-      // The recipe of its manual: an ephemeral node with a number, and a look whether it is the first.
+      // ZooKeeper's lock recipe: create an ephemeral sequential node, then check that it is the lowest.
       async lock() {
         const mode = zookeeper.CreateMode.EPHEMERAL_SEQUENTIAL
         const path = (await call('create', '/lock/n-', Buffer.alloc(0), mode)) as string
@@ -183,7 +182,7 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
         if (path !== `/lock/${first}`) throw new Error('the lock is held')
         await call('remove', path, -1)
       },
-      // An event says only that there is another value, and is the last one.
+      // A ZooKeeper watch fires once and carries no value, so each event needs another read.
       async watch(key, changed) {
         const read = async (): Promise<void> => changed((await call('getData', `/k${key}`, read)) as Uint8Array)
         await read()
@@ -197,7 +196,7 @@ const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<S
     const store = await connection.jetstream().views.kv('bench', { replicas: 3, storage: StorageType.Memory })
     return {
       put: (key, value) => store.put(`k${key}`, value),
-      // It does not end with its owner. A replica that lags refuses, and is asked again.
+      // This lock is not released if its owner fails. A lagging replica may reject the create, which is then retried.
       async lock() {
         for (let isHeld = false; !isHeld; ) {
           isHeld = await store.create('lock', new Uint8Array()).then(
@@ -274,7 +273,7 @@ async function fill(client: StoreClient, { entries, bytes }: StoreFill): Promise
 }
 
 let store: StoreClient | undefined
-/** Ages of the values that came while this program watched. */
+/** The ages of the values received while watching. */
 let ages: number[] | undefined
 
 async function perform(request: StoreRequest): Promise<StoreReading> {
@@ -287,7 +286,7 @@ async function perform(request: StoreRequest): Promise<StoreReading> {
     if (request.kind !== 'publish') return measure(store!, request)
     return rateOf(await publish(store as Subscriber, request))
   } else if (request.watch === 'begin') {
-    // The value that is there before the first stamp has no age.
+    // The key's initial value is not a timestamp and yields no age.
     if (ages === undefined) store!.watch?.(0, value => ages?.push(clockMs() - Number(Buffer.from(value).toString())))
     ages = []
   } else

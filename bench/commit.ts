@@ -1,5 +1,5 @@
-// Replicated writes beside etcd, ZooKeeper and NATS JetStream: three nodes each, in turns within one run (contest.ts
-// has what they need). `--write` records the table in docs/reference/measurements.md.
+// Compares replicated writes with etcd, ZooKeeper and NATS JetStream: three nodes each, alternating within one run (see
+// contest.ts for prerequisites). `--write` records the table in docs/reference/measurements.md.
 
 import { type Contestant, type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 

@@ -1,6 +1,6 @@
-// Whether an everyday disturbance costs a ring of this program, or a mixed ring, more than it costs a C ring.
-// Real daemons with default settings run in namespaces, so it needs root. comparison/ has the disturbances, the
-// measurement and the margins. --write records the table in docs/reference/measurements.md.
+// Checks whether everyday disturbances affect a corosync-ts or mixed ring more than a C ring. Real daemons with default
+// settings run in namespaces, so it needs root. comparison/ has the disturbances, the measurement and the margins.
+// --write records the table in docs/reference/measurements.md.
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -29,7 +29,7 @@ The exit status is 1 if a ring is worse than the C ring, or a measurement failed
 Disturbances:
 ${DISTURBANCES.map(({ name, title }) => `  ${name.padEnd(28)}${title}`).join('\n')}`
 
-/** A disturbance with an objection after its first round runs this often, on all rings. */
+/** The total number of rounds, on all rings, for a disturbance whose first round was worse than C or failed. */
 const ROUNDS_IN_DOUBT = 3
 
 function select(only: string): Disturbance[] {

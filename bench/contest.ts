@@ -1,5 +1,5 @@
-// Systems with three nodes each, measured in turns within one run, for commit.ts, services.ts and durable.ts. In: who
-// takes part, and the loads. Out: a table of medians. A system that is not installed is named and left out.
+// Measures three-node systems alternately within one run, for commit.ts, services.ts and durable.ts. In: the systems
+// and the loads. Out: a table of medians. A system that is not installed is reported and skipped.
 //
 //   npm install --prefix DIR etcd3 nats node-zookeeper-client     their clients; COROSYNC_BENCH_CLIENTS=DIR
 
@@ -18,7 +18,7 @@ import { machine, recordTable } from './record.js'
 
 const clients = process.env.COROSYNC_BENCH_CLIENTS ?? ''
 const STORE = fileURLToPath(new URL('./commit-store.js', import.meta.url))
-/** Memory, where there is such a directory. */
+/** The default data directory: in memory if /dev/shm exists. */
 const SCRATCH = existsSync('/dev/shm') ? '/dev/shm' : tmpdir()
 /** Unlike /tmp, this is on a disk on most systems. */
 const DISK = '/var/tmp'
@@ -31,7 +31,7 @@ export interface Contestant {
   readonly start?: (directory: string, port: number) => Servers
 }
 
-/** Why it cannot take part; undefined if it can. */
+/** Returns the reason why a system cannot be measured, or undefined if it can. */
 function obstacleOf({ system, start }: Contestant): string | undefined {
   if (start === undefined || system === 'ours' || system === 'shared') return undefined
   if (clients === '') return 'COROSYNC_BENCH_CLIENTS is not set'
@@ -48,24 +48,24 @@ export const OTHER_SYSTEMS: readonly Contestant[] = [
 /** A column of the table. */
 export interface ContestLoad extends Omit<StoreLoad, 'seconds' | 'kind'> {
   /**
-   * `watch`: from a write in one program to the new value in another one, at another node. `publish`: messages to three
-   * programs, each at another node. `newcomer`: from the start of a node to the moment when it has `entries` entries.
-   * `restart`: the same from the start of its process, after `missed` more writes, with the network traffic meanwhile.
+   * `watch`: the time from a write until a client on another node sees it. `publish`: messages to three clients on
+   * different nodes. `newcomer`: the time from a node's start until it has `entries` entries. `restart`: the same from
+   * process start, after `missed` further writes, including the network traffic.
    */
   readonly kind?: 'write' | 'lock' | 'watch' | 'publish' | 'newcomer' | 'restart'
   readonly entries?: number
   readonly missed?: number
-  /** Those that have such a thing; all if left out. */
+  /** The systems that support this load. Defaults to all. */
   readonly systems?: readonly StoreSystem[]
-  /** How many times as long as others it runs before it counts. */
+  /** A multiplier for this load's warm-up time. */
   readonly warmups?: number
   readonly title: string
-  /** In the table: milliseconds of one, or how many per second. */
+  /** Whether the table shows milliseconds per operation or operations per second. */
   readonly figure: 'ms' | 'rate'
 }
 
 interface ContestReading extends StoreReading {
-  /** Between all nodes together, so more than any node has fetched. */
+  /** The traffic between all nodes, which is an upper bound on what one node fetched. */
   readonly networkBytes?: number
 }
 
@@ -88,7 +88,7 @@ class Store {
   }
 }
 
-/** The programs that use one life of a system. */
+/** The client processes for one run of a system. */
 class Programs {
   readonly #open: (node: number) => StoreOptions
   readonly #stores: Store[] = []
@@ -97,7 +97,7 @@ class Programs {
     this.#open = open
   }
 
-  /** The first one writes, and the second one watches. All three get messages. */
+  /** Starts three clients. The first writes, the second watches, and all three subscribe. */
   async start(): Promise<void> {
     await Promise.all([1, 2, 3].map(node => this.#begin(node)))
   }
@@ -120,7 +120,7 @@ class Programs {
       return writer.call({ ...load, ...(kind === undefined ? {} : { kind }), seconds })
     }
     await writer.call({ entries, bytes: load.bytes })
-    // Its node leaves the ring first.
+    // Stop the third client cleanly, so that its node leaves the ring first.
     await end(this.#stores[2]!.process, 'SIGTERM')
     if (kind === 'newcomer') return this.#begin(3)
     await writer.call({ entries: missed, bytes: load.bytes })
@@ -142,8 +142,8 @@ class Programs {
 }
 
 /**
- * One life of a system. All loads run once before they count, because engines compile what is used often. Not so a
- * newcomer: the others would count with a node that has just begun.
+ * Starts a system, measures all loads, and stops it. Each load runs once beforehand to warm up the JIT compiler, except
+ * those that restart a node, which would leave a cold node for the other loads.
  */
 async function run(
   { system, replica = {}, start }: Contestant,
@@ -157,7 +157,7 @@ async function run(
   const programs = new Programs(nodeId => {
     const own = replica.directory === undefined ? {} : { directory: `${directory}/${nodeId}` }
     if (own.directory !== undefined) mkdirSync(own.directory, { recursive: true })
-    // Each program is at another server.
+    // Each client connects to a different server.
     const used = endpoints.slice(nodeId - 1, nodeId)
     return { system, nodeId, port: nodes, replica: { ...replica, ...own }, endpoints: used, clients }
   })
@@ -188,8 +188,8 @@ async function end(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL' = 'SIGKILL
 }
 
 /**
- * Its options are those of the command line. `mark` names the place in docs/reference/measurements.md for `--write`,
- * which needs all contestants. `needsDisk` refuses a directory in memory.
+ * Runs the comparison with the options on the command line. `mark` names the section of docs/reference/measurements.md
+ * for `--write`, which needs all contestants. `needsDisk` rejects a directory on tmpfs.
  */
 export async function contest(
   contestants: readonly Contestant[],
@@ -200,7 +200,7 @@ export async function contest(
   const options = readOptions({
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '1' },
-    /** Seconds of each load before it counts. */
+    /** The warm-up time of each load, in seconds. */
     warmup: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
     /** Where all systems keep their data. */

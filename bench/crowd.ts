@@ -1,7 +1,7 @@
-// 200 programs on one of our daemons, some of whom are killed at random moments and replaced, for two minutes
-// (--seconds), in ten rounds (--rounds; one: they stay connected from beginning to end): the others must see one order,
-// and the daemon must let go of descriptors, files and memory. Prints what it holds after each round, and its memory
-// during it. Root, since it makes hosts of namespaces.
+// Runs 200 clients on one of our daemons for two minutes (--seconds) in ten rounds (--rounds; with one round they stay
+// connected throughout). Some are killed at random and replaced. The others must see the same message order, and the
+// daemon must release descriptors, files and memory. Prints the daemon's resources after each round, and its memory
+// during it. Needs root for namespaces.
 
 import { atRest, holdings, letGo, runCrowd } from '../test/support/testbed/crowd.js'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
@@ -9,14 +9,14 @@ import { interopObstacle } from '../test/support/testbed/testbed.js'
 import { readOptions } from './options.js'
 
 const SAMPLE_MS = 20_000
-/** What one round may leave more than the first, of megabytes: V8's reserve, and no growth from round to round. */
+/** The allowed memory growth over the first round, in megabytes. It covers V8's reserve, but not a steady leak. */
 const RESERVE_MB = 64
 
 const options = readOptions({
   seconds: { type: 'string', default: '120' },
   kills: { type: 'string', default: '500' },
   rounds: { type: 'string', default: '10' },
-  /** Messages a second of each program. */
+  /** Messages per second from each client. */
   rate: { type: 'string', default: '5' },
 })
 const seconds = Number(options.seconds)

@@ -1,6 +1,6 @@
-// Microseconds that it takes to seal and to open a packet, a small one and a full one on an Ethernet, by OpenSSL called
-// directly and by node:crypto, and how many times longer the latter takes. The best of many short rounds, since
-// disturbances only make a round slower. Garbage collection is one of them, which node:crypto causes.
+// Measures the microseconds needed to encrypt and decrypt a small and a full Ethernet packet, with direct OpenSSL calls
+// and with node:crypto, and their ratio. It reports the best of many short rounds, because interference, such as the
+// garbage collection that node:crypto causes, only slows a round down.
 
 import type { DatagramSecurity } from '../src/runtime/crypto/datagram-security.js'
 import { createPacketSecurity } from '../src/runtime/crypto/packet-security.js'
@@ -11,7 +11,7 @@ import { machine } from './record.js'
 const SIZES = [64, 1436]
 const ROUNDS = 400
 const PACKETS = 50
-/** Bytes from one packet to the next. */
+/** The offset between consecutive packets in the buffer, in bytes. */
 const ROOM = 2048
 
 const key = Uint8Array.from({ length: 128 }, (_, i) => (i * 89 + 7) & 0xff)
@@ -52,7 +52,7 @@ function fastest(packets: () => void, prepare?: () => void): number {
   return best / PACKETS / 1000
 }
 
-/** Times of sealing and opening. */
+/** Returns the microseconds per packet for `seal` and for `open`. */
 function measure(security: DatagramSecurity, size: number): [number, number] {
   const seal = () => {
     for (let at = 0; at < bytes.length; at += ROOM) security.seal(bytes, at, size)

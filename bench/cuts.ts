@@ -1,8 +1,9 @@
-// What lasting cuts do to a ring: one way, or both ways between two nodes that others still hear. Rings of C daemons,
-// of ours, and mixed, each under the same patterns with short timers: how often a node changes its configuration,
-// whether that ends, whether messages go on where a majority could have them, and what healing costs. In namespaces as
-// root. Several rings run at a time; all windows are fixed, so a busy machine can only add changes: the pattern without
-// a cut says whether it did. --write records the tables in docs/reference/measurements.md.
+// Measures how lasting partial partitions ("cuts") affect a ring: one-way, or two-way between two nodes that all others
+// still reach. C, corosync-ts and mixed rings run the same patterns with short timers. It reports how often each node
+// changes configuration, whether the ring stabilises, whether a majority still delivers messages, and the cost of
+// healing. Needs root for namespaces. Several rings run at once in fixed time windows, so a busy machine can only add
+// changes; the pattern without a cut shows whether it did. --write records the tables in
+// docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
 import { loadavg } from 'node:os'
@@ -23,8 +24,8 @@ import { readOptions } from './options.js'
 import { machine, record } from './record.js'
 
 /**
- * The end of the cut: settled is who changes nothing in it, with members that agree, and with service where it is
- * possible.
+ * The final window of a cut. A ring counts as settled if, in this window, it has no changes, its members agree, and it
+ * delivers messages where possible.
  */
 const QUIET_MS = 10_000
 const SERVED_SHARE_MIN = 0.9
@@ -34,7 +35,7 @@ const options = readOptions({
   heal: { type: 'string', default: '15' },
   rings: { type: 'string', default: 'c,ours,ours@A,c@A,ours@B,c@B' },
   transport: { type: 'string', default: 'udpu,udp' },
-  /** Only patterns whose name has this in it. */
+  /** Run only the patterns whose name contains this text. */
   only: { type: 'string', default: '' },
   parallel: { type: 'string', default: '4' },
   write: { type: 'boolean', default: false },
@@ -54,15 +55,15 @@ if (obstacle) {
 
 type Transport = 'udpu' | 'udp'
 
-/** The token goes round in the order of the node ids, and the lowest of a ring is its representative. */
+/** The token circulates in node id order, and the lowest id in a ring is its representative. */
 const PATTERNS: readonly CutPattern[] = [
   { nodes: 3, cuts: [] },
   { nodes: 2, cuts: [[1, 2]] },
-  // The way of the token.
+  // Cuts in the direction of the token.
   { nodes: 3, cuts: [[1, 2]] },
   { nodes: 3, cuts: [[2, 3]] },
   { nodes: 3, cuts: [[3, 1]] },
-  // Against it: only messages and joins go here.
+  // Cuts against the token's direction, which carries only messages and joins.
   { nodes: 3, cuts: [[2, 1]] },
   { nodes: 3, cuts: [[3, 2]] },
   { nodes: 3, cuts: [[1, 3]] },
@@ -74,7 +75,9 @@ const PATTERNS: readonly CutPattern[] = [
   { nodes: 5, cuts: both(2, 4) },
 ]
 
-/** Joins and messages come another way over multicast, the token does not: a few patterns show whether that matters. */
+/**
+ * With multicast, joins and messages take a different path from the token. A few patterns check whether that matters.
+ */
 const MULTICAST_PATTERNS: readonly CutPattern[] = [
   { nodes: 2, cuts: [[1, 2]] },
   { nodes: 3, cuts: [[1, 2]] },
@@ -92,7 +95,7 @@ function both(one: number, other: number): [number, number][] {
 
 interface RingKind {
   readonly name: string
-  /** The engine of the sender of the cut direction (A), of its receiver (B), and of everyone else. */
+  /** The engines of the sender in the cut direction (A), of its receiver (B), and of all other nodes. */
   readonly a: PeerKind
   readonly b: PeerKind
   readonly rest: PeerKind
@@ -117,7 +120,7 @@ interface Run {
   readonly pattern: CutPattern
   readonly ring: RingKind
   reports: readonly NodeReport[]
-  /** Why there was nothing to measure. */
+  /** The reason why the run could not be measured, or ''. */
   failed: string
 }
 
@@ -153,7 +156,7 @@ function quiet({ reports }: Run): boolean {
   return reports.every(({ whileCut }) => recent(whileCut) === 0)
 }
 
-/** In every pattern all but one node hear each other; with two nodes that is no majority. */
+/** True if some node kept delivering messages. A two-node ring is exempt, because a cut leaves it no majority. */
 function served({ reports }: Run): boolean {
   return reports.length < 3 || reports.some(({ quietService }) => quietService.share >= SERVED_SHARE_MIN)
 }
@@ -177,7 +180,7 @@ function seconds(ms: number): string {
   return (ms / 1000).toFixed(1)
 }
 
-/** Nodes with the same members at the end, together: "1 2: {1 2}; 3: {3}". */
+/** Groups the nodes by their final membership, for example "1 2: {1 2}; 3: {3}". */
 function memberships(reports: readonly NodeReport[]): string {
   const nodes = new Map<string, number[]>()
   for (const { node, members } of reports) {
@@ -226,7 +229,7 @@ function table(runs: readonly Run[]): string {
   return lines.join('\n')
 }
 
-/** One ring over all patterns with a cut. */
+/** The summary row of one kind of ring over all patterns that have a cut. */
 function summary(all: readonly Run[]): string {
   const runs = all.filter(run => run.pattern.cuts.length > 0 && run.failed === '')
   const most = runs.map(run => Math.max(...run.reports.map(({ whileCut }) => whileCut.length))).sort((a, b) => a - b)

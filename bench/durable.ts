@@ -1,5 +1,6 @@
-// The durable default beside etcd: three nodes each, all syncing to the same disk (`--directory`), in turns within one
-// run (contest.ts has what they need). `--write` records the table in docs/reference/measurements.md.
+// Compares the default durable storage with etcd: three nodes each, all syncing to the same disk (`--directory`),
+// alternating within one run (see contest.ts for prerequisites). `--write` records the table in
+// docs/reference/measurements.md.
 
 import { type Contestant, type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 

@@ -18,12 +18,15 @@ import { machine, record } from './record.js'
 const CLIENT_PROGRAM = fileURLToPath(new URL('failover/client.js', import.meta.url))
 const NEEDED = ['/usr/bin/redis-server', '/usr/sbin/fence_ipmilan', '/usr/lib/ocf/resource.d/heartbeat/IPaddr2']
 const RETURN_MS = 120_000
-/** Each fault comes after a random pause of one to two times this, so at a random phase of monitors and ring timers. */
+/**
+ * Each fault follows a random pause of one to two times this, so that it hits monitors and ring timers at a random
+ * phase.
+ */
 const PHASE_MS = 1000
 /** Our manager moves the service at the fourth failure within a minute. */
 const KILLS_PER_CLUSTER = 3
 
-/** Each resolves with the time of the fault. */
+/** The fault injectors. Each resolves with the time of the fault. */
 const FAULTS = {
   'Redis is killed': async (site, node, pid) => Number((await site.sh(node, `date +%s%3N; kill -KILL ${pid}`)).stdout),
   'corosync is killed': async (site, node) => {
@@ -46,13 +49,13 @@ interface Sample {
   readonly fault: Fault
   /** From the fault until the first reply of a new Redis. */
   readonly recoveryMs: number
-  /** From the last reply of the old Redis, which may outlive a killed daemon, until the same. */
+  /** From the last reply of the old Redis, which may outlive a killed daemon, until the first reply of the new one. */
   readonly outageMs: number
 }
 
 /** Kills Redis a few times in a new cluster, and then causes `nodeFault`. */
 async function measure(side: Side, nodeFault: Fault): Promise<Sample[]> {
-  // A real host boots for longer than a takeover lasts, so one that was reset stays away.
+  // A real host takes longer to boot than a takeover lasts, so a host that was reset stays down.
   const site = await RedisSite.create('three nodes', () => {})
   try {
     const idle = await MANAGERS[side](site)

@@ -1,5 +1,5 @@
-// Forged packets by the million, on two nodes of knet that seal theirs: what is in test/support/engine/knet-forger.ts,
-// for as long as one likes. Fails at the first one that has an effect, with the seed that shows it again.
+// Runs the forgeries of test/support/engine/knet-forger.ts, for any number of packets, against two encrypted knet
+// nodes. It fails at the first packet that has an effect, and prints the seed that reproduces it.
 
 import { attackKnet, FORGERIES } from '../test/support/engine/knet-forger.js'
 import { readOptions } from './options.js'

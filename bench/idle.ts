@@ -1,7 +1,6 @@
-// What a daemon costs, idle and under load: three daemons of ours and three C daemons, each three in a ring of their
-// own with default timers, side by side. Prints processor time of the idle ones and resident memory of all, and ours in
-// relation to C's. Root, since it makes hosts of namespaces. --seconds sets how long it measures idle ones, 40 when
-// left out. --write records the table in docs/reference/measurements.md.
+// Measures a daemon's resource use, idle and under load, on two three-node rings with default timers: one of ours and
+// one of C daemons. Prints idle CPU time, resident memory, and the ratios to C. Needs root for namespaces. --seconds
+// sets the length of the idle measurement (default 40). --write records the table in docs/reference/measurements.md.
 
 import { fileURLToPath } from 'node:url'
 import { installCpgload } from '../test/support/testbed/peers.js'
@@ -13,9 +12,9 @@ import { processorSeconds, residentMegabytes } from './readings.js'
 import { recordTable } from './record.js'
 
 const FORMATION_MS = 30_000
-/** Compilation of what the formation of the ring made hot, and its garbage, are not idleness. */
+/** Wait for JIT compilation and garbage collection after ring formation, which are not idle cost. */
 const SETTLING_MS = 20_000
-/** As fast as accepted, from one program on one node. */
+/** The load: one client on one node sends as fast as the ring accepts. */
 const LOAD = ['flood', '-s', '1024', '-t', '5']
 
 const options = readOptions({ seconds: { type: 'string', default: '40' }, write: { type: 'boolean', default: false } })

@@ -1,6 +1,6 @@
-// Increments of one key beside plain writes: 1000 concurrent calls from three nodes, each a process on the loopback, in
-// turns within one run. The goal is half the rate of the writes. Anyone can run it. --rounds sets how often, --write
-// records the table in docs/reference/measurements.md.
+// Compares increments of one key with plain writes: 1000 concurrent calls from three nodes, each a process on loopback,
+// alternating within one run. The goal is half the write rate. Needs no privileges. --rounds sets the number of rounds;
+// --write records the table in docs/reference/measurements.md.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'

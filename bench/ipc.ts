@@ -1,5 +1,5 @@
-// Local IPC: round trips, events and one-way messages between a program on the stock libqb and a server of echoes, ours
-// and one on libqb, in turns within the same run, over both transports. As root or not; needs libqb's headers.
+// Compares our IPC server with a libqb server: round trips, events and one-way messages from a stock libqb client to an
+// echo service, over both transports, alternating within one run. Needs libqb's headers, but not root.
 // --write records the table in docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
@@ -18,7 +18,7 @@ const rounds = Number(options.rounds)
 interface Load {
   readonly what: string
   readonly args: readonly string[]
-  /** Microseconds per message from what the program writes. */
+  /** Parses the client's output into microseconds per message. */
   read(text: string): number
 }
 
@@ -54,7 +54,7 @@ for (const transport of ['shm', 'socket'] as const) {
   await c.until(/listening/)
   try {
     for (const load of LOADS) {
-      // A datagram is at most what the program's socket buffer holds.
+      // A datagram cannot exceed the client's socket buffer.
       if (transport === 'socket' && load.what.includes('524288')) continue
       const own: number[] = []
       const other: number[] = []

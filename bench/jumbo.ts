@@ -1,7 +1,6 @@
-// Megabytes per second of large messages in jumbo frames, as the manual of the C engine recommends them: `netmtu:
-// 8982` on a network that takes packets of 9000 bytes. Three nodes over udpu, our daemon and the C daemon, both loaded
-// by `cpgload`, in turns. Root, since it makes hosts of namespaces. --write records the table in
-// docs/reference/measurements.md.
+// Measures the throughput of large messages with jumbo frames, configured as the C engine's manual recommends: `netmtu:
+// 8982` on a network with an MTU of 9000. Three nodes over udpu; our daemon and the C daemon are loaded alternately by
+// `cpgload`. Needs root for namespaces. --write records the table in docs/reference/measurements.md.
 
 import { measureLoad } from './load-table.js'
 import { readOptions } from './options.js'

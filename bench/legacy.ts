@@ -1,6 +1,6 @@
-// Messages per second and latency of rings on the protocols of 1.4 and 2.4, beside the C daemons of these generations,
-// in the clear and secured. No package has these daemons: COROSYNC_LEGACY_14 and COROSYNC_LEGACY_24 name the folders in
-// which they are installed. --write records the tables in docs/reference/measurements.md.
+// Compares throughput and latency on the 1.4 and 2.4 protocols with the C daemons of those versions, with and without
+// encryption. These daemons are not packaged: COROSYNC_LEGACY_14 and COROSYNC_LEGACY_24 name their installation
+// directories. --write records the tables in docs/reference/measurements.md.
 
 import {
   createLegacyRing,
@@ -17,7 +17,7 @@ import { recordTable } from './record.js'
 const NODES = 3
 const FORMATION_MS = 30_000
 
-/** Lines of the totem section, by what a row says. */
+/** The totem settings of each security mode, keyed by its row title. */
 const SECURITIES: Readonly<Record<LegacyVersion, Readonly<Record<string, string>>>> = {
   '1.4': {
     'in the clear': '  secauth: off\n',
@@ -35,7 +35,7 @@ type Engine = 'ours' | 'legacy'
 
 const options = readOptions({
   versions: { type: 'string', default: '1.4,2.4' },
-  /** A part of its name; all by default. */
+  /** Run only the security modes whose name contains this text. Defaults to all. */
   security: { type: 'string', default: '' },
   transport: { type: 'string', default: 'udpu' },
   rounds: { type: 'string', default: '3' },

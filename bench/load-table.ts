@@ -1,6 +1,6 @@
-// Messages per second, latency and processor time of several engines by size, measured in turns within one run,
-// because only ratios of one run mean anything. Goes in: a running ring of each engine. Comes out: a table of one of
-// them beside another.
+// Measures throughput, latency and CPU time of several engines by message size. The engines alternate within one run,
+// because only ratios from the same run are meaningful. In: a running ring of each engine. Out: a table that compares
+// two of them.
 
 import type { LoadReport, Peer } from '../test/support/testbed/peers.js'
 import { besideGoal, type PathGoals } from './goals.js'
@@ -18,15 +18,15 @@ export interface LoadRow<Engine extends string> {
   readonly size: number
   readonly flood: ReadonlyMap<Engine, number>
   readonly latency: ReadonlyMap<Engine, number>
-  /** Processor time of all engines of the ring per message, us. */
+  /** The CPU time per message of all nodes in the ring, in microseconds. */
   readonly work: ReadonlyMap<Engine, number>
 }
 
 export interface LoadPlan {
   readonly sizes: readonly number[]
-  /** Runs of each size and engine; the median counts. */
+  /** The number of runs per size and engine; the median is reported. */
   readonly rounds: number
-  /** Length of a flood. */
+  /** The duration of one flood, in seconds. */
   readonly seconds: number
 }
 
@@ -57,7 +57,7 @@ export async function measureLoad<Engine extends string>(
         if (round === 0) continue
         rates.get(engine)!.push(flood.messages_per_s!)
         times.get(engine)!.push(ping.us_p50!)
-        // All that were sent have been delivered before the load ends.
+        // All sent messages have been delivered by the time the flood returns.
         work.get(engine)!.push((used * 1e6) / (flood.sent ?? flood.delivered))
       }
     const medians = (values: ReadonlyMap<Engine, number[]>): Map<Engine, number> =>
@@ -75,7 +75,7 @@ export function bytesTitle(size: number): string {
   return size < 1024 ? `${size} B` : `${size / 1024} KiB`
 }
 
-/** A row of a table: a load, what the reader has to know about it, and what was to be reached. */
+/** A table row: a title, the measured load, and its goals. */
 export interface PathRow<Engine extends string> {
   readonly title: string
   readonly load: LoadRow<Engine>
@@ -84,13 +84,13 @@ export interface PathRow<Engine extends string> {
 
 export interface Comparison<Engine extends string> {
   readonly own: Engine
-  /** The engine that it is compared with, and its name; undefined if nothing else was measured. */
+  /** The engine to compare with, and its display name; undefined if no other was measured. */
   readonly other: readonly [engine: Engine, name: string] | undefined
-  /** Leaves out the figures of the other one, which stand in another table. */
+  /** Omits the other engine's own figures, which appear in another table. */
   readonly isBrief?: boolean
 }
 
-/** One engine beside another, in Markdown. */
+/** Formats a Markdown table that compares one engine with another. */
 export function pathTable<Engine extends string>(
   rows: readonly PathRow<Engine>[],
   { own, other, isBrief = false }: Comparison<Engine>,
@@ -110,7 +110,7 @@ export function pathTable<Engine extends string>(
       cell: ({ load, goals }: PathRow<Engine>) =>
         besideGoal((load[of].get(own) ?? 0) / (load[of].get(engine) ?? 0), goal && goals?.[goal]),
     }
-    // Of processor time the ratio tells what the other one needs.
+    // For CPU time, the other engine's figure is omitted, because the ratio implies it.
     const isShown = !isBrief && goal !== undefined
     return [...(isShown ? [{ title: `${name}, ${unit}`, cell: figure(engine) }] : []), mine, ratio]
   })

@@ -1,5 +1,5 @@
-// What one datagram of 1400 bytes costs, sent and received by the drivers on the loopback interface of one thread: the
-// real loop with segmentation offload on and off, and node:dgram. `npm run bench loopback -- [DATAGRAMS]`
+// Measures the cost of sending and receiving one 1400-byte datagram on loopback in a single thread, for each driver:
+// the native loop with and without segmentation offload, and node:dgram. `npm run bench loopback -- [DATAGRAMS]`
 //
 // The figures are for comparing drivers and changes to them; between hosts the network costs more than any of this.
 
@@ -10,12 +10,12 @@ import { freeUdpPort } from '../test/support/processes/free-port.js'
 import { FakeNode, MemoryRingId, unicastTransport } from '../test/support/runtime/fake-node.js'
 
 const FRAME = new Uint8Array(1400)
-/** A token alone, a token visit of max_messages, the most that one segmented send takes. */
+/** The burst sizes: a single token, one token visit of max_messages, and the limit of one segmented send. */
 const BURSTS = [1, 17, 46]
 const REPEATS = 5
 
 /**
- * Processor time rather than time: sender and receiver share one thread, and other work on the machine does not count.
+ * Uses CPU time instead of wall time: sender and receiver share one thread, and other load on the machine is excluded.
  */
 function cpuNanoseconds(): number {
   const { user, system } = process.cpuUsage()

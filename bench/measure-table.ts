@@ -1,5 +1,5 @@
-// Runs the program of one table, which puts its figures into the page. In: the program, the page's folder, a limit of
-// time. Out: why there are no new figures, if so. The page then keeps the old ones and says so.
+// Runs the benchmark of one table, which writes its figures into the page. In: the command, the page's folder, a time
+// limit. Out: the reason for a failure, if any. After a failure the page keeps its old figures and marks them as old.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,18 +8,18 @@ import { join } from 'node:path'
 import { replaceFile } from '../src/cli/replace-file.js'
 import { MEASUREMENTS_PAGE, measuredText, withKept } from './page.js'
 
-/** The tail of what a program writes about its failure. */
+/** How much of the end of a benchmark's standard error is kept. */
 const STDERR_CHARS = 10_000
 
 export interface Measurement {
   readonly command: readonly [program: string, ...args: string[]]
   readonly environment: NodeJS.ProcessEnv
-  /** Holds docs/reference/measurements.md. */
+  /** The directory that contains docs/reference/measurements.md. */
   readonly pages: string
-  /** Of the table in the page. */
+  /** The names of the page's `bench:NAME` sections that the benchmark writes. */
   readonly places: readonly string[]
   readonly limitMs: number
-  /** Ends the program early. */
+  /** Aborts the benchmark. */
   readonly signal?: AbortSignal
 }
 
@@ -27,12 +27,12 @@ function pageIn(pages: string): string {
   return join(pages, MEASUREMENTS_PAGE)
 }
 
-/** Undefined when the program has measured everything. */
+/** Runs the benchmark. Returns the reason for its failure, or undefined on success. */
 export async function measureTable({ pages, places, ...how }: Measurement): Promise<string | undefined> {
   const before = readFileSync(pageIn(pages), 'utf8')
   const reason = await failureOf(how)
   if (reason === undefined || how.signal?.aborted) return reason
-  // A program that could measure a part has written that part.
+  // A failed benchmark may have written some of its tables, so mark only the unchanged ones.
   const after = readFileSync(pageIn(pages), 'utf8')
   keepFigures(
     pages,
@@ -41,7 +41,7 @@ export async function measureTable({ pages, places, ...how }: Measurement): Prom
   return reason
 }
 
-/** The page says that these tables are older than the others. */
+/** Marks these tables in the page as results of an earlier run. */
 export function keepFigures(pages: string, places: readonly string[]): void {
   const page = readFileSync(pageIn(pages), 'utf8')
   const kept = places.reduce(withKept, page)
@@ -54,7 +54,7 @@ async function failureOf({
   limitMs,
   signal,
 }: Omit<Measurement, 'pages' | 'places'>): Promise<string | undefined> {
-  // A group of its own, so that the servers which it started end with it.
+  // Use a separate process group, so that killing the benchmark also kills the servers it started.
   const child = spawn(program, args, { detached: true, env: environment, stdio: ['ignore', 'ignore', 'pipe'] })
   let stderr = ''
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -77,7 +77,7 @@ async function failureOf({
   return isLate ? `not done after ${Math.round(limitMs / 1000)} s` : reasonIn(stderr)
 }
 
-/** The message of an error that ended the program, else its last line. */
+/** Extracts the message of the fatal error from standard error, or else its last line. */
 function reasonIn(stderr: string): string {
   const lines = stderr.split('\n').filter(line => line.trim() !== '')
   const error = lines.findLast(line => /^\w*Error\b.*?: /.test(line))

@@ -1,6 +1,6 @@
-// The rings that one daemon has installed, from its log file. C corosync and this program write the same lines.
-// In: a file with `timestamp: hires`. Out: each ring with the time of its line, so the reader may come late.
-// Each read takes only what is new, because the reader shares the processors with the daemons.
+// Reads the rings that one daemon has installed from its log file; C corosync and corosync-ts write the same lines. In:
+// a log with `timestamp: hires`. Out: each ring with the timestamp of its line, so a late read loses no precision.
+// Reads are incremental, because the reader competes with the daemons for CPU.
 
 import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 
@@ -15,19 +15,19 @@ const DAY_MS = 86_400_000
 const chunk = Buffer.alloc(64 * 1024)
 
 export interface InstalledRing {
-  /** The same on all members. */
+  /** The ring id, which is the same on all members. */
   readonly id: string
-  /** On the clock of `Date.now()`. */
+  /** The time of installation, comparable with `Date.now()`. */
   readonly atMs: number
   readonly left: readonly number[]
 }
 
 export class MembershipLog {
-  /** Oldest first. A restarted daemon continues the list. */
+  /** The installed rings, oldest first. A restarted daemon continues the list. */
   readonly rings: InstalledRing[] = []
-  /** When the engine last started. The start of the process is over by then. */
+  /** When the engine last started, which excludes the startup time of the process. */
   engineStartedMs: number | undefined
-  /** When the daemon gave up a ring because a node had failed, oldest first. */
+  /** The times at which the daemon abandoned a ring because a node had failed, oldest first. */
   readonly failuresMs: number[] = []
   /** Whether the services have synchronized in the last ring. */
   isSynchronized = false

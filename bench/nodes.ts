@@ -1,6 +1,6 @@
-// What the number of nodes costs: formation, an idle ring, the loss of one daemon, and a rolling restart.
-// Real daemons with default timers run in namespaces, one ring at a time, so it needs root.
-// Every step has a time limit. A ring that this machine cannot carry gets a row with the reason, and the run continues.
+// Measures how cost grows with the number of nodes: formation, an idle ring, the loss of one daemon, and a rolling
+// restart. Real daemons with default timers run in namespaces, one ring at a time, so it needs root. Every step has a
+// time limit. A ring that is too large for this machine gets a row with the reason, and the run continues.
 // --write records the table in docs/reference/measurements.md.
 
 import { readFileSync } from 'node:fs'
@@ -24,7 +24,7 @@ import {
   WatchedRing,
 } from './watched-ring.js'
 
-/** A rolling restart begins no further node after this time. */
+/** After this time, a rolling restart does not proceed to another node. */
 const ROLLING_LIMIT_MS = 600_000
 
 const USAGE = `Usage: npm run bench nodes -- [options]
@@ -64,7 +64,7 @@ interface Run {
   readonly transport: Transport
   readonly nodes: number
   readonly cells: Cells
-  /** For example "2 in the restart of node 5". */
+  /** Unexpected losses of other nodes, for example "2 in the restart of node 5". */
   readonly losses: string[]
   failure?: string
 }
@@ -76,7 +76,7 @@ function seconds(ms: number): string {
   return (ms / 1000).toFixed(2)
 }
 
-/** All packets that the host of this process has sent on its cable. */
+/** The number of packets sent on eth0 in the network namespace of this process. */
 function sentPackets(pid: number): number {
   const [, counters = ''] = /eth0:(.*)/.exec(readFileSync(`/proc/${pid}/net/dev`, 'utf8')) ?? []
   // Eight counters of the receive side come first, then the bytes sent.

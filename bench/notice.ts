@@ -69,7 +69,7 @@ interface Row {
   readonly kind: RingKind
 }
 
-/** More at a time would delay each other on a small machine. */
+/** The limit on concurrent daemons. More would delay each other on a small machine. */
 const DAEMONS_MAX = 64
 
 interface Trial {
@@ -84,7 +84,7 @@ interface Trial {
 /** Resolves with the time of the fault. */
 async function inflict(fault: Fault, ring: WatchedRing): Promise<number> {
   const host = ring.testbed.host(VICTIM)
-  // The cable goes first: a host without its daemon would answer packets with ICMP errors.
+  // Pull the cable first, because a host without its daemon would answer packets with ICMP errors.
   if (fault === 'cut' || fault === 'power-off') host.cut()
   const atMs = Date.now()
   if (fault === 'freeze') host.daemon!.signal('SIGSTOP')
@@ -137,7 +137,7 @@ async function runBatch(batch: readonly Trial[]): Promise<void> {
   for (const trial of batch) console.error(`${trial.row.title}, ${trial.fault}: ${cell([trial])}`)
 }
 
-/** One failed round spoils the cell: a median would hide it. */
+/** A single failed round marks the cell as failed, because a median would hide it. */
 function cell(rounds: readonly Trial[]): string {
   const failure = rounds.find(trial => trial.failure !== undefined)?.failure
   if (failure !== undefined) return `**failed: ${failure}**`

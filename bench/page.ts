@@ -1,14 +1,15 @@
-// A page of docs/ with measured tables, as text. Each table has a place between the comments `<!-- bench:NAME -->` and
-// `<!-- /bench:NAME -->`. In: the page, and what is new. Out: the page as it is then, or figures that it has.
+// Reads and edits the measured tables in the text of a documentation page. Each table has a section between the
+// comments `<!-- bench:NAME -->` and `<!-- /bench:NAME -->`. In: the page and new text. Out: the updated page, or its
+// figures.
 
 /** The page that holds all generated tables, relative to the repository root. */
 export const MEASUREMENTS_PAGE = 'docs/reference/measurements.md'
 
-/** Above a table whose figures the last run could not renew. */
+/** The note above a table that the last run could not measure. */
 const KEPT = '*Figures of an earlier run: the last one could not measure these.*'
 
 interface Place {
-  /** Where the text between the comments begins, and where it ends. */
+  /** The offsets of the text between the two comments. */
   readonly begin: number
   readonly end: number
 }
@@ -20,32 +21,32 @@ function placeOf(page: string, name: string): Place | undefined {
   return begin < 0 || end < 0 ? undefined : { begin: begin + opening.length, end }
 }
 
-/** What the page has in this place; undefined without such a place. */
+/** The text of the named section; undefined if the page has no such section. */
 export function measuredText(page: string, name: string): string | undefined {
   const place = placeOf(page, name)
   return place && page.slice(place.begin, place.end).trimEnd()
 }
 
-/** Throws if the page has no such place. */
+/** Replaces the text of the named section. Throws if the page has no such section. */
 export function withMeasured(page: string, name: string, text: string): string {
   const place = placeOf(page, name)
   if (place === undefined) throw new Error(`the page has no place <!-- bench:${name} --> ... <!-- /bench:${name} -->`)
   return `${page.slice(0, place.begin)}${text.trimEnd()}\n${page.slice(place.end)}`
 }
 
-/** The old figures stay, and the page says that they are old. A place without a table stays as it is. */
+/** Marks a section's figures as old. A section without a table is left unchanged. */
 export function withKept(page: string, name: string): string {
   const text = measuredText(page, name) ?? ''
   return !text.includes('|') || text.startsWith(KEPT) ? page : withMeasured(page, name, `${KEPT}\n\n${text}`)
 }
 
-/** Where the short answers stand, in docs/reference/measurements.md and in README.md. */
+/** The section that holds the summary, in both docs/reference/measurements.md and README.md. */
 export const ANSWERS_PLACE = 'answers'
 
-/** Cells by the title of their row, then by the title of their column. */
+/** A table's cells, keyed by row title and then by column title. */
 export type MeasuredTable = ReadonlyMap<string, ReadonlyMap<string, string>>
 
-/** The first table in this place; empty without one. */
+/** Parses the first table in the named section; empty if there is none. */
 export function measuredTable(page: string, name: string): MeasuredTable {
   const lines = (measuredText(page, name) ?? '').split('\n')
   const first = lines.findIndex(line => line.startsWith('|'))

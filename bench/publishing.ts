@@ -1,25 +1,25 @@
-// Messages from one program to several subscribers, itself among them, as fast as all take them. In: how a system
-// sends and subscribes, and for how long. Out: messages per second.
+// Measures publishing from one client to several subscribers, including itself, as fast as they accept. In: a system's
+// publish and subscribe functions, and a duration. Out: messages per second.
 
 import { clockMs } from './readings.js'
 
-/** Published messages of which one is waited for, until the client has taken it. */
+/** The publisher waits for the client library to accept every Nth message. */
 const ACCEPTED_EVERY = 64
-/** In the first byte of a message. */
+/** The first byte of a message says whether it is the last one. */
 const Mark = { MORE: 0, LAST: 1 } as const
 /** How long a subscriber waits for the last message. */
 const LAST_MESSAGE_MS = 20_000
 
 export interface Subscriber {
-  /** Resolves when messages will come. */
+  /** Resolves once the subscription is active. */
   subscribe(heard: (message: Uint8Array) => void): Promise<unknown>
-  /** Resolves when the client has taken the message. */
+  /** Resolves when the client library has accepted the message. */
   publish(message: Uint8Array): Promise<unknown>
 }
 
 export interface Publishing {
   readonly bytes: number
-  /** How many messages the sender may be ahead of what it gets itself. */
+  /** The maximum number of messages that the sender has published but not yet received itself. */
   readonly inFlight: number
   readonly seconds: number
 }
@@ -36,7 +36,7 @@ function hear(message: Uint8Array): void {
   wake()
 }
 
-/** Looks again after each message. */
+/** Waits until the condition holds, checking it after each message. */
 async function untilHeard(isEnough: () => boolean): Promise<void> {
   while (!isEnough()) {
     await new Promise<void>(resolve => {
@@ -45,7 +45,7 @@ async function untilHeard(isEnough: () => boolean): Promise<void> {
   }
 }
 
-/** Resolves with how many messages were sent per second. The program has to be a subscriber. */
+/** Publishes for the given time and resolves with messages sent per second. The caller must also be a subscriber. */
 export async function publish(client: Subscriber, { bytes, inFlight, seconds }: Publishing): Promise<number> {
   const began = clockMs()
   let sent = 0

@@ -1,6 +1,6 @@
-// Replicated state under faults, on real processes: programs with the engine inside, clients of our daemon, and C
-// daemons in one ring of network namespaces. Cables are pulled, processes killed and frozen, while clients call; then
-// every answer is judged. Needs root. Not one answered command may be lost, and no read may go back.
+// Tests replicated state under faults on real processes: embedded nodes, clients of our daemon, and C daemons in one
+// ring of network namespaces. Cables are pulled and processes are killed or frozen while clients make calls, and then
+// every result is checked. No acknowledged command may be lost, and no read may go back in time. Needs root.
 
 import { mkdirSync } from 'node:fs'
 import { ReplicaCluster, type ReplicaHostKind } from '../test/support/replication/replica-process-cluster.js'
@@ -16,7 +16,7 @@ const options = readOptions({
   transport: { type: 'string', default: 'udpu' },
   /** The state is on disk, and any number of programs may be killed at a time. */
   fsync: { type: 'boolean', default: false },
-  /** A directory for what the programs write down; it stays. */
+  /** A directory for the processes' records, which is kept after the run. */
   records: { type: 'string' },
 })
 

@@ -1,16 +1,19 @@
-// Figures are only worth recording on a machine where nothing else works: other work does not slow all engines alike.
+// Checks that the machine is idle before recording figures, because other load does not slow all engines equally.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { workingShare } from './readings.js'
 import { isTrial } from './record.js'
 
-/** Share of the machine that other programs may take. */
+/** The fraction of CPU that other processes may use. */
 const OTHERS_MAX = 0.1
-/** Looks in a row, of a second each, that have to find a quiet machine: a pause of other work is not its end. */
+/**
+ * The number of consecutive idle one-second samples required, so that a brief pause in other load is not mistaken for
+ * idleness.
+ */
 const QUIET_LOOKS = 3
 const PAUSE_MS = 2000
 
-/** Warns on a busy machine. Throws there if figures are to be recorded; a trial may disturb and be disturbed. */
+/** Warns if the machine is busy, or throws if figures are to be recorded. A trial run skips the check. */
 export async function expectQuiet(isRecorded: boolean): Promise<void> {
   if (isTrial) return
   const others = await workingShare()
@@ -20,7 +23,7 @@ export async function expectQuiet(isRecorded: boolean): Promise<void> {
   console.error(`${busy}: these figures are worth little`)
 }
 
-/** Resolves with whether the machine became quiet in this time, or before `signal` ended the waiting. */
+/** Waits for an idle machine. Resolves with false after the timeout or when `signal` aborts. */
 export async function becomesQuiet(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
   const end = performance.now() + timeoutMs
   for (let looks = 0; ; ) {

@@ -1,4 +1,4 @@
-// What benchmarks read and reckon alike.
+// Measurement and statistics helpers shared by the benchmarks.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
@@ -8,13 +8,13 @@ export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0
 }
 
-/** Memory that a process holds, all threads. */
+/** The resident memory of a process, in megabytes. */
 export function residentMegabytes(pid: number): number {
   const [, kilobytes = '0'] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
   return Number(kilobytes) / 1000
 }
 
-/** Processor time that a process has used so far, all threads that still run. */
+/** The CPU time used so far by the live threads of a process, in seconds. */
 export function processorSeconds(pid: number): number {
   const tasks = `/proc/${pid}/task`
   const nanoseconds = readdirSync(tasks).map(id =>
@@ -28,12 +28,12 @@ export function loopbackBytes(): number {
   return Number(/^\s*lo:\s*(\d+)/m.exec(readFileSync('/proc/net/dev', 'utf8'))?.[1])
 }
 
-/** Milliseconds. All programs of this machine have the same clock. */
+/** The monotonic clock in milliseconds, which all processes on this machine share. */
 export function clockMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000
 }
 
-/** Share of the machine that is at work now, from 0 to 1. The load average remembers what has ended. */
+/** Samples CPU utilisation for a second, from 0 to 1. The load average would also include work that has finished. */
 export async function workingShare(): Promise<number> {
   const read = () => {
     const times = cpus().map(cpu => cpu.times)

@@ -1,4 +1,5 @@
-// Where a benchmark says what it ran on, and puts its figures into a page of docs/ in place of those of the last run.
+// Writes a benchmark's figures, with a description of the machine, into the documentation in place of the previous
+// ones.
 
 import { readFileSync } from 'node:fs'
 import { cpus, release } from 'node:os'
@@ -28,8 +29,8 @@ export function record(name: string, text: string): void {
 }
 
 /**
- * Puts a table into docs/reference/measurements.md, below the command, the machine, and `how` its figures came about,
- * such as `medians of 7 rounds in turns`. The short answers there and in README.md follow it.
+ * Writes a table into docs/reference/measurements.md, below the command, the method (`how`, such as `medians of 7
+ * rounds in turns`) and the machine. It also regenerates the summaries there and in README.md.
  */
 export function recordTable(name: string, how: string, table: string): void {
   const [path, readme] = [join(PAGES, MEASUREMENTS_PAGE), join(PAGES, 'README.md')]

@@ -1,8 +1,8 @@
-// Messages per second, latency and processor time of a ring, by size: our daemon and the C daemon, both loaded by the
-// same program on the stock C library (`cpgload`), and a program with the engine embedded; in turns within the same
-// run, since only ratios of one run mean anything. In namespaces as root, with and without segmentation offload, over
-// udpu or over knet with and without encryption; where that cannot be, the embedded engine alone on loopback
-// addresses. --write records the tables in docs/reference/measurements.md.
+// Measures a ring's throughput, latency and CPU time by message size. It compares our daemon and the C daemon, both
+// loaded by `cpgload` on the stock C library, and the embedded engine. They alternate within one run, because only
+// ratios from the same run are meaningful. As root it uses namespaces, with and without segmentation offload, over udpu
+// or over knet with and without encryption; otherwise it measures only the embedded engine on loopback. --write records
+// the tables in docs/reference/measurements.md.
 
 import type { Crypto } from '../test/support/testbed/knet-ring.js'
 import { goalsOf, type MeasuredPath } from './goals.js'
@@ -13,7 +13,7 @@ import { machine, recordTable } from './record.js'
 import { type BenchEngine, type BenchRing, loopbackReason, withRings } from './rings.js'
 
 const options = readOptions({
-  /** 3,1 over udpu and 3 over knet when left out. */
+  /** The ring sizes. Defaults to 3,1 over udpu and 3 over knet. */
   nodes: { type: 'string' },
   rounds: { type: 'string', default: '3' },
   seconds: { type: 'string', default: '1' },
@@ -22,7 +22,7 @@ const options = readOptions({
   /** Ciphers and hashes; knet only. */
   crypto: { type: 'string', default: 'none,aes256/sha256' },
   sizes: { type: 'string', default: '64,1024,8192,65536' },
-  /** c,daemon,ours over udpu and c,daemon over knet when left out. */
+  /** The engines to measure. Defaults to c,daemon,ours over udpu and c,daemon over knet. */
   only: { type: 'string' },
   write: { type: 'boolean', default: false },
 })
@@ -35,14 +35,14 @@ const only = options.only ?? (transport === 'knet' ? 'c,daemon' : 'c,daemon,ours
 const engines = loopbackReason ? (['ours'] as const) : (only.split(',') as BenchEngine[])
 if (loopbackReason) console.error(`on loopback, without the C engine: ${loopbackReason}`)
 
-/** The place of a table in the page, which also has its goals. */
+/** The name of the table's section in the page, which is also the key of its goals. */
 function pathOf(engine: BenchEngine, crypto: Crypto): MeasuredPath {
   if (engine === 'ours') return 'embedded'
   if (transport === 'udpu') return 'udpu'
   return crypto === 'none' ? 'knet' : 'knet-sealed'
 }
 
-/** A node alone sends nothing that could be segmented. */
+/** The rings to measure. A single node sends no packets, so it runs with one offload setting only. */
 function ringsWith(crypto: Crypto): BenchRing[] {
   return nodes.flatMap(count =>
     options.offload

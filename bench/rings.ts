@@ -1,5 +1,5 @@
-// Rings of several engines side by side, each in namespaces of its own joined by a bridge, formed and ready for a
-// load. On machines without root or the C engine: the embedded engine alone, on loopback addresses.
+// Forms one ring per engine, each in its own bridged namespaces, ready for a load. Without root or the C engine, it
+// forms only a ring of the embedded engine on loopback addresses.
 
 import { join } from 'node:path'
 import { createLoopback } from '../test/support/daemon/loopback.js'
@@ -10,7 +10,7 @@ import type { LoadedRing } from './load-table.js'
 
 const FORMATION_MS = 30_000
 
-/** `c` and `daemon` serve programs on the stock C library; `ours` is a program with the engine inside. */
+/** `c` and `daemon` are daemons that serve clients of the stock C library; `ours` is the embedded engine. */
 export type BenchEngine = 'daemon' | 'ours' | 'c'
 
 export interface BenchRing {
@@ -19,13 +19,13 @@ export interface BenchRing {
   /** Segmentation offload of the network. */
   readonly offload: boolean
   readonly crypto: Crypto
-  /** Of the network; what Ethernet has by default. */
+  /** The network's MTU. Defaults to that of Ethernet. */
   readonly mtu?: number
   /** Further lines of the totem section. */
   readonly totem?: string
 }
 
-/** Why there are only rings on loopback addresses, if so. */
+/** The reason why namespaces are unavailable and rings must use loopback, if any. */
 export const loopbackReason = interopObstacle()
 
 interface RunningRing extends LoadedRing<BenchEngine> {

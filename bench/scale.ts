@@ -1,6 +1,6 @@
-// What an operation on locks, maps and queues costs when 100 others are there, and when 100 000 are (--many): in one
-// program, on a ring of one node, with 64 operations in flight. Out: processor time of one with few, many, and few
-// others again. Anyone can run it. --write records the table in docs/reference/measurements.md.
+// Measures the CPU time of an operation on locks, maps and queues with 100 existing objects, with 100 000 (--many), and
+// with 100 again. It runs in one process on a one-node ring, with 64 operations in flight. Needs no privileges. --write
+// records the table in docs/reference/measurements.md.
 
 import { Fifo } from '../src/base/fifo.js'
 import type { Lock } from '../src/library/coordination/locks/api.js'
@@ -12,7 +12,7 @@ import { recordTable } from './record.js'
 const FEW = 100
 const IN_FLIGHT = 64
 const OPERATIONS = 8000
-/** Parts of a measurement; the cheapest one counts, since others use the machine, too. */
+/** A measurement is split into this many parts and the fastest is reported, to exclude other load on the machine. */
 const PARTS = 8
 
 const options = readOptions({ many: { type: 'string', default: '100000' }, write: { type: 'boolean', default: false } })
@@ -25,12 +25,12 @@ const jobs = cluster.queue('jobs', { bytes: true })
 
 interface Operation {
   readonly name: string
-  /** Brings the number of others from one to the other. */
+  /** Grows or shrinks the number of existing objects from `from` to `to`. */
   readonly fill: (from: number, to: number) => Promise<void>
   readonly run: (i: number) => Promise<unknown>
 }
 
-/** In the order in which they were taken. */
+/** The held locks, in the order of acquisition. */
 const held = new Fifo<Lock>()
 
 function holdLocks(nameOf: (i: number) => string, shared: boolean): Operation['fill'] {
@@ -58,7 +58,7 @@ const OPERATIONS_OF: readonly Operation[] = [
     name: 'take and release a shared lock, with other holders',
     fill: holdLocks(() => 'shared', true),
     async run() {
-      // The line moves on: the oldest leaves.
+      // Acquire a new share and release the oldest, so that the number of holders stays constant.
       held.push(await cluster.lock('shared', { shared: true }))
       await held.shift()?.release()
     },
@@ -84,7 +84,7 @@ async function eachOf(from: number, to: number, act: (i: number) => Promise<unkn
   await Promise.all(Array.from({ length: IN_FLIGHT }, worker))
 }
 
-/** Microseconds of processor time, all threads. */
+/** The CPU time of one operation over all threads, in microseconds. */
 async function costOf({ run }: Operation): Promise<number> {
   const costs: number[] = []
   for (let part = 0; part < PARTS; part++) {

@@ -1,6 +1,6 @@
-// What scraping /metrics every 100 ms costs a ring: latency of messages on two nodes while one of them is scraped,
-// while it is left alone, and while the same text is fetched from another program on its host, since asking alone takes
-// a share of two cores. In turns within the same run, as root, in namespaces of its own. --write records the table in
+// Measures how scraping /metrics every 100 ms affects message latency on a two-node ring. It compares a scraped node,
+// an unscraped node, and a control in which the same text is fetched from another process on that host, because the
+// scraper itself uses CPU. The cases alternate within one run. Needs root for namespaces. --write records the table in
 // docs/reference/measurements.md.
 
 import { converged, createCluster } from '../test/support/testbed/peers.js'
@@ -18,7 +18,10 @@ const options = readOptions({
 const PORT = 9644
 const INTERVAL_MS = 100
 const OTHER_PORT = 9645
-/** Run on the scraped host for all rounds. The first writes a dot for each answer; signals tell it whom to ask. */
+/**
+ * Scripts that run on the scraped host throughout. The scraper prints a dot per response, and signals select its
+ * target.
+ */
 const SCRAPER = `
 let timer
 const ask = async port => {
@@ -51,7 +54,7 @@ try {
     into.p50.push(us_p50)
     into.p99.push(us_p99)
   }
-  // The first round warms up, and counts for nothing.
+  // The first round is a warm-up and is discarded.
   await ping({ p50: [], p99: [] })
   const start = async (program: string) => {
     const started = testbed.host(1).spawn(process.execPath, ['-e', program])

@@ -1,5 +1,5 @@
-// Locks, watchers and messages beside etcd, ZooKeeper and NATS: three nodes each, in turns within one run (contest.ts
-// has what they need). `--write` records the table in docs/reference/measurements.md.
+// Compares locks, watchers and messages with etcd, ZooKeeper and NATS: three nodes each, alternating within one run
+// (see contest.ts for prerequisites). `--write` records the table in docs/reference/measurements.md.
 
 import { type ContestLoad, contest, OTHER_SYSTEMS } from './contest.js'
 
@@ -10,7 +10,7 @@ const LOADS: readonly ContestLoad[] = [
     kind: 'lock',
     bytes: 0,
     inFlight: 1,
-    // V8 compiles locks late.
+    // V8 needs longer to optimise the lock code.
     warmups: 5,
   },
   { title: 'from a write to a watcher at another node, ms', figure: 'ms', kind: 'watch', bytes: 0, inFlight: 1 },

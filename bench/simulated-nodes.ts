@@ -1,5 +1,5 @@
-// Large clusters in the simulator, where every node has a processor of its own: formation, idle traffic, a node lost,
-// a rolling restart. Anyone can run it. --write records the table in docs/reference/measurements.md.
+// Measures large clusters in the simulator, where nodes do not compete for CPU: formation, idle traffic, the loss of a
+// node, and a rolling restart. Needs no privileges. --write records the table in docs/reference/measurements.md.
 
 import { QUIET_NETWORK } from '../src/sim/network.js'
 import { factoryFor } from '../src/sim/run.js'
@@ -15,7 +15,7 @@ import { record } from './record.js'
 /** The nodes start within this time. */
 const START_MS = 100
 const [IDLE_FROM_MS, KILL_MS, BACK_MS, ROLL_FROM_MS] = [20_000, 40_000, 50_000, 60_000]
-/** Of a rolling restart: from one node to the next, and how long each is away. */
+/** In a rolling restart: the interval between nodes, and the downtime of each. */
 const [ROLL_MS, AWAY_MS] = [10_000, 2000]
 
 const options = readOptions({

@@ -1,5 +1,6 @@
-// How much faster than real time the laboratory runs: five whole nodes with the executive's short timers, idle and
-// with 100 messages of 1 KiB a second, and how long a seed of a campaign takes; checkers included. Anyone can run it.
+// Measures how much faster than real time the simulator runs, including its checkers: five full nodes with the
+// executive's short timers, idle and at 100 messages of 1 KiB per second, and an average campaign seed. Needs no
+// privileges.
 // --write records the table in docs/reference/measurements.md.
 
 import { performance } from 'node:perf_hooks'
@@ -51,7 +52,7 @@ function row(name: string, { virtualMs, realMs }: Took): string[] {
   return [name, (virtualMs / realMs).toFixed(0), (realMs / 1000).toFixed(3)]
 }
 
-/** The second time, after V8 has compiled what the first one used. */
+/** Runs the scenario twice and reports the second run, after V8 has warmed up. */
 function measure(name: string, virtualMs: number, gapMs: number): string[] {
   const prepared = scenario(virtualMs, gapMs)
   run(prepared)

@@ -1,7 +1,7 @@
-// Memory under load: three nodes of ours, one sending with the library, two plain daemons; resident memory of each,
-// every ten seconds, for ten minutes (--minutes). Fails when what one uses grows from its second minute to its last by
-// more than a tenth, or when a daemon needs more than 120 MB. Root, since it makes hosts of namespaces. --write records
-// the table in docs/reference/measurements.md, unless it fails.
+// Measures memory under load on three of our nodes: one embedded sender and two daemons. It samples resident memory
+// every ten seconds for ten minutes (--minutes), and fails if a node grows by more than 10 % between the second and the
+// last minute, or if a daemon exceeds 120 MB. Needs root for namespaces. --write records the table in
+// docs/reference/measurements.md, unless the run fails.
 
 import { fileURLToPath } from 'node:url'
 import { OurPeer } from '../test/support/testbed/peers.js'
@@ -37,7 +37,9 @@ try {
   await until('a ring of three', 30_000, async () => ((await sender.ring()).length === 3 ? true : undefined))
   const pids = [sender.engine.pid(), testbed.host(2).daemon!.pid(), testbed.host(3).daemon!.pid()]
   const samples: number[][] = []
-  /** What must not grow: for the sender without the reserve of its main thread's heap. */
+  /**
+   * The samples that are checked for growth. For the sender, they exclude the unused part of its main thread's heap.
+   */
   const judged: number[][] = []
   const seconds = minutes * 60
   let loading = true
@@ -48,7 +50,7 @@ try {
     await pause(SAMPLE_MS)
     const sample = pids.map(residentMegabytes)
     const { heapUsed, heapTotal, external, arrayBuffers } = await sender.memory()
-    // V8 takes minutes to let its young generation grow to its full size (a step of 17 MB, once): reserve, not use.
+    // V8 takes minutes to grow its young generation to full size, a one-time step of 17 MB that is reserved but unused.
     judged.push(sample.map((mb, i) => (i === 0 ? mb - (heapTotal - heapUsed) / 1e6 : mb)))
     samples.push(sample)
     const inside = [heapUsed, heapTotal, external, arrayBuffers].map(bytes => (bytes / 1e6).toFixed(1)).join(', ')

@@ -1,8 +1,8 @@
-// How long a cluster takes to start: three hosts, all daemons started at the same time, C's and ours in turns, and
-// three programs with the engine inside. Measured until every node has all members, and until a first message of its
-// own has come back to it. `short` are the timers of most tests, `default` those of a file that sets none. As root,
-// since it makes hosts of namespaces. --rounds sets how often, --write records the table in
-// docs/reference/measurements.md. The goal is the time of C and that of the shortest program of Node.js.
+// Measures the startup time of a three-node cluster whose nodes start at once, alternating between C daemons, our
+// daemons and embedded nodes. It times both full membership on every node and the delivery of each node's first
+// message. `short` timers are those of most tests; `default` timers apply when the file sets none. The goal is C's time
+// plus that of `node -e 0`. Needs root for namespaces. --rounds sets the number of rounds; --write records the table in
+// docs/reference/measurements.md.
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -23,12 +23,12 @@ const TIMERS = { short: SERVICE_TIMERS, default: '' }
 const COROSYNC = fileURLToPath(new URL('../../bin/corosync', import.meta.url))
 const THIS_FILE = fileURLToPath(import.meta.url)
 
-/** The clock of the C program, which runs alike in all processes. */
+/** The monotonic clock, which all processes share, including the C probe. */
 function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }
 
-/** On a host: a program with the engine inside, which says the same as formed.c. */
+/** Runs an embedded node on a host, and prints the same timestamps as formed.c. */
 async function embedded(config: string): Promise<void> {
   const cluster = await startNode({ config })
   await until('all members', START_MS, () => cluster.members.length === HOSTS || undefined, undefined, LOOK_MS)
@@ -45,7 +45,7 @@ interface Start {
   readonly messageMs: number
 }
 
-/** What the slowest of the programs said, from the start on. */
+/** The times of the slowest probe, relative to `began`. */
 async function slowest(programs: readonly HostProcess[], began: number): Promise<Start> {
   await Promise.all(programs.map(program => program.exited))
   const said = programs.map(({ stdout, stderr }) => {
@@ -70,7 +70,7 @@ async function start(kind: Kind, timers: string): Promise<Start> {
   const testbed = await Testbed.create({ hosts: HOSTS })
   try {
     testbed.configure({ transport: 'udpu', totem: timers })
-    // Programs wait for their daemons from the start on, so that their own start does not count.
+    // Start the probes before the daemons, so that their own startup is not measured.
     const probes = kind === 'embedded engine' ? [] : testbed.hosts.map(host => host.spawn(probe, [String(HOSTS)]))
     const began = monotonicMs()
     const started = testbed.hosts.map(COMMANDS[kind])

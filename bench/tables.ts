@@ -1,17 +1,17 @@
 // The tables of docs/reference/measurements.md: which program measures each, and how it runs in a trial.
 
 export interface BenchTable {
-  /** For `--only`; `npm run bench NAME` measures it alone. */
+  /** The name for `--only`. `npm run bench NAME` measures this table alone. */
   readonly name: string
   readonly what: string
-  /** A file of this folder, and its options. */
+  /** The benchmark's file in this folder, and its options. */
   readonly program: string
   readonly options?: readonly string[]
-  /** Further options with which it is over soon; the figures mean nothing. */
+  /** Extra options for a short trial run, whose figures are meaningless. */
   readonly quick: readonly string[]
-  /** Its places in the page. */
+  /** The names of the page's `bench:NAME` sections that the benchmark writes. */
   readonly places: readonly string[]
-  /** Takes so long that it runs only when it is named. */
+  /** True for a slow benchmark, which runs only when it is named. */
   readonly isLong?: boolean
 }
 

@@ -1,6 +1,5 @@
-// How long the tools take, as a multiple of the shortest program that Node.js runs: `node -e 0`, in turns within the
-// same run, against a daemon that runs. As root, in a namespace of its own. --write records the table in
-// docs/reference/measurements.md.
+// Measures the run time of the tools against a running daemon, as a multiple of `node -e 0`, alternating within one
+// run. Needs root for a namespace. --write records the table in docs/reference/measurements.md.
 
 import { fileURLToPath } from 'node:url'
 import { ServiceCluster } from '../test/support/testbed/service-cluster.js'
@@ -23,7 +22,7 @@ const COMMANDS: readonly (readonly [title: string, args: readonly string[]])[] =
   ['corosync-explain quorum', [tool('corosync-explain'), 'quorum']],
 ]
 
-/** Runs on the host, so that the way onto it does not count. */
+/** The timer runs inside the host's namespace, so that entering it is not measured. */
 const TIMER = `
 const { spawnSync } = require('node:child_process')
 const began = performance.now()

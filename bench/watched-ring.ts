@@ -16,7 +16,7 @@ const COMMANDS = {
 }
 export type Engine = keyof typeof COMMANDS
 
-/** With fewer nodes, the survivors of a fault are no ring of several nodes. */
+/** The minimum size that leaves a multi-node ring after one node fails. */
 export const NODES_MIN = 3
 /** The hosts of a testbed share one /24 network. */
 export const NODES_MAX = 254
@@ -27,15 +27,15 @@ export const NODES_MAX = 254
 export const QUIET_MS = 8000
 /** The node that fails: not the representative, and a C node where the engines alternate. */
 export const VICTIM = 2
-/** The loss of another node counts for at least this time after the survivors have their ring. */
+/** Losses of other nodes are counted for at least this long after the survivors have formed their ring. */
 export const AFTERMATH_MS = 2000
 /** Times come from the logs, so this interval does not affect their precision. */
 const LOOK_MS = 100
-/** A ring is given up below this share of free memory, before the kernel kills processes. */
+/** A ring is abandoned below this fraction of free memory, before the kernel starts killing processes. */
 const FREE_MEMORY_MIN = 0.1
 
 export interface RingPlan {
-  /** Node 1 first. */
+  /** The engine of each node, starting with node 1. */
   readonly engines: readonly Engine[]
   readonly transport: Transport
   /** Further lines of the totem section, for our daemons only. */
@@ -44,7 +44,7 @@ export interface RingPlan {
   readonly totem?: string
   readonly quorum?: string
   readonly links?: 1 | 2
-  /** Hosts after those of the nodes. They run no daemon. */
+  /** The number of additional hosts, which run no daemon. */
   readonly moreHosts?: number
 }
 
@@ -109,7 +109,7 @@ export class WatchedRing {
     }
   }
 
-  /** Sends the signal at once, and resolves when the daemon has ended. */
+  /** Sends the signal at once, and resolves when the daemon has exited. */
   async stop(nodeId: number, signal: NodeJS.Signals): Promise<void> {
     const node = this.#nodes[nodeId - 1]!
     node.isStarted = false
@@ -199,7 +199,7 @@ export class WatchedRing {
     return until(what, Number.POSITIVE_INFINITY, lookInTime, undefined, LOOK_MS)
   }
 
-  /** For example "ring 1.9: nodes 1 2; ring 3.5: nodes 3". */
+  /** Describes each node's latest ring, for example "ring 1.9: nodes 1 2; ring 3.5: nodes 3". */
   #lastRings(): string {
     const members = new Map<string, number[]>()
     for (const { host, log } of this.#nodes) {

@@ -1,7 +1,7 @@
-// The everyday disturbances of the comparison with the C daemon: for each, the cluster and what happens to it.
-// The benchmark runs all of them, and test/interop/comparison.test.ts those that have `expected`.
-// Each one leaves at least one daemon running without a break. Afterwards the trial repairs the network and waits for
-// the ring to recover. Durations keep clear of the default timeouts: three nodes remove a silent node after 7.3 to 8 s.
+// The everyday disturbances used in the comparison with the C daemon, each with its cluster and fault. The benchmark
+// runs all of them; test/interop/comparison.test.ts runs those that have `expected`. At least one daemon always runs
+// without interruption. Afterwards the trial repairs the network and waits for the ring to recover. Durations stay well
+// away from the default timeouts: three nodes remove a silent node after 7.3 to 8 s.
 
 import { pause } from '../../test/support/testbed/testbed.js'
 import type { DisturbedRing, Firewall, Setup } from './disturbed-ring.js'
@@ -9,12 +9,12 @@ import type { DisturbedRing, Firewall, Setup } from './disturbed-ring.js'
 type Fault = (ring: DisturbedRing) => void | Promise<void>
 
 export interface Disturbance extends Setup {
-  /** For `--only`. The first word names the kind. */
+  /** The name that `--only` selects. Its first word is the category. */
   readonly name: string
   readonly title: string
   /** The node whose removal and notification are timed. */
   readonly victim?: number
-  /** The length of its flood. It measures throughput, so no other disturbance runs beside it. */
+  /** The duration of the flood, if any. Floods measure throughput, so no other disturbance runs at the same time. */
   readonly floodSeconds?: number
   /**
    * The outcome on every ring, where it does not depend on a race. Quorum is kept in all cases.
@@ -38,13 +38,19 @@ const REJECT_ALL: Firewall = { input: 'reject', output: 'reject' }
 const SPARE_LINK_PORT = 5406
 /** A supervisor restarts a crashed daemon after this time. */
 const RESTART_MS = 1000
-/** Enough for two rounds of the token and consensus timeouts, because a C ring under a partial cut never settles. */
+/**
+ * Long enough for two rounds of the token and consensus timeouts, because a C ring never stabilises under a partial
+ * partition.
+ */
 const PARTIAL_CUT_MS = 22_000
 /** The transmit queue of an Ethernet interface, 1000 packets, and the buffer of a small router. */
 const HOST_QUEUE_BYTES = 1_500_000
 const ROUTER_QUEUE_BYTES = 65_536
 const FLOOD_SECONDS = 10
-/** The recovery of a C ring from a hole varies by two token holds, 1.4 s, which has to fit into the margin. */
+/**
+ * A C ring's recovery from an MTU black hole varies by two token holds (1.4 s). The flood is long enough to keep that
+ * within the margin.
+ */
 const HOLE_FLOOD_SECONDS = 20
 
 function lasting(ms: number, fault: Fault): Script {
@@ -204,7 +210,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
     title: 'node 2 loses power',
     victim: 2,
     disturb: async ring => {
-      // The cable goes first, so that nothing on the host can report the end of the daemon.
+      // Pull the cable first, so that nothing on the host can report the daemon's exit.
       await ring.pullCables([2])
       await ring.stop(2, 'SIGKILL')
       await ring.split(except(ring, 2))

@@ -11,14 +11,14 @@ import { type Engine, stepLimitMs, type Transport, WatchedRing } from '../watche
 import { type Downtime, type NodeHistory, type Outcome, parseEvents, quorateMembers } from './outcome.js'
 
 const FLOOD_MESSAGE_BYTES = 8192
-/** Between two messages of the client that competes with a flood. */
+/** The pause between messages of the client that competes with a flood. */
 const COMPETITOR_PAUSE_MS = 200
 const LOOK_MS = 100
 
 export interface Setup {
-  /** Default: 3. */
+  /** The number of nodes. Defaults to 3. */
   readonly nodes?: number
-  /** Default: knet. */
+  /** The transport. Defaults to knet. */
   readonly transport?: Transport
   readonly links?: 1 | 2
   /** `quorum_votes` of each node, node 1 first. */
@@ -61,7 +61,7 @@ export class DisturbedRing {
     this.#members = this.nodes.map(node => ({ client: this.#host(node).spawn(clientPath!, []), downtimes: [] }))
   }
 
-  /** No daemon runs yet. `totem` has further lines for that section. */
+  /** Creates the hosts without starting any daemon. `totem` has extra lines for the totem section. */
   static async create(setup: Setup, engineOf: (node: number) => Engine, totem: string): Promise<DisturbedRing> {
     const { nodes = 3, transport = 'knet', links = 1, votes = [] } = setup
     const engines = Array.from({ length: nodes }, (_, i) => engineOf(i + 1))
@@ -85,9 +85,9 @@ export class DisturbedRing {
     return this.nodes.length + 1
   }
 
-  /** Starts all daemons, and resolves when the ring has been complete for that time. */
+  /** Starts all daemons, and resolves when the ring has been complete for `quietMs`. */
   async form(quietMs: number): Promise<void> {
-    // A fault that is older than the cluster is never repaired.
+    // Faults applied before the cluster starts are permanent, so drop their repairs.
     this.#repairs.length = 0
     const hasDevice = this.#setup.quorum === 'device'
     if (hasDevice) this.#host(this.arbiter).spawn('corosync-qnetd', ['-f', '-s', 'off'])
@@ -113,7 +113,7 @@ export class DisturbedRing {
     if (this.#setup.quorum === 'device') this.#host(node).spawn('corosync-qdevice', ['-f'])
   }
 
-  /** SIGKILL is a crash: it ends the daemon's process, and nothing else on its host. */
+  /** Stops a daemon. SIGKILL simulates a crash of the daemon process only, not of its host. */
   async stop(node: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#beginDowntime(node, 'stopped')
     await this.#ring.stop(node, signal)
@@ -135,7 +135,7 @@ export class DisturbedRing {
     return set('down')
   }
 
-  /** The two nodes no longer reach each other, and both reach all others. */
+  /** Blocks traffic between two nodes. Both still reach all others. */
   separate(one: number, other: number): void {
     const ways: Way[] = [
       [one, other],
@@ -172,7 +172,7 @@ export class DisturbedRing {
     this.#ring.testbed.switchCommand('tc', tokenBucket(`v0-${node}`, megabits, queueBytes))
   }
 
-  /** Undoes the pauses and the faults of the network, after that time. */
+  /** Waits `afterMs`, then resumes paused daemons and undoes all network faults. */
   async repair(afterMs = 0): Promise<void> {
     await pause(afterMs)
     await Promise.all(this.#repairs.splice(0).map(undo => undo()))

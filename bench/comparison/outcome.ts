@@ -1,6 +1,6 @@
-// What a disturbance has cost a ring, computed from the notifications of one libquorum client on each node.
-// In: each node's events and the times at which its daemon was stopped or paused. Out: the figures of one trial.
-// No I/O. All times are in milliseconds of the monotonic clock.
+// Computes the impact of a disturbance on a ring from the notifications of one libquorum client per node. In: each
+// node's events and the times at which its daemon was stopped or paused. Out: the figures of one trial. No I/O. All
+// times are in milliseconds of the monotonic clock.
 
 /** One line of test/support/testbed/clients/views.c. */
 export interface ClientEvent {
@@ -12,13 +12,13 @@ export interface ClientEvent {
 export interface Downtime {
   readonly kind: 'stopped' | 'paused'
   readonly fromMs: number
-  /** Infinity while it lasts. */
+  /** The end of the downtime; Infinity while it is ongoing. */
   untilMs: number
 }
 
 export interface NodeHistory {
   readonly node: number
-  /** Oldest first. */
+  /** The client's events, oldest first. */
   readonly events: readonly ClientEvent[]
   readonly downtimes: readonly Downtime[]
 }
@@ -43,7 +43,7 @@ export interface Outcome {
   readonly longestWaitMs?: number | undefined
 }
 
-/** Ignores an incomplete last line. */
+/** Parses the client's output, ignoring an incomplete last line. */
 export function parseEvents(output: string): ClientEvent[] {
   return output
     .split('\n')
@@ -98,7 +98,7 @@ function hasTwoQuorateSides(histories: readonly NodeHistory[], atMs: number): bo
   return quorate.some(one => quorate.some(other => !quorateMembers(other, atMs)!.includes(one.node)))
 }
 
-/** For how long a condition holds. It can change only at an event, or where a downtime starts or ends. */
+/** The total time for which a condition holds. It can change only at an event, or at the start or end of a downtime. */
 function durationMs(histories: readonly NodeHistory[], period: Period, holds: (atMs: number) => boolean): number {
   const changesMs = histories
     .flatMap(({ events, downtimes }) => [

@@ -24,7 +24,9 @@ function worse(row: Row, kind: RingKind): Measure[] {
   return worseMeasures(outcomes(row, kind), outcomes(row, C_RING))
 }
 
-/** Empty if no ring is worse than C's. A failed trial of the C ring matters only if it has no other trial. */
+/**
+ * Lists the rings that failed or did worse than the C ring. A failed trial of the C ring counts only if none succeeded.
+ */
 export function objections(row: Row): string[] {
   return RING_KINDS.flatMap(kind => {
     const failure = row.results.find(({ trial, outcome }) => trial.kind === kind && outcome instanceof Error)
@@ -61,7 +63,7 @@ function cells(row: Row): string[] {
   ]
 }
 
-/** One line of progress. */
+/** Formats a row as a progress line. */
 export function rowText(row: Row): string {
   return cells(row).join(' | ')
 }

@@ -1,5 +1,5 @@
-// Runs disturbances on fresh rings. In: a batch of trials. Out: the outcome of each, or why it has none.
-// All rings of a batch form, then all are disturbed, then all end, so that no ring forms during a measurement.
+// Runs disturbances on fresh rings. In: a batch of trials. Out: the outcome or error of each. All rings of a batch are
+// formed, then disturbed, then torn down together, so that no ring forms during a measurement.
 
 import { pause } from '../../test/support/testbed/testbed.js'
 import { clockMs } from '../readings.js'
@@ -12,7 +12,7 @@ import { type Outcome, outcomeOf } from './outcome.js'
 const QUIET_MS = 4000
 /** The faults of a batch begin this far apart, so that its daemons do not all restart at the same moment. */
 const STAGGER_MS = 200
-/** With more at a time, two cores limit the throughput, and not the links. */
+/** With more concurrent floods, a two-core machine would be the bottleneck instead of the links. */
 const FLOODS_AT_A_TIME = 2
 
 export interface RingKind {
@@ -31,7 +31,7 @@ export const RING_KINDS: readonly RingKind[] = [
 export interface Trial {
   readonly disturbance: Disturbance
   readonly kind: RingKind
-  /** Further lines of the totem section. The comparison itself has none. */
+  /** Extra lines for the totem section. The comparison benchmark itself uses none. */
   readonly totem?: string
 }
 
@@ -101,7 +101,7 @@ async function measure(run: Run): Promise<void> {
   await disturbance.disturb(ring)
   await ring.repair()
   await ring.recovered()
-  // A ring can deliver once more and break afterwards, when a timer expires that the fault has started.
+  // A ring can deliver a message and still break afterwards, when a timer started by the fault expires.
   await pause(AFTERMATH_MS)
   await ring.recovered()
   const period = { fromMs, untilMs: clockMs() }

@@ -5,13 +5,18 @@ import { median } from '../readings.js'
 import type { Outcome } from './outcome.js'
 
 /**
- * An idle ring holds its token for up to a fifth of the token timeout, so the timeouts that follow a fault vary by a
- * second. A link of knet comes up with a ping, which varies by as much.
+ * The noise margin for times. An idle ring holds its token for up to a fifth of the token timeout, so timeouts after a
+ * fault vary by a second. A knet link comes up with a ping, which varies by as much.
  */
 const TIME_MARGIN_MS = 2000
-/** A share of C's throughput. A window of 10 s contains a few token rotations more or fewer on a slow link. */
+/**
+ * The noise margin for throughput, as a fraction of C's. On a slow link, a 10 s window varies by a few token rotations.
+ */
 const THROUGHPUT_MARGIN = 0.15
-/** A share of C's longest wait, in addition to `WAIT_MARGIN_MS`: a wait is a whole number of token rotations. */
+/**
+ * The noise margin for the longest wait, as a fraction of C's, on top of `WAIT_MARGIN_MS`. A wait is a whole number of
+ * token rotations.
+ */
 const WAIT_MARGIN = 0.5
 const WAIT_MARGIN_MS = 1000
 
@@ -41,7 +46,7 @@ export const MEASURES: readonly Measure[] = [
     title: 'without quorum, s',
     format: seconds,
     combine: worst,
-    // The shortest loss of quorum makes a cluster manager stop its resources.
+    // Even a brief loss of quorum makes a cluster manager stop its resources.
     isWorse: (ms, ofC) => (ofC === 0 ? ms > 0 : isLater(ms, ofC)),
   },
   { key: 'twoQuorateMs', title: 'two quorate sides, s', format: seconds, combine: worst, isWorse: isLater },
@@ -63,7 +68,7 @@ export const MEASURES: readonly Measure[] = [
   },
 ]
 
-/** Undefined if no round has this figure. */
+/** Combines a measure over several rounds. Undefined if no round has it. */
 export function figureOf({ key, combine }: Measure, rounds: readonly Outcome[]): number | undefined {
   const figures = rounds.flatMap(outcome => outcome[key] ?? [])
   return figures.length === 0 ? undefined : combine(figures)

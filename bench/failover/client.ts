@@ -4,9 +4,9 @@
 
 import { connect } from 'node:net'
 
-/** Times are those of `Date.now()`. */
+/** A Redis process that has replied. Times come from `Date.now()`. */
 export interface ServerSeen {
-  /** In the process namespace of its host. */
+  /** The pid within the PID namespace of its host. */
   readonly pid: number
   readonly firstReplyMs: number
   /** The last reply of the previous server process. */

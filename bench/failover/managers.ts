@@ -51,7 +51,7 @@ ${site.fencing}`
   return () => site.whole()
 }
 
-/** `pairs` is `NAME=VALUE ...`. */
+/** Converts `NAME=VALUE ...` to CIB nvpair elements. */
 function nvpairs(id: string, pairs: string): string {
   return pairs.replace(/([^ =]+)=(\S+)/g, `<nvpair id="${id}-$1" name="$1" value="$2"/>`)
 }
@@ -63,7 +63,10 @@ function primitive(id: string, agent: string, parameters: string, monitorMs: num
   </primitive>`
 }
 
-/** Two options differ from the defaults: it starts sooner, and it does not throttle itself on a busy machine. */
+/**
+ * Pacemaker's configuration. Two options differ from the defaults, so that it starts sooner and does not throttle
+ * itself on a busy machine.
+ */
 function cibOf(site: RedisSite): string {
   const fences = [...site.fencing.matchAll(/node = (\S+) {\s+fence = (\S+) (.*)/g)].map(([, node, agent, parameters]) =>
     primitive(`fence-${node}`, `class="stonith" type="${agent}"`, `${parameters} pcmk_host_list=${node}`, 60_000),
