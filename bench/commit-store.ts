@@ -80,7 +80,7 @@ interface StoreClient extends Partial<Subscriber> {
 }
 
 /** The clients have no types here. */
-// biome-ignore lint/suspicious/noExplicitAny: they are loaded only where somebody has installed them.
+// biome-ignore lint/suspicious/noExplicitAny: the client libraries are optional and loaded at run time.
 type Untyped = any
 
 const CONNECT: Readonly<Record<StoreSystem, (options: StoreOptions) => Promise<StoreClient>>> = {
